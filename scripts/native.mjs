@@ -3,16 +3,12 @@
 //
 //   node scripts/native.mjs [--strict] [NAME…]
 //
-// The names are those in src/installation/native/artifacts.ts; the default is all.
+// The names are those in src/native-files/artifacts.ts; the default is all.
 // --strict also fails if an optional file cannot be built.
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { ARTIFACTS } from '../dist/installation/native/artifacts.js';
-import {
-  existsForPlatform,
-  packagedRoot,
-  provideArtifact,
-} from '../dist/installation/native/lookup.js';
+import { ARTIFACTS } from '../dist/native-files/artifacts.js';
+import { existsForPlatform, packagedRoot, provideArtifact } from '../dist/native-files/lookup.js';
 
 const { values, positionals } = parseArgs({
   options: { strict: { type: 'boolean' } },

@@ -7,11 +7,7 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
-import {
-  JAVA_TABLES_FOLDER,
-  MODULE_FOLDER,
-  WATCH_FOLDER,
-} from '../dist/installation/native/artifacts.js';
+import { JAVA_TABLES_FOLDER, MODULE_FOLDER, WATCH_FOLDER } from '../dist/native-files/artifacts.js';
 import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
 import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
 import { packAwsData, SOURCE as AWS_DATA } from './pack-aws-data.mjs';

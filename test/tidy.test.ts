@@ -5,6 +5,7 @@ import { packageFile } from '../src/core/package-file.js';
 import { ERRORS } from '../src/core/errors.js';
 import {
   barrels,
+  crossings,
   crowded,
   cycles,
   includeCycles,
@@ -22,6 +23,7 @@ import {
   wordViolations,
   type SourceFile,
   type ImportRule,
+  type ImportRulesByProcess,
 } from './support/runner/tidy.js';
 
 const root = packageFile('.').replace(/\/$/, '');
@@ -56,106 +58,104 @@ const rule = (ours: string, packages = ''): ImportRule => ({
 });
 
 const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/iam aws/logs';
-const INSTALLATION = 'installation installation/home installation/native';
+const INSTALLATION = 'installation home native-files';
 const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
 
-/** What each folder may import (src/ARCHITECTURE.md, "Folders"). */
-const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
-  core: rule('', 'yaml pino jsonc-parser'),
-  protocol: rule('core'),
-  store: rule('core', '@grpc/grpc-js @grpc/proto-loader'),
-  auth: rule('core protocol store'),
-  audit: rule('core', 'prom-client'),
-  token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
-  // the daemon's side of an HSM imports neither the HSM process's code nor the token
-  'hsm/supervision': rule('core protocol'),
-  hsm: rule('core protocol audit token hsm/supervision'),
-  cluster: rule('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
-  // what the command line shares with the console's pages
-  'cluster/steps': rule('core protocol'),
-  'aws/codecs': rule('core protocol'),
-  'aws/xks/messages': rule('core protocol'),
-  'aws/endpoint': rule('core protocol aws/codecs auth audit'),
-  'aws/kms': rule('core protocol aws/codecs store auth audit'),
-  'aws/s3': rule('core protocol aws/codecs store auth audit', 'hash-wasm saxes'),
-  'aws/s3/endpoint': rule('core protocol aws/codecs auth audit aws/endpoint aws/s3'),
-  'aws/cloudhsm': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
-  'aws/ec2': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
-  'aws/iam': rule('core protocol aws/codecs auth audit aws/endpoint'),
-  'aws/logs': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
-  'aws/xks/client': rule('core protocol aws/xks/messages store'),
-  'aws/xks/check': rule('core protocol aws/xks/messages aws/xks/client'),
-  'aws/xks/tenants': rule('core protocol aws/xks/messages store auth'),
-  'aws/xks/proxy': rule(
-    'core protocol aws/xks/messages auth audit cluster aws/endpoint aws/xks/tenants',
-  ),
-  pkcs11: rule('core protocol'),
-  'pkcs11/module': rule('core protocol installation/native'),
-  'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
-  'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
-  'pkcs11/trace': rule(`core protocol audit ${PKCS11_SERVER}`),
-  'pkcs11/watch': rule(`core protocol audit cluster ${PKCS11_SERVER} pkcs11/trace`),
-  'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
-  'hsm-users': rule('core protocol auth audit cluster'),
-  operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
-  'faults/server': rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
-  'testing/server': rule('core protocol audit operator'),
-  'verdicts/recorder': rule(
-    'core protocol auth audit cluster operator pkcs11/trace pkcs11/check faults/server ' +
-      `testing/server installation/home verdicts ${AWS_SERVICES}`,
-    'koffi',
-  ),
-  websocket: rule(
-    'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults/server',
-    'ws',
-  ),
-  'console/server': rule('core protocol audit cluster operator'),
-  'console/pages': rule('core protocol cluster/steps', 'preact @preact/signals'),
-  console: rule(
-    'core protocol settings auth audit cluster aws/endpoint aws/kms aws/s3 hsm-users operator ' +
-      'pkcs11/server pkcs11/trace pkcs11/check console/server installation/native',
-  ),
-  seeds: rule('core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator'),
-  snapshots: rule('core protocol store audit cluster aws/kms aws/s3 operator'),
-  'machines/forwarding': rule(
-    'core protocol store audit cluster aws/endpoint aws/kms aws/logs hsm-users operator ' +
-      'websocket console console/server seeds machines',
-  ),
-  machines: rule('core protocol store hsm/supervision cluster'),
-  settings: rule('core protocol'),
-  daemon: rule(
-    'core protocol store auth audit hsm/supervision cluster settings machines ' +
-      `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
-      `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch ` +
-      'hsm-users operator websocket console/server faults/server testing/server ' +
-      'console seeds snapshots verdicts/recorder machines/forwarding ' +
-      'cluster/steps installation/home installation/native',
-  ),
-  client: rule('core protocol', 'ws'),
-  terminal: rule('core protocol client', 'commander'),
-  'installation/home': rule('core protocol'),
-  'installation/native': rule('core protocol installation/home'),
-  installation: rule(
-    'core protocol settings client terminal installation/home installation/native',
-  ),
-  'cloudhsm-client': rule(
-    `core protocol client terminal ${INSTALLATION} pkcs11/module`,
-    'commander',
-  ),
-  reports: rule(`core protocol terminal ${INSTALLATION}`),
-  faults: rule('core'),
-  'verdicts/runner': rule(
-    `core protocol terminal ${INSTALLATION} cloudhsm-client reports aws/codecs`,
-  ),
-  verdicts: rule(`core protocol terminal ${INSTALLATION} reports verdicts/runner`),
-  testing: rule(
-    `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults`,
-  ),
-  cli: rule(
-    `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults ` +
-      'verdicts verdicts/runner testing cluster/steps aws/xks/client aws/xks/check',
-    'commander',
-  ),
+/**
+ * Which process loads each folder, and what the folder may import (src/ARCHITECTURE.md, "Folders").
+ * A rule may name only shared folders, and those of its own process.
+ */
+const PROCESSES: ImportRulesByProcess = {
+  shared: {
+    core: rule('', 'yaml pino jsonc-parser'),
+    protocol: rule('core'),
+    settings: rule('core protocol'),
+    home: rule('core protocol'),
+    'native-files': rule('core protocol home'),
+    steps: rule('core protocol'),
+    xks: rule('core protocol'),
+    record: rule('core protocol'),
+  },
+  hsm: {
+    token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
+    hsm: rule('core protocol token'),
+  },
+  daemon: {
+    store: rule('core', '@grpc/grpc-js @grpc/proto-loader'),
+    auth: rule('core protocol store'),
+    audit: rule('core', 'prom-client'),
+    supervision: rule('core protocol'),
+    cluster: rule('core protocol store supervision audit', '@peculiar/x509 reflect-metadata'),
+    'aws/codecs': rule('core protocol'),
+    'aws/endpoint': rule('core protocol aws/codecs auth audit'),
+    'aws/kms': rule('core protocol aws/codecs store auth audit'),
+    'aws/s3': rule('core protocol aws/codecs store auth audit', 'hash-wasm saxes'),
+    'aws/s3/endpoint': rule('core protocol aws/codecs auth audit aws/endpoint aws/s3'),
+    'aws/cloudhsm': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+    'aws/ec2': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+    'aws/iam': rule('core protocol aws/codecs auth audit aws/endpoint'),
+    'aws/logs': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+    'aws/xks/client': rule('core protocol xks store'),
+    'aws/xks/tenants': rule('core protocol xks store auth'),
+    'aws/xks/proxy': rule('core protocol xks auth audit cluster aws/endpoint aws/xks/tenants'),
+    pkcs11: rule('core protocol'),
+    'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
+    'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
+    'pkcs11/trace': rule(`core protocol audit ${PKCS11_SERVER}`),
+    'pkcs11/watch': rule(`core protocol audit cluster ${PKCS11_SERVER} pkcs11/trace`),
+    'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
+    'hsm-users': rule('core protocol auth audit cluster'),
+    operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
+    faults: rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
+    recorder: rule(
+      'core protocol home record auth audit cluster operator pkcs11/trace pkcs11/check faults ' +
+        AWS_SERVICES,
+      'koffi',
+    ),
+    websocket: rule(
+      'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults',
+      'ws',
+    ),
+    'console/server': rule('core protocol audit cluster operator'),
+    console: rule(
+      'core protocol settings native-files auth audit cluster aws/endpoint aws/kms aws/s3 ' +
+        'hsm-users operator pkcs11/server pkcs11/trace pkcs11/check console/server',
+    ),
+    seeds: rule('core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator'),
+    snapshots: rule('core protocol store audit cluster aws/kms aws/s3 operator'),
+    machines: rule('core protocol store supervision cluster'),
+    'machines/forwarding': rule(
+      'core protocol store audit cluster aws/endpoint aws/kms aws/logs hsm-users operator ' +
+        'websocket console console/server seeds machines',
+    ),
+    daemon: rule(
+      'core protocol settings home native-files steps xks store auth audit supervision cluster ' +
+        `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
+        `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch hsm-users operator faults ` +
+        'recorder websocket console console/server seeds snapshots machines machines/forwarding',
+    ),
+  },
+  commands: {
+    'pkcs11/module': rule('core protocol native-files'),
+    client: rule('core protocol', 'ws'),
+    terminal: rule('core protocol client', 'commander'),
+    installation: rule('core protocol settings home native-files client terminal'),
+    'cloudhsm-client': rule(
+      `core protocol client terminal ${INSTALLATION} pkcs11/module`,
+      'commander',
+    ),
+    'verdicts/runner': rule(`core protocol record terminal ${INSTALLATION} cloudhsm-client`),
+    verdicts: rule(`core protocol record xks terminal ${INSTALLATION} verdicts/runner`),
+    testing: rule(`core protocol settings client terminal ${INSTALLATION} cloudhsm-client`),
+    cli: rule(
+      `core protocol settings steps xks client terminal ${INSTALLATION} cloudhsm-client ` +
+        'verdicts verdicts/runner testing',
+      'commander',
+    ),
+  },
+  browser: {
+    'console/pages': rule('core protocol steps', 'preact @preact/signals'),
+  },
 };
 
 /** A comment about a whole file is written with `//`, at its top. */
@@ -164,8 +164,12 @@ const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
 const PLACES = /\.\.\/shared(?![\w-])|(?<![\w.])\/(?:work|root|Users|home\/(?!runner))\b\/?/;
 
 describe('the project', () => {
-  test('follows its import rules', () =>
-    expect(importRuleViolations(source, IMPORT_RULES)).toEqual([]));
+  test('follows its import rules', () => {
+    const rules = Object.assign({}, ...Object.values(PROCESSES));
+    expect(importRuleViolations(source, rules)).toEqual([]);
+  });
+
+  test('lets no process load the code of another', () => expect(crossings(PROCESSES)).toEqual([]));
 
   test('has no import cycles', () => {
     expect(cycles(source)).toEqual([]);
@@ -290,6 +294,15 @@ describe('the checks', () => {
       'src/b/three.ts: yaml',
       'src/c/four.ts: the folder has no import rule',
     ]);
+  });
+
+  test('find a rule that names a folder of another process', () => {
+    const processes = {
+      shared: { a: rule(''), b: rule('a c') },
+      daemon: { c: rule('a'), d: rule('b c') },
+      commands: { e: rule('a d') },
+    };
+    expect(crossings(processes)).toEqual(['b: c', 'e: d']);
   });
 
   test('find an import cycle', () => {

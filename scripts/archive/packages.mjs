@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { packageFile } from '../../dist/core/package-file.js';
 import { hasBuiltInSqlite } from '../../dist/core/system/built-in-sqlite.js';
-import { currentPlatform } from '../../dist/installation/native/platform.js';
+import { currentPlatform } from '../../dist/native-files/platform.js';
 
 /** Sources and source maps, which Node.js never loads. */
 const UNUSED = /\.(?:[cm]?ts|map)$/;

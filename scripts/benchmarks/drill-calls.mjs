@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { packageFile } from '../../dist/core/package-file.js';
 import { findHome } from '../../dist/core/system/home.js';
-import { MODULE_FOLDER } from '../../dist/installation/native/artifacts.js';
+import { MODULE_FOLDER } from '../../dist/native-files/artifacts.js';
 import { callOperator } from '../../dist/installation/operator-client.js';
 import { execFileSync } from './deadlines.mjs';
 import { bareToken, compare, measure } from './softhsm.mjs';

@@ -1,7 +1,7 @@
 // Measures one application's signatures on the PKCS #11 port, over loopback, against the socket.
 import { join } from 'node:path';
-import { ARTIFACTS } from '../../dist/installation/native/artifacts.js';
-import { buildArtifact } from '../../dist/installation/native/build.js';
+import { ARTIFACTS } from '../../dist/native-files/artifacts.js';
+import { buildArtifact } from '../../dist/native-files/build.js';
 import { ask, compare, measure, rate } from './softhsm.mjs';
 
 const WARM_MS = 3_000;

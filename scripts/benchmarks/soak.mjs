@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deadlineIn } from '../../dist/core/deadline.js';
 import { findHome } from '../../dist/core/system/home.js';
-import { Channel } from '../../dist/hsm/supervision/channel.js';
+import { Channel } from '../../dist/supervision/channel.js';
 
 const OPERATIONS = 300_000;
 /**

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ARTIFACTS, JAVA_TABLES_FOLDER } from '../../dist/installation/native/artifacts.js';
+import { ARTIFACTS, JAVA_TABLES_FOLDER } from '../../dist/native-files/artifacts.js';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';

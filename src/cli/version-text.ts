@@ -1,4 +1,4 @@
-import { currentPlatform } from '../installation/native/platform.js';
+import { currentPlatform } from '../native-files/platform.js';
 import { packageFile, readVersion } from '../core/package-file.js';
 import { findDistributionKind, type DistributionKind } from '../core/system/distribution.js';
 import { line } from '../core/text/printable-text.js';

@@ -1,7 +1,7 @@
 // The JCE provider's jar, whose file name has the version that a build expects of AWS's.
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { provideArtifact } from '../installation/native/lookup.js';
+import { provideArtifact } from '../native-files/lookup.js';
 import { CLOUDHSM_LIBRARY } from '../protocol/keyspan/cloudhsm-client.js';
 import { usageError } from './cli/context.js';
 import type { SharedOptions } from '../terminal/global-options.js';

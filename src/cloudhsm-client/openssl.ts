@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { provideArtifact } from '../installation/native/lookup.js';
+import { provideArtifact } from '../native-files/lookup.js';
 import { readVariable, type Environment } from '../core/system/environment.js';
 import { writeClientFile, type ClientFiles } from './installed-files.js';
 import type { Layout } from './layout.js';

@@ -1,7 +1,7 @@
 // Collects the programs and libraries that `install` writes.
 import { readFileSync } from 'node:fs';
 import { isKeyspanError } from '../core/errors.js';
-import { provideArtifact } from '../installation/native/lookup.js';
+import { provideArtifact } from '../native-files/lookup.js';
 import { packageFile } from '../core/package-file.js';
 import { ownNode } from '../core/system/distribution.js';
 import { shellWord } from '../installation/own-command.js';

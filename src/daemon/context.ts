@@ -13,10 +13,10 @@ import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
-import type { CallFaults } from '../faults/server/call-faults.js';
+import type { CallFaults } from '../faults/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
-import type { RunningTests } from '../testing/server/running-tests.js';
-import type { PermissionLog } from '../verdicts/recorder/permission-log.js';
+import type { RunningTests } from '../recorder/running-tests.js';
+import type { PermissionLog } from '../recorder/permission-log.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
 export interface Endpoint {

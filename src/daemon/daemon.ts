@@ -12,13 +12,13 @@ import { warnOfMisspelledVariables } from '../settings/variables.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
-import { CallFaults } from '../faults/server/call-faults.js';
+import { CallFaults } from '../faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import { readAwsPartition } from './home/installation.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
-import { RunningTests } from '../testing/server/running-tests.js';
-import { PermissionLog } from '../verdicts/recorder/permission-log.js';
+import { RunningTests } from '../recorder/running-tests.js';
+import { PermissionLog } from '../recorder/permission-log.js';
 import { startJobs, startServices } from './services.js';
 
 export interface Daemon {

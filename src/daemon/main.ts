@@ -6,7 +6,7 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
 import { findHome } from '../core/system/home.js';
-import { dismiss, warm } from '../hsm/supervision/process-pool.js';
+import { dismiss, warm } from '../supervision/process-pool.js';
 import type { DaemonConfig } from './config.js';
 import type { OpenedHome } from './open-home.js';
 

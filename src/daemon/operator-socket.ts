@@ -8,7 +8,7 @@ import { certificateHandlers, csrHandlers } from '../operator/certificate-action
 import { clockHandlers } from '../operator/clock-actions.js';
 import { clusterHandlers } from '../operator/cluster-actions.js';
 import { credentialHandlers } from '../operator/credential-actions.js';
-import { faultHandlers } from '../faults/server/fault-actions.js';
+import { faultHandlers } from '../faults/fault-actions.js';
 import { hsmHandlers } from '../operator/hsm-actions.js';
 import { keyHandlers } from '../operator/key-actions.js';
 import { MetricsServer } from '../operator/metrics.js';
@@ -20,7 +20,7 @@ import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
-import type { Recorder } from '../verdicts/recorder/recorder.js';
+import type { Recorder } from '../recorder/recorder.js';
 import { copyHome } from './home/home-copy.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
@@ -28,7 +28,7 @@ import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { TokenContentAction } from './pkcs11/endpoint.js';
-import { Roles } from '../verdicts/recorder/roles.js';
+import { Roles } from '../recorder/roles.js';
 import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */

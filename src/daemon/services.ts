@@ -24,8 +24,8 @@ import { createTracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from '../seeds/apply-seed.js';
 import type { Seed } from '../seeds/seed-file.js';
 import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status.js';
-import { HsmTrouble } from '../verdicts/recorder/hsm-trouble.js';
-import { Recorder } from '../verdicts/recorder/recorder.js';
+import { HsmTrouble } from '../recorder/hsm-trouble.js';
+import { Recorder } from '../recorder/recorder.js';
 import { XksEndpoint } from './xks/endpoint.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */

@@ -22,12 +22,12 @@ import {
   launch,
   type Launch,
   type Launched,
-} from './supervision/launch.js';
+} from '../protocol/hsm-launch.js';
 import { Hsm } from './state/hsm.js';
 import { readManifest, writeManifest, type ManifestLocation } from './state/manifest.js';
 import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
-import { HAS_PROCESS_STATES, waitedMs } from './supervision/process-state.js';
+import { HAS_PROCESS_STATES, waitedMs } from '../core/processes/process-state.js';
 import { Service } from './service.js';
 
 /** Writes to a pipe that the daemon reads. */

@@ -6,15 +6,15 @@ import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { DefaultToken, InstallationStatus } from '../protocol/keyspan/operator.js';
-import { leaveToOwner } from './home/home-owner.js';
+import { leaveToOwner } from '../home/home-owner.js';
 import { callOperator } from './operator-client.js';
-import { formatSocketAddress, applicationSocket } from './native/client-module.js';
-import { applicationModule } from './native/own-module.js';
+import { formatSocketAddress, applicationSocket } from '../native-files/client-module.js';
+import { applicationModule } from '../native-files/own-module.js';
 import {
   answersForSoftHsm,
   findGivenLibrary,
   redirectVariables,
-} from './native/redirect-variables.js';
+} from '../native-files/redirect-variables.js';
 import { credentialVariables, findOuterRole, readRoleVariables } from './role-variables.js';
 
 /** All variables of Keyspan's own that `readVariables` may return, in the same order. */

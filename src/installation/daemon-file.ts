@@ -4,7 +4,7 @@ import { expandTilde } from '../core/system/home.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import { readInputFile, withFile } from '../core/text/input-file.js';
 import { findTarget } from '../terminal/file-target.js';
-import { createTemporaryFolder } from './home/temporary-folder.js';
+import { createTemporaryFolder } from '../home/temporary-folder.js';
 
 /**
  * A user's file that the daemon opens by its path. The daemon has another working directory and

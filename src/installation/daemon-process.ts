@@ -9,7 +9,7 @@ import { DAEMON_FLAGS } from '../core/node-flags.js';
 import { packageFile } from '../core/package-file.js';
 import { isErrorCode, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
-import { isPermanent } from './home/home-contents.js';
+import { isPermanent } from '../home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import { ownNode } from '../core/system/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { findHome, HSM_PID_FILE, newHome, type Home } from '../core/system/home.js';
-import { isHome, removeHome } from './home/home-contents.js';
+import { isHome, removeHome } from '../home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning, readIdentity, signalUnlessGone } from '../core/system/process-identity.js';
 import { removeWatchFolder } from '../core/system/softhsm-library.js';
@@ -20,10 +20,10 @@ import {
   stopDaemon,
   type StartOptions,
 } from './daemon-process.js';
-import { createTemporaryFolder, findAbandonedFolders } from './home/temporary-folder.js';
+import { createTemporaryFolder, findAbandonedFolders } from '../home/temporary-folder.js';
 import { callLongRunning } from './operator-client.js';
 import { copyOrigin, inheritFromOrigin, type Origin } from './origin.js';
-import { answersForSoftHsm, findGivenLibrary } from './native/redirect-variables.js';
+import { answersForSoftHsm, findGivenLibrary } from '../native-files/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
 import { createTokens } from './softhsm/create-tokens.js';

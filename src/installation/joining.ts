@@ -6,7 +6,7 @@ import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
 import type { StartOptions } from './daemon-process.js';
-import { answersForSoftHsm } from './native/redirect-variables.js';
+import { answersForSoftHsm } from '../native-files/redirect-variables.js';
 import { callLongRunning, callOperator } from './operator-client.js';
 import { listGivenFlags } from './project-settings.js';
 import { createTokens } from './softhsm/create-tokens.js';

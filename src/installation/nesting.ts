@@ -9,7 +9,7 @@ import { findPorts } from '../settings/last-start.js';
 import { port } from '../settings/setting-types.js';
 import { note } from '../terminal/output.js';
 import type { EphemeralOptions } from './ephemeral-installation.js';
-import { listOuterCommands } from './home/record-folder.js';
+import { listOuterCommands } from '../home/record-folder.js';
 import { listUnmetFlags, type RunningInstallation } from './joining.js';
 import { callOperator, findStatus } from './operator-client.js';
 import {

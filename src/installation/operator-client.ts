@@ -15,7 +15,7 @@ import type {
   OperatorResults,
 } from '../protocol/keyspan/operator.js';
 import type { Exact, Json, JsonRequest } from '../protocol/schema.js';
-import { listOuterCommands, register, type OuterCommand } from './home/record-folder.js';
+import { listOuterCommands, register, type OuterCommand } from '../home/record-folder.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonRequest<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */

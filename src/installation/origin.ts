@@ -1,6 +1,6 @@
 // What an inner installation takes over from the one around it.
 import type { Home } from '../core/system/home.js';
-import { listOuterCommands } from './home/record-folder.js';
+import { listOuterCommands } from '../home/record-folder.js';
 import { addSeedAndTokens, type RunningInstallation } from './joining.js';
 import { callLongRunning, callOperator } from './operator-client.js';
 

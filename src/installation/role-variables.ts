@@ -6,8 +6,8 @@ import type { Credentials } from '../client/client.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/system/home.js';
 import type { RoleResults } from '../protocol/keyspan/role-actions.js';
-import { leaveToOwner } from './home/home-owner.js';
-import { listOuterCommands } from './home/record-folder.js';
+import { leaveToOwner } from '../home/home-owner.js';
+import { listOuterCommands } from '../home/record-folder.js';
 import { callOperator } from './operator-client.js';
 
 /** Names the role or user of a surrounding command. */

@@ -6,7 +6,7 @@ import { callOperator, callLongRunning } from '../installation/operator-client.j
 import { orderEndpoints } from '../installation/cluster-client.js';
 import { readVariables } from '../installation/client-variables.js';
 import type { JceClient } from '../cloudhsm-client/jce-client.js';
-import { homeModuleVariables } from '../installation/native/home-module.js';
+import { homeModuleVariables } from '../native-files/home-module.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import {
   credentialVariables,
@@ -19,7 +19,7 @@ import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
-import { buildFault, type FaultSettings } from '../faults/fault-settings.js';
+import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js';
 import { rememberClock, SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { rememberHsms, TestHsm } from './test-hsm.js';

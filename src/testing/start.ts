@@ -14,7 +14,7 @@ import {
 } from '../installation/ephemeral-installation.js';
 import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
-import { printClosingLine } from '../reports/closing-line.js';
+import { printClosingLine } from '../installation/closing-line.js';
 import { Keyspan } from './keyspan.js';
 import { hasTokens } from './seed-content.js';
 import { KeyspanError } from '../core/errors.js';

@@ -4,10 +4,10 @@ import { LIMITS } from '../core/limits.js';
 import type { Home } from '../core/system/home.js';
 import { line } from '../core/text/printable-text.js';
 import type { Waiting } from '../protocol/keyspan/test-actions.js';
-import { formatAuditLine } from '../reports/audit-line.js';
-import { explainEntry, type DeniedEntry } from '../reports/denials.js';
+import { formatAuditLine } from '../terminal/audit-line.js';
+import { explainEntry, type DeniedEntry } from '../terminal/denials.js';
 import { callOperator } from '../installation/operator-client.js';
-import { formatCall, formatCaller, formatOutcome } from '../reports/trace-text.js';
+import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
 import { warnOnce } from '../terminal/warn-once.js';
 import { listIdleFaults } from './test-warnings.js';
 

@@ -7,7 +7,7 @@ import type { Home } from '../core/system/home.js';
 import { newTestName } from '../core/ids.js';
 import { CliSession, type Credentials } from '../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';
-import { provideHomeModule } from '../installation/native/home-module.js';
+import { provideHomeModule } from '../native-files/home-module.js';
 import { callOperator } from '../installation/operator-client.js';
 
 /** What a PKCS #11 application needs. */

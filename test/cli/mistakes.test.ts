@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { provideArtifact } from '../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../src/native-files/lookup.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { awsRequest } from '../support/aws/aws-request.js';
 import { keyspan } from '../support/daemon/command.js';

@@ -2,7 +2,7 @@
 // p11-kit's client.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { clientVersion } from '../../src/installation/native/client-module.js';
+import { clientVersion } from '../../src/native-files/client-module.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { RecipeFolder } from '../support/manual/recipes.js';

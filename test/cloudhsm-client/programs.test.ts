@@ -18,7 +18,7 @@ import {
 import { digest, writeClientFile } from '../../src/cloudhsm-client/installed-files.js';
 import { Layout, RECORD_FILE } from '../../src/cloudhsm-client/layout.js';
 import { KeyspanError } from '../../src/core/errors.js';
-import { provideArtifact } from '../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../src/native-files/lookup.js';
 import { FileError } from '../../src/core/text/input-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

@@ -2,7 +2,7 @@ import { copyFileSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkRequirements, loadModules } from '../../src/installation/requirements.js';
-import { provideArtifact } from '../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../src/native-files/lookup.js';
 import { loadOptionalPackage } from '../../src/core/system/optional-package.js';
 import { findHome } from '../../src/core/system/home.js';
 import { keyspan } from '../support/daemon/command.js';

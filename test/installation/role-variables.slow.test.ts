@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { removeHome } from '../../src/installation/home/home-contents.js';
+import { removeHome } from '../../src/home/home-contents.js';
 import { query, type QueryParams } from '../support/aws/query-client.js';
 import { useCommands } from '../support/daemon/everyday.js';
 

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { currentPlatform } from '../../src/installation/native/platform.js';
+import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { goProgram } from '../support/programs/go.js';
 import { condaPackages, installOnce } from '../support/programs/installed-programs.js';

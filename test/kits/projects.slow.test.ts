@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } fr
 import { basename, delimiter, dirname, join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { currentPlatform } from '../../src/installation/native/platform.js';
+import { currentPlatform } from '../../src/native-files/platform.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 import { goProgram } from '../support/programs/go.js';

@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { currentPlatform } from '../../src/installation/native/platform.js';
+import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';

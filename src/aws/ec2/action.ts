@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { getAwsPartition } from '../../core/arn.js';
-import type { XmlValue } from '../codecs/xml.js';
+import type { XmlValue } from '../../core/text/xml.js';
 import {
   BOOLEAN,
   required,

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { ANY, codeUnits, matchesPattern, ONE, type Pattern } from '../../auth/policies/wildcard.js';
-import type { XmlValue } from '../codecs/xml.js';
+import type { XmlValue } from '../../core/text/xml.js';
 import { list, required, string, structure, type ValueOf } from '../../protocol/aws/shapes.js';
 import type { Tag } from '../../cluster/vpc/records.js';
 import type { Ec2Result } from './action.js';

@@ -1,6 +1,6 @@
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { describeMissingAction } from '../codecs/missing-action.js';
-import { formatXml, REST_XML, type XmlFields } from '../codecs/xml.js';
+import { formatXml, REST_XML, type XmlFields } from '../../core/text/xml.js';
 import { isCborRequest, RPC_V2_CBOR } from './cbor-codec.js';
 import type { Received } from './codec.js';
 import { findParameter, findQueryApi, queryError } from './query-codec.js';

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { extractQuery } from '../../protocol/aws/canonical-request.js';
 import { missingAction } from '../codecs/missing-action.js';
 import { readQuery } from '../codecs/query.js';
-import type { XmlFields } from '../codecs/xml.js';
+import type { XmlFields } from '../../core/text/xml.js';
 import type { Codec, Received } from './codec.js';
 import {
   findApiByName,

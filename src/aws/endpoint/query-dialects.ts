@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../../core/errors.js';
-import { EC2_XML, formatXml, QUERY_XML, type XmlFields } from '../codecs/xml.js';
+import { EC2_XML, formatXml, QUERY_XML, type XmlFields } from '../../core/text/xml.js';
 
 /** The responses of the Query protocol, which EC2 writes differently from IAM and STS. */
 interface Dialect {

@@ -5,7 +5,7 @@ import { localizeParams } from '../../auth/rules/partitions.js';
 import { missingAction } from '../codecs/missing-action.js';
 import { parseStructure, getPlan } from '../codecs/parser.js';
 import { queryFields, type QueryParameters } from '../codecs/query.js';
-import type { XmlValue } from '../codecs/xml.js';
+import type { XmlValue } from '../../core/text/xml.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Call } from '../../core/call.js';
 import { authorize, type Permission } from '../../auth/policies/account-access.js';

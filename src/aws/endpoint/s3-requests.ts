@@ -1,4 +1,4 @@
-import { formatXml, REST_XML, type XmlFields } from '../codecs/xml.js';
+import { formatXml, REST_XML, type XmlFields } from '../../core/text/xml.js';
 import type { Received } from './codec.js';
 import {
   findUnsignedService,

@@ -13,8 +13,8 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { verifyChain, type ChainReport } from './audit-chain.js';
-import { type Entry, parseEntry, formatAuditLine } from '../../reports/audit-line.js';
-import { explainEntry, isDenied, isFailure, mentionsDenial } from '../../reports/denials.js';
+import { type Entry, parseEntry, formatAuditLine } from '../../terminal/audit-line.js';
+import { explainEntry, isDenied, isFailure, mentionsDenial } from '../../terminal/denials.js';
 import { OtherMachines } from './other-machines.js';
 
 const POLL_MS = 200;

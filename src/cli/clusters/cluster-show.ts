@@ -9,7 +9,7 @@ import { withHint } from '../../terminal/error-text.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { printResult, table } from '../../terminal/output.js';
 import { formatClusterHeading, hsmTable } from '../status-text.js';
-import { CERTIFICATE_TITLES, judgeCertificate } from '../pkcs11/certificate-findings.js';
+import { CERTIFICATE_TITLES, judgeCertificate } from './certificate-findings.js';
 import { noteNextSteps } from './cluster-list.js';
 
 export async function showCluster(

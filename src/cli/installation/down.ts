@@ -3,7 +3,7 @@ import { parse } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { listUnrelatedEntries, isHome, removeHome } from '../../installation/home/home-contents.js';
+import { listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
 import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
 import { findRunning, signalUnlessGone } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
@@ -19,8 +19,8 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
-import { listOuterCommands } from '../../installation/home/record-folder.js';
-import { waitForRestart } from '../../installation/home/restart-lock.js';
+import { listOuterCommands } from '../../home/record-folder.js';
+import { waitForRestart } from '../../home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 
 export interface DownOptions extends SharedOptions {

@@ -14,7 +14,7 @@ import {
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { callOperator } from '../../installation/operator-client.js';
-import { findOwnLists } from '../../installation/native/redirect-variables.js';
+import { findOwnLists } from '../../native-files/redirect-variables.js';
 import {
   findOwnEndpoints,
   routeServices,

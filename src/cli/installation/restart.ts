@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
-import { isHome } from '../../installation/home/home-contents.js';
+import { isHome } from '../../home/home-contents.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
@@ -16,7 +16,7 @@ import {
   startWithin,
 } from '../../installation/daemon-process.js';
 import { DaemonFile } from '../../installation/daemon-file.js';
-import { requireOwnHome } from '../../installation/home/home-owner.js';
+import { requireOwnHome } from '../../home/home-owner.js';
 import { callOperator, findStatus } from '../../installation/operator-client.js';
 import { shellWord } from '../../installation/own-command.js';
 import { checkRequirements } from '../../installation/requirements.js';
@@ -25,7 +25,7 @@ import { parseTokens, selectProfile } from '../../installation/softhsm/token-opt
 import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './down.js';
-import { lockRestart } from '../../installation/home/restart-lock.js';
+import { lockRestart } from '../../home/restart-lock.js';
 import { up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 

@@ -1,4 +1,4 @@
-import { createCloudHsmStore, describeExternalStore } from '../../cluster/steps/key-store-steps.js';
+import { createCloudHsmStore, describeExternalStore } from '../../steps/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';

@@ -1,6 +1,6 @@
 import { line } from '../../core/text/printable-text.js';
 import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
-import { findRevival } from '../../cluster/steps/next-step.js';
+import { findRevival } from '../../steps/next-step.js';
 import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
 import { table } from '../../terminal/output.js';
 

@@ -11,7 +11,7 @@ import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
 import type { Command } from '../command.js';
-import { leaveToOwner } from '../../installation/home/home-owner.js';
+import { leaveToOwner } from '../../home/home-owner.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { onePair } from '../../terminal/option-values.js';
 import { EXIT, note, printJson } from '../../terminal/output.js';

@@ -8,7 +8,7 @@ import type {
   PolicyExplanation,
 } from '../../protocol/aws/policy-explanation.js';
 import { callOperator } from '../../installation/operator-client.js';
-import { formatDenial } from '../../reports/denials.js';
+import { formatDenial } from '../../terminal/denials.js';
 import { nameCaller, type CallerOptions } from '../../installation/caller.js';
 import type { Command } from '../command.js';
 import { readPolicyFile } from '../files/policy-file.js';

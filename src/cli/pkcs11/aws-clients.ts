@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
 import type { Environment } from '../../core/system/environment.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
-import { warning, type Finding } from './finding.js';
+import { warning, type Finding } from '../finding.js';
 
 /** The first minor version that reads AWS_ENDPOINT_URL, for each product and major version. */
 const FIRST_MINOR: Readonly<Record<string, number>> = {

@@ -15,8 +15,8 @@ import { callOperator } from '../../installation/operator-client.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import { describeFaults } from '../status-text.js';
 import { diagnoseAwsClients } from './aws-clients.js';
-import { judgeCertificate } from './certificate-findings.js';
-import { fine, wrong, type Finding, warning } from './finding.js';
+import { judgeCertificate } from '../clusters/certificate-findings.js';
+import { fine, wrong, type Finding, warning } from '../finding.js';
 import {
   applicationSocket,
   clientVersion,
@@ -24,8 +24,8 @@ import {
   findModuleFile,
   hasOpensslEngine,
   parseSocketAddress,
-} from '../../installation/native/client-module.js';
-import { applicationModule, isFoundWithoutSocket } from '../../installation/native/own-module.js';
+} from '../../native-files/client-module.js';
+import { applicationModule, isFoundWithoutSocket } from '../../native-files/own-module.js';
 import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../../installation/requirements.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';

@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
-import { provideArtifact } from '../../installation/native/lookup.js';
+import { provideArtifact } from '../../native-files/lookup.js';
 import { packageFile } from '../../core/package-file.js';
 import { ownNode } from '../../core/system/distribution.js';
 import type {

@@ -9,8 +9,8 @@ import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-targ
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { examine } from './examination.js';
 import { moduleText } from './module-text.js';
-import { applicationSocket } from '../../installation/native/client-module.js';
-import { applicationModule } from '../../installation/native/own-module.js';
+import { applicationSocket } from '../../native-files/client-module.js';
+import { applicationModule } from '../../native-files/own-module.js';
 import { probe, type ProbeOptions } from './probe.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 

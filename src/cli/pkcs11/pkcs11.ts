@@ -15,8 +15,8 @@ import { clusterOption } from '../shared-options.js';
 import { EXIT, note, print, printJson, printRaw } from '../../terminal/output.js';
 import { formatConfiguration, isJavaPath, type Tool } from './configuration.js';
 import type { ForwardOptions } from './forward.js';
-import { formatSocketAddress, applicationSocket } from '../../installation/native/client-module.js';
-import { applicationModule, isFoundWithoutSocket } from '../../installation/native/own-module.js';
+import { formatSocketAddress, applicationSocket } from '../../native-files/client-module.js';
+import { applicationModule, isFoundWithoutSocket } from '../../native-files/own-module.js';
 import type { RemoteOptions } from '../../cloudhsm-client/bridge/stdio.js';
 
 const TOOLS = [

@@ -1,17 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import { examineLibrary, type WatchedLibrary } from '../../core/system/watched-library.js';
-import { provideWatchingModule } from '../../installation/native/redirect-libraries.js';
+import { provideWatchingModule } from '../../native-files/redirect-libraries.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { softHsmSocket } from '../../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { fine, wrong, type Finding } from './finding.js';
+import { fine, wrong, type Finding } from '../finding.js';
 import {
   answersForSoftHsm,
   findGivenLibrary,
   hasOwnAuditor,
-} from '../../installation/native/redirect-variables.js';
+} from '../../native-files/redirect-variables.js';
 
 /** Checks whether the programs that load SoftHSM2 reach Keyspan, if they are meant to. */
 export async function diagnoseRedirect(

@@ -6,7 +6,7 @@ import type { TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, note, print } from '../../terminal/output.js';
-import { formatTraceLine } from '../../reports/trace-text.js';
+import { formatTraceLine } from '../../terminal/trace-text.js';
 
 const POLL_MS = 50;
 

@@ -12,7 +12,7 @@ import type { ClusterOptions, SharedOptions } from '../../terminal/global-option
 import { clusterOption } from '../shared-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
-import { type FaultSettings, buildFault, refuse } from '../../faults/fault-settings.js';
+import { type FaultSettings, buildFault, refuse } from '../../core/faults/fault-settings.js';
 
 export interface FaultOptions extends ClusterOptions, FaultSettings {}
 

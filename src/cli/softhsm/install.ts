@@ -26,7 +26,7 @@ import { line } from '../../core/text/printable-text.js';
 import {
   compileSwitchLibrary,
   provideWatchingModule,
-} from '../../installation/native/redirect-libraries.js';
+} from '../../native-files/redirect-libraries.js';
 import { replaceFile } from '../../cloudhsm-client/installed-files.js';
 import { trySetupCommand } from '../../installation/softhsm/setup-command.js';
 import { note, printResult } from '../../terminal/output.js';

@@ -9,11 +9,11 @@ import {
 } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
-import { examine, type Finding } from '../../aws/xks/check/examination.js';
-import { measureLatency, type LatencyReport } from '../../aws/xks/check/latency.js';
-import type { ConnectionSettings } from '../../aws/xks/client/https-connection.js';
-import { ProxyClient } from '../../aws/xks/client/proxy-client.js';
+import { AllowedAddresses } from '../../xks/allowed-addresses.js';
+import { examine, type Finding } from '../../verdicts/xks/examination.js';
+import { measureLatency, type LatencyReport } from '../../verdicts/xks/latency.js';
+import type { ConnectionSettings } from '../../xks/https-connection.js';
+import { ProxyClient } from '../../xks/proxy-client.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, print, printJson } from '../../terminal/output.js';
 import { readProxyAccess, type ProxyOptions } from './proxy-access.js';

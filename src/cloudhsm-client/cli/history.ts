@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
-import { leaveToOwner } from '../../installation/home/home-owner.js';
+import { leaveToOwner } from '../../home/home-owner.js';
 
 /** Lines that match are not saved, since they may contain a password. */
 const SECRET = /--(?:change-)?password\b|\bpin\b/i;

@@ -2,7 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Channel } from '../../hsm/supervision/channel.js';
+import type { Channel } from '../../supervision/channel.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';

@@ -2,14 +2,14 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import type { Home } from '../../core/system/home.js';
-import { getApplicationSocket, getPartitionDirectory } from '../../hsm/supervision/launch.js';
-import { permitFilePath } from '../../hsm/supervision/permit-file.js';
-import { killLeftover } from '../../hsm/supervision/process.js';
+import { getApplicationSocket, getPartitionDirectory } from '../../protocol/hsm-launch.js';
+import { permitFilePath } from '../../core/processes/permit-file.js';
+import { killLeftover } from '../../supervision/process.js';
 import {
   Supervisor,
   type HsmSupervisor,
   type SupervisorOptions,
-} from '../../hsm/supervision/supervisor.js';
+} from '../../supervision/supervisor.js';
 import type { Member } from '../records/member.js';
 import { getHsmSocket } from './launch.js';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { hsmAuditPath, type Home } from '../../core/system/home.js';
 import { newBootId, type HsmId } from '../../core/ids.js';
-import type { Launch } from '../../hsm/supervision/launch.js';
+import type { Launch } from '../../protocol/hsm-launch.js';
 import type { FaultInjector } from '../fault-injector.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import type { Member } from '../records/member.js';

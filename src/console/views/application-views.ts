@@ -1,5 +1,5 @@
 import type { ViewHandlers } from '../server/page-actions.js';
-import { findArtifact, provideArtifact } from '../../installation/native/lookup.js';
+import { findArtifact, provideArtifact } from '../../native-files/lookup.js';
 import type {
   APPLICATION_VIEWS,
   Connection,

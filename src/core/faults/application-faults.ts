@@ -1,4 +1,4 @@
-// Faults that an application sees, as the endpoints and KMS know them (src/faults/server).
+// Faults that an application sees, as the endpoints and KMS know them (src/faults).
 import { KeyspanError, type ErrorCode } from '../errors.js';
 import type { CountingDrill } from './counting-drill.js';
 import type { FaultRule, Listed } from './fault-rules.js';

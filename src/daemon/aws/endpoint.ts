@@ -12,7 +12,7 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import { describeEndpoint, type DaemonContext, type Endpoint } from '../context.js';
 import { offerModules } from '../pkcs11/module-downloads.js';
 import { newServerIdentity } from '../server-certificates.js';
-import { followHooks } from '../../verdicts/recorder/hooks.js';
+import { followHooks } from '../../recorder/hooks.js';
 import { createAwsServices, type AwsOptions } from './services.js';
 
 /** The default port. Another installation may already be using it. */

@@ -5,7 +5,7 @@ import { deserialize, serialize } from 'node:v8';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { HSM_PID_FILE, newHome, type Home } from '../../core/system/home.js';
-import { isHome } from '../../installation/home/home-contents.js';
+import { isHome } from '../../home/home-contents.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { MemoryStore, type StoreContent } from '../../store/memory.js';
 import type { Store } from '../../store/store.js';

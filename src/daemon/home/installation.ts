@@ -19,7 +19,7 @@ import { joinParts } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { createExclusively } from '../../core/system/exclusive-file.js';
 import { ownUserId, type Home } from '../../core/system/home.js';
-import { isPermanent, removeState } from '../../installation/home/home-contents.js';
+import { isPermanent, removeState } from '../../home/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-identity.js';
 import { blockName, claimBlock, type Block } from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';
@@ -30,7 +30,7 @@ import {
   privateKeyPem,
   type KeyAndCertificate,
 } from '../../cluster/trust/certificates.js';
-import { killLeftover } from '../../hsm/supervision/process.js';
+import { killLeftover } from '../../supervision/process.js';
 import { accept, int, object, oneOf, orElse, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';

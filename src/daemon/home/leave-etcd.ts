@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
-import { SHARED_FOLDERS } from '../../installation/home/home-contents.js';
+import { SHARED_FOLDERS } from '../../home/home-contents.js';
 import { SharedDirectory } from '../../machines/joining/shared-directory.js';
 import { loadIdentity } from '../../machines/records/identity.js';
 import { KEYSPACE } from '../../store/keyspace.js';

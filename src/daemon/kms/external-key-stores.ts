@@ -2,7 +2,7 @@ import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
-import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
+import { AllowedAddresses } from '../../xks/allowed-addresses.js';
 import { ExternalKeyStores } from '../../aws/xks/client/external-key-stores.js';
 import type { DaemonConfig } from '../config.js';
 import { readCaSetting, readIdentity } from '../xks/tls.js';

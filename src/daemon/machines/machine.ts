@@ -8,7 +8,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { SHARED_FOLDERS } from '../../installation/home/home-contents.js';
+import { SHARED_FOLDERS } from '../../home/home-contents.js';
 import { ClusterCatalog } from '../../machines/hsms/cluster-catalog.js';
 import { HsmAccess } from '../../machines/hsms/hsm-access.js';
 import { HsmProcesses } from '../../machines/hsms/hsm-processes.js';

@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import type { FindDownload } from '../../aws/endpoint/public-files.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { ArtifactName } from '../../installation/native/artifacts.js';
-import { findPackagedFor, provideArtifact } from '../../installation/native/lookup.js';
-import { currentPlatform } from '../../installation/native/platform.js';
+import type { ArtifactName } from '../../native-files/artifacts.js';
+import { findPackagedFor, provideArtifact } from '../../native-files/lookup.js';
+import { currentPlatform } from '../../native-files/platform.js';
 import type { DaemonContext } from '../context.js';
 
 /** The processor is optional, and is spelled as `uname -m` prints it. */

@@ -17,7 +17,7 @@ import { cipherData } from '../operations/cryptography/p11-operations.js';
 import { signData, verifyData } from '../operations/cryptography/signature-operations.js';
 import type { DirectPerformer, DirectStep } from '../state/direct-uses.js';
 import type { Hsm } from '../state/hsm.js';
-import { PermitFile } from '../supervision/permit-file.js';
+import { PermitFile } from '../../core/processes/permit-file.js';
 
 type SinglePartCall = keyof typeof SINGLE_PART_CALLS;
 

@@ -7,7 +7,7 @@ import { findCallById, type P11CallName, type P11ReplyValue } from '../../protoc
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
-import type { PermitFile } from '../supervision/permit-file.js';
+import type { PermitFile } from '../../core/processes/permit-file.js';
 import type { CrashGuard } from './crash-guard.js';
 import { callNative } from './native-calls.js';
 import type { WorkingCopies } from './working-copies.js';

@@ -5,7 +5,7 @@ import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { P11ReplyValue } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
-import type { PermitFile } from '../supervision/permit-file.js';
+import type { PermitFile } from '../../core/processes/permit-file.js';
 
 /** A single-part operation that an application sent directly. */
 export interface DirectStep {

@@ -7,7 +7,7 @@ import {
   restoreTokenFile,
 } from '../../token/softhsm.js';
 import { Token } from '../../token/token.js';
-import type { Launch } from '../supervision/launch.js';
+import type { Launch } from '../../protocol/hsm-launch.js';
 import type { HsmLog } from './deferred-log.js';
 
 interface Pins {

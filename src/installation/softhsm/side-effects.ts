@@ -1,8 +1,8 @@
 // What a suite for SoftHSM2 may not expect of `keyspan run --softhsm`.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { listOuterCommands } from '../home/record-folder.js';
-import { formatSocketAddress } from '../native/client-module.js';
+import { listOuterCommands } from '../../home/record-folder.js';
+import { formatSocketAddress } from '../../native-files/client-module.js';
 
 const listAwsVariables = (...environments: NodeJS.ProcessEnv[]): string[] =>
   [...new Set(environments.flatMap(Object.keys))].filter((name) => name.startsWith('AWS_'));

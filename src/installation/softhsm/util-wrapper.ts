@@ -5,8 +5,8 @@ import { isOnPath, readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { ownNode } from '../../core/system/distribution.js';
 import { shellWord } from '../own-command.js';
-import { applicationSocket, formatSocketAddress } from '../native/client-module.js';
-import { applicationModule } from '../native/own-module.js';
+import { applicationSocket, formatSocketAddress } from '../../native-files/client-module.js';
+import { applicationModule } from '../../native-files/own-module.js';
 
 const PROGRAM = 'softhsm2-util';
 /** The search path to use when PATH is not set. */

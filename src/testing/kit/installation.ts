@@ -1,7 +1,7 @@
 // Which installation a kit gets: a surrounding one, that of its run, or one of its own.
 import { resolve } from 'node:path';
 import { findHome } from '../../core/system/home.js';
-import { listOuterCommands } from '../../installation/home/record-folder.js';
+import { listOuterCommands } from '../../home/record-folder.js';
 import { addSeedAndTokens } from '../../installation/joining.js';
 import { findEphemeral, planNesting } from '../../installation/nesting.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';

@@ -28,7 +28,7 @@ import {
   findOuterRole,
   replaceCaller,
 } from '../../installation/role-variables.js';
-import { takeClosingLine } from '../../reports/closing-line.js';
+import { takeClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { INPUT_VARIABLES } from './input-files.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';

@@ -3,7 +3,7 @@ import { printable } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
-import { listRemarks } from '../runner/record-text.js';
+import { listRemarks } from '../../record/record-text.js';
 import { nameCurves } from './curve-names.js';
 import {
   formatBlock,

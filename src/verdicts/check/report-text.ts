@@ -8,9 +8,9 @@ import {
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { AWS_RULES } from '../../protocol/aws/rules.js';
-import { formatCall, formatCaller } from '../../reports/trace-text.js';
+import { formatCall, formatCaller } from '../../terminal/trace-text.js';
 import { nameForJava } from '../runner/java-names.js';
-import { count, formatRemark, listRemarks, type Remark } from '../runner/record-text.js';
+import { count, formatRemark, listRemarks, type Remark } from '../../record/record-text.js';
 import { nameCurves } from './curve-names.js';
 import { countTimes, findObstacle, groupByRule, type Group, type Verdict } from './verdict.js';
 

@@ -8,7 +8,7 @@ import {
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { readReport } from '../runner/report-file.js';
-import { count, describeFatalGaps, describeSilent } from '../runner/record-text.js';
+import { count, describeFatalGaps, describeSilent } from '../../record/record-text.js';
 import type { WholeReport } from './report.js';
 
 interface Baseline {

@@ -15,7 +15,7 @@ import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
 import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
-import { describeSilent, isFatal } from '../runner/record-text.js';
+import { describeSilent, isFatal } from '../../record/record-text.js';
 import { readDrillBaseline } from './baseline.js';
 import { FAILURES, planFailure } from './failures.js';
 import { explainLoss, observe, type ObservedRun } from './observed-run.js';

@@ -1,6 +1,6 @@
 import { printable, printableLines } from '../../core/text/printable-text.js';
 import type { LaterCalls } from '../../protocol/keyspan/drill.js';
-import { describeIgnored, formatRemark, listRemarks } from '../runner/record-text.js';
+import { describeIgnored, formatRemark, listRemarks } from '../../record/record-text.js';
 import { table } from '../../terminal/output.js';
 import { nameForJava } from '../runner/java-names.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';

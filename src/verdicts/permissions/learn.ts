@@ -9,7 +9,7 @@ import {
   nameUses,
   type LearnedPolicy,
   type NamedUse,
-} from './learned-policy.js';
+} from '../../record/learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import {
   formatCounts,

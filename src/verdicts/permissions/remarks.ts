@@ -10,7 +10,7 @@ import {
   listActions,
   type LearnedPolicy,
   type NamedUse,
-} from './learned-policy.js';
+} from '../../record/learned-policy.js';
 
 type Uses = readonly NamedUse[];
 

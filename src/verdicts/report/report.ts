@@ -17,11 +17,11 @@ import { isClean, judgeReport, readBaseline } from '../check/verdict.js';
 import { listKeyStatements, listUnknowns, reviewPolicy, section } from '../permissions/remarks.js';
 import { mergeRecords } from '../runner/merge-records.js';
 import { refuse } from '../runner/plan.js';
-import { formatRemark, listRemarks } from '../runner/record-text.js';
+import { formatRemark, listRemarks } from '../../record/record-text.js';
 import { clearReports } from '../runner/report-file.js';
 import { isCaller, selectCaller } from './one-caller.js';
-import { joinPermissions, readRecordFile, RECORD_SUFFIX } from './record-file.js';
-import { listUsedPolicies } from './used-policies.js';
+import { joinPermissions, readRecordFile, RECORD_SUFFIX } from '../../record/record-file.js';
+import { listUsedPolicies } from '../../record/used-policies.js';
 
 export interface ReportPlan extends Pick<CheckPlan, 'report' | 'junit' | 'baseline'> {
   /** the folder of `--reports`, or else a running installation */

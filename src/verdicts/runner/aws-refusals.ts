@@ -5,8 +5,8 @@ import type { Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { findSpecAndUsage } from '../../protocol/aws/kms-algorithms.js';
-import { formatAuditLine } from '../../reports/audit-line.js';
-import { explainEntry, isDenied, type DeniedEntry } from '../../reports/denials.js';
+import { formatAuditLine } from '../../terminal/audit-line.js';
+import { explainEntry, isDenied, type DeniedEntry } from '../../terminal/denials.js';
 
 const SHOWN_MAX = 5;
 const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;

@@ -9,10 +9,10 @@ import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
-import { formatCall, formatCaller, formatOutcome } from '../../reports/trace-text.js';
+import { formatCall, formatCaller, formatOutcome } from '../../terminal/trace-text.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
-import { UNANSWERED } from './record-text.js';
+import { UNANSWERED } from '../../record/record-text.js';
 import type { AttachedRun } from './runner.js';
 
 interface Installation {

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
-import { listOuterCommands } from '../../installation/home/record-folder.js';
+import { listOuterCommands } from '../../home/record-folder.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 
 /** The command with its arguments. */

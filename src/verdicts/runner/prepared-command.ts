@@ -6,7 +6,7 @@ import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
 import type { RunningInstallation } from '../../installation/joining.js';
-import { redirectVariables } from '../../installation/native/redirect-variables.js';
+import { redirectVariables } from '../../native-files/redirect-variables.js';
 import { planNesting, type InnerKind } from '../../installation/nesting.js';
 import { note } from '../../terminal/output.js';
 import { directoryFor } from './kept-logs.js';

@@ -10,8 +10,8 @@ import {
   listRegistrations,
   type OuterCommand,
   type Registration,
-} from '../../installation/home/record-folder.js';
-import { createTemporaryFolder } from '../../installation/home/temporary-folder.js';
+} from '../../home/record-folder.js';
+import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables.js';
 import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';

@@ -9,7 +9,7 @@ import { superviseChild, type ExitStatus } from '../../installation/child.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import { openSeed } from '../../installation/daemon-process.js';
 import { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
-import { listOuterCommands, type OuterCommand } from '../../installation/home/record-folder.js';
+import { listOuterCommands, type OuterCommand } from '../../home/record-folder.js';
 import { JoinedInstallation } from '../../installation/joining.js';
 import type { InnerKind } from '../../installation/nesting.js';
 import { OUTER_ROLE } from '../../installation/role-variables.js';

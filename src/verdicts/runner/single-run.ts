@@ -1,6 +1,6 @@
 // `keyspan run`, and what `keyspan check` has in common with it.
 import type { ExitStatus } from '../../installation/child.js';
-import { printClosingLine } from '../../reports/closing-line.js';
+import { printClosingLine } from '../../installation/closing-line.js';
 import { EXIT, note } from '../../terminal/output.js';
 import { describeAwsRefusals } from './aws-refusals.js';
 import { adviseOnCalls } from './call-advice.js';

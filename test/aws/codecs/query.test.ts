@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { queryFields, readQuery } from '../../../src/aws/codecs/query.js';
-import { formatXml, QUERY_XML } from '../../../src/aws/codecs/xml.js';
+import { formatXml, QUERY_XML } from '../../../src/core/text/xml.js';
 import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
 
 const body = (text: string): Uint8Array => Buffer.from(text);

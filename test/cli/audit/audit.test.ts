@@ -12,7 +12,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { serviceRecord } from '../../../src/audit/service-event.js';
 import type { ChainReport } from '../../../src/cli/audit/audit-chain.js';
-import { formatAuditLine } from '../../../src/reports/audit-line.js';
+import { formatAuditLine } from '../../../src/terminal/audit-line.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findHome, type Home } from '../../../src/core/system/home.js';
 import type { Outcome } from '../../support/daemon/command.js';

@@ -1,6 +1,6 @@
 // @module-tag aws-cli
 import { expect, test } from 'vitest';
-import { judgeCertificate } from '../../../src/cli/pkcs11/certificate-findings.js';
+import { judgeCertificate } from '../../../src/cli/clusters/certificate-findings.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { inShell } from '../../support/daemon/shell.js';

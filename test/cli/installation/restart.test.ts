@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
-import { lockRestart } from '../../../src/installation/home/restart-lock.js';
+import { lockRestart } from '../../../src/home/restart-lock.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { keyspan } from '../../support/daemon/command.js';

@@ -7,7 +7,7 @@ import {
   isJavaPath,
   type Tool,
 } from '../../../src/cli/pkcs11/configuration.js';
-import { applicationModule } from '../../../src/installation/native/own-module.js';
+import { applicationModule } from '../../../src/native-files/own-module.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';

@@ -6,10 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import {
-  formatSocketAddress,
-  clientModule,
-} from '../../../src/installation/native/client-module.js';
+import { formatSocketAddress, clientModule } from '../../../src/native-files/client-module.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';

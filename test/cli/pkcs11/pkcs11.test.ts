@@ -11,7 +11,7 @@ import {
   findClientModule,
   findModuleFile,
   refersToSocket,
-} from '../../../src/installation/native/client-module.js';
+} from '../../../src/native-files/client-module.js';
 import { pipeLocal } from '../../../src/cloudhsm-client/bridge/stdio.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { Duplex } from 'node:stream';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { readVariables } from '../../../src/installation/client-variables.js';
-import { formatTraceLine } from '../../../src/reports/trace-text.js';
+import { formatTraceLine } from '../../../src/terminal/trace-text.js';
 import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';

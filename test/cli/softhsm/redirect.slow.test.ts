@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { digest } from '../../../src/cloudhsm-client/installed-files.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
-import { provideArtifact } from '../../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { keyspan as cli } from '../../support/daemon/command.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';

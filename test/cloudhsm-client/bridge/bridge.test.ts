@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { writeClientFile } from '../../../src/cloudhsm-client/installed-files.js';
-import { provideArtifact } from '../../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 /** Stays alive without answering, as a bridge does while it starts on a busy machine. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { examineLibrary } from '../../../src/core/system/watched-library.js';
-import { provideArtifact } from '../../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 function write(content: string | Buffer): string {

@@ -3,10 +3,7 @@ import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
 import { diagnose } from '../../../src/cli/pkcs11/doctor.js';
-import {
-  formatSocketAddress,
-  applicationSocket,
-} from '../../../src/installation/native/client-module.js';
+import { formatSocketAddress, applicationSocket } from '../../../src/native-files/client-module.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 

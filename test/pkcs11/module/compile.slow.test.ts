@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { ARTIFACTS } from '../../../src/installation/native/artifacts.js';
-import { buildArtifact } from '../../../src/installation/native/build.js';
+import { ARTIFACTS } from '../../../src/native-files/artifacts.js';
+import { buildArtifact } from '../../../src/native-files/build.js';
 import { WERROR } from '../../support/pkcs11/p11-module.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { provideArtifact } from '../../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { keyspan } from '../../support/daemon/command.js';

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
-import { ARTIFACTS } from '../../../src/installation/native/artifacts.js';
+import { ARTIFACTS } from '../../../src/native-files/artifacts.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';

@@ -7,7 +7,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
-import { provideArtifact } from '../../../src/installation/native/lookup.js';
+import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findHome } from '../../../src/core/system/home.js';

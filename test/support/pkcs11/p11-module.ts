@@ -17,8 +17,8 @@ import {
   MODULE_FOLDER,
   WATCH_FOLDER,
   type Artifact,
-} from '../../../src/installation/native/artifacts.js';
-import { buildArtifact } from '../../../src/installation/native/build.js';
+} from '../../../src/native-files/artifacts.js';
+import { buildArtifact } from '../../../src/native-files/build.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
 /** The newest GCC that is known to have no warnings about the sources. */

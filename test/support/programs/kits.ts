@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { currentPlatform } from '../../../src/installation/native/platform.js';
+import { currentPlatform } from '../../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
 import { packRelease } from './release-files.js';

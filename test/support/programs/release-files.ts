@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { TOOL_LINES } from '../../../scripts/test-tools.mjs';
-import { currentPlatform } from '../../../src/installation/native/platform.js';
+import { currentPlatform } from '../../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
 import { linkPrograms } from '../runner/declared-programs.js';

@@ -19,7 +19,7 @@ export const PLACES = [
   'test/daemon/kms-endpoints',
   'test/daemon/xks/',
   'test/hsm-users/',
-  'test/installation/native/home-module',
+  'test/native-files/home-module',
   'test/pkcs11/',
   'test/websocket/',
 ];

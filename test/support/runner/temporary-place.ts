@@ -17,7 +17,7 @@ export const DISK_TESTS = [
   'test/core/system/',
   'test/faults/token-files.',
   'test/hsm/main.',
-  'test/installation/home/home-contents.',
+  'test/home/home-contents.',
   'test/store/',
   'test/token/crash.',
   'test/token/keys/files-fingerprint.',

@@ -13,6 +13,9 @@ export interface ImportRule {
   readonly packages: readonly string[];
 }
 
+/** The rules of the folders that each kind of process loads, and of those that are `shared`. */
+export type ImportRulesByProcess = Readonly<Record<string, Readonly<Record<string, ImportRule>>>>;
+
 /** Reads every file below `folders`. */
 export function readFiles(root: string, folders: readonly string[]): SourceFile[] {
   return folders.flatMap((folder) =>
@@ -84,6 +87,16 @@ export function importRuleViolations(
           : [own, ...rule.ours].includes(findOwner(target));
       return allowed ? [] : [`${path}: ${specifier}`];
     });
+  });
+}
+
+/** Finds rules that let a folder import one that is neither shared nor of its own process. */
+export function crossings(processes: ImportRulesByProcess): string[] {
+  return Object.values(processes).flatMap((rules) => {
+    const allowed = { ...processes['shared'], ...rules };
+    return Object.entries(rules).flatMap(([folder, { ours }]) =>
+      ours.filter((other) => !(other in allowed)).map((other) => `${folder}: ${other}`),
+    );
   });
 }
 

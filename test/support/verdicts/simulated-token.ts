@@ -1,4 +1,4 @@
-import { AftermathLog } from '../../../src/verdicts/recorder/aftermath.js';
+import { AftermathLog } from '../../../src/recorder/aftermath.js';
 import type { FAILURES } from './server-designs.js';
 
 interface Failure {

@@ -1,6 +1,6 @@
 import type { KeyStoreId } from '../../../src/core/ids.js';
 import type { KeyStore, ProxyLocation } from '../../../src/core/key-stores/connector.js';
-import { AllowedAddresses } from '../../../src/aws/xks/client/allowed-addresses.js';
+import { AllowedAddresses } from '../../../src/xks/allowed-addresses.js';
 import {
   ExternalKeyStores,
   type ExternalKeyStoresOptions,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { judgeRecovery } from '../../../src/verdicts/drill/recovery.js';
-import { AftermathLog } from '../../../src/verdicts/recorder/aftermath.js';
+import { AftermathLog } from '../../../src/recorder/aftermath.js';
 
 // The calls are another thread's. One with a ! gets CKR_USER_NOT_LOGGED_IN.
 test.each([

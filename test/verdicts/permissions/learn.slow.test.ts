@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { LearnedPolicy } from '../../../src/verdicts/permissions/learned-policy.js';
+import type { LearnedPolicy } from '../../../src/record/learned-policy.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import {
   allow,

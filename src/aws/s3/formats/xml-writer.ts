@@ -1,6 +1,6 @@
-import { formatXml, REST_XML, type XmlValue } from '../../codecs/xml.js';
+import { formatXml, REST_XML, type XmlValue } from '../../../core/text/xml.js';
 
-export { UNWRAPPED, type XmlFields, type XmlValue } from '../../codecs/xml.js';
+export { UNWRAPPED, type XmlFields, type XmlValue } from '../../../core/text/xml.js';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
 

@@ -1,6 +1,6 @@
 import { KeyspanError, type ErrorCode } from '../../../core/errors.js';
 import type { ConnectionErrorCode } from '../../../core/key-stores/connection-failure.js';
-import { XksFailure, type XksFault } from './failure.js';
+import { XksFailure, type XksFault } from '../../../xks/failure.js';
 
 /** What KMS returns when a proxy fails. */
 interface Consequence {

@@ -13,16 +13,16 @@ import type {
 import type { FindService } from '../../../core/key-stores/endpoint-service.js';
 import type { Logger } from '../../../core/logs/log.js';
 import type { Vault, VaultDirectory } from '../../../core/vault.js';
-import type { XksResponses } from '../messages/responses.js';
+import type { XksResponses } from '../../../xks/responses.js';
 import type { Store } from '../../../store/store.js';
 import { connectionError, toException } from './exceptions.js';
 import { DisconnectedVault } from './disconnected-vault.js';
 import { ExternalKeys } from './external-keys.js';
 import { ExternalVault } from './external-vault.js';
-import { XksFailure } from './failure.js';
+import { XksFailure } from '../../../xks/failure.js';
 import { HealthWatch } from './health-watch.js';
 import { getHostName, isPrivate, requireService, requireUnshared } from './private-link.js';
-import { ProxyClient, type ProxySettings } from './proxy-client.js';
+import { ProxyClient, type ProxySettings } from '../../../xks/proxy-client.js';
 
 export interface ExternalKeyStoresOptions {
   readonly store: Store;

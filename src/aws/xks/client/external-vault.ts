@@ -19,14 +19,14 @@ import {
   type Vault,
   type VaultKeyKind,
 } from '../../../core/vault.js';
-import { integrityValue } from '../messages/integrity.js';
-import type { XksRequests } from '../messages/requests.js';
+import { integrityValue } from '../../../xks/integrity.js';
+import type { XksRequests } from '../../../xks/requests.js';
 import type { DisconnectedVaultParts } from './disconnected-vault.js';
 import { wrongPlaintext, toException } from './exceptions.js';
 import type { ExternalKey } from './external-keys.js';
-import { XksFailure } from './failure.js';
+import { XksFailure } from '../../../xks/failure.js';
 import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
-import type { ProxyClient } from './proxy-client.js';
+import type { ProxyClient } from '../../../xks/proxy-client.js';
 
 interface ExternalVaultParts extends DisconnectedVaultParts {
   readonly region: string;

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/logs/log.js';
-import type { XksResponses } from '../messages/responses.js';
-import { XksFailure } from './failure.js';
+import type { XksResponses } from '../../../xks/responses.js';
+import { XksFailure } from '../../../xks/failure.js';
 
 /** Periodically checks the health of a connected proxy, and logs each change. */
 export class HealthWatch implements Disposable {

@@ -1,6 +1,6 @@
 import { isKeyspanError, type ErrorCode } from '../../../core/errors.js';
 import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
-import type { XksErrorName } from '../messages/errors.js';
+import type { XksErrorName } from '../../../xks/errors.js';
 
 /** An error as the XKS proxy API reports it. */
 export class XksRefusal extends Error {

@@ -9,8 +9,8 @@ import { HTTP_TIMEOUTS, limitPipelining } from '../../../core/system/http-limits
 import type { Logger } from '../../../core/logs/log.js';
 import { closeHttp, listen, originAt } from '../../../core/system/server.js';
 import { TurnScheduler } from '../../../core/tasks/turn-scheduler.js';
-import { writeXksBody } from '../messages/body.js';
-import { XKS_ERRORS } from '../messages/errors.js';
+import { writeXksBody } from '../../../xks/body.js';
+import { XKS_ERRORS } from '../../../xks/errors.js';
 import { readBody } from '../../endpoint/request-body.js';
 import { toXksRefusal, type XksRefusal } from './failure.js';
 import type { XksProxy } from './proxy.js';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../../../src/core/logs/log.js';
-import type { XksResponses } from '../../../../src/aws/xks/messages/responses.js';
-import { XksFailure } from '../../../../src/aws/xks/client/failure.js';
+import type { XksResponses } from '../../../../src/xks/responses.js';
+import { XksFailure } from '../../../../src/xks/failure.js';
 import { HealthWatch } from '../../../../src/aws/xks/client/health-watch.js';
 import { eventually } from '../../../support/daemon/daemon-fixture.js';
 

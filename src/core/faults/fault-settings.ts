@@ -1,0 +1,77 @@
+import { APPLICATION, isPkcs11Call, type ApplicationRule } from './application-faults.js';
+import { KeyspanError } from '../errors.js';
+import type { FaultAction, FaultRule } from './fault-rules.js';
+
+/** Where a fault strikes, and which of the four actions it takes. */
+export interface FaultSettings {
+  /** an HSM, `next` for the next one that starts, or `daemon` */
+  readonly hsm?: string;
+  /** with `hsm`: one of its operations; by default any */
+  readonly operation?: string;
+  /** an application's PKCS #11 function, such as `C_Sign` */
+  readonly call?: string;
+  /** an application's AWS action, such as `kms:Decrypt` */
+  readonly action?: string;
+  readonly when: 'before' | 'after';
+  readonly nth: number;
+  readonly times: number;
+  /** milliseconds */
+  readonly delay?: number;
+  /** a CKR name, or with `action` an error code of its service */
+  readonly error?: string;
+  readonly drop?: boolean;
+  readonly crash?: boolean;
+}
+
+/**
+ * Converts the options to a fault action. Exactly one of the four must be given.
+ * @throws KeyspanError KeyspanUsage
+ */
+function parseFaultAction({ delay, error, drop, crash }: FaultSettings): FaultAction {
+  const actions: FaultAction[] = [];
+  if (delay !== undefined) actions.push({ do: 'delay', ms: delay });
+  if (error !== undefined) actions.push({ do: 'error', ckr: error });
+  if (drop) actions.push({ do: 'drop' });
+  if (crash) actions.push({ do: 'crash' });
+  const [action] = actions;
+  if (action && actions.length === 1) return action;
+  return refuse('Give exactly one of --delay, --error, --drop and --crash.');
+}
+
+export function refuse(message: string): never {
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+/**
+ * Converts the options to a rule and its place.
+ * @param resolve finds the id of an HSM
+ * @throws KeyspanError KeyspanUsage
+ */
+export async function buildFault(
+  settings: FaultSettings,
+  resolve: (name: string) => Promise<string>,
+): Promise<{ hsm: string; rule: FaultRule | ApplicationRule }> {
+  const { hsm, call, action, operation = '*', when, nth, times } = settings;
+  if ([hsm, call, action].filter((target) => target !== undefined).length !== 1) {
+    refuse('Give exactly one of --call, --action and --hsm.');
+  }
+  const rule = { operation, when, nth, times, action: parseFaultAction(settings) };
+  if (hsm === undefined) return { hsm: APPLICATION, rule: toApplicationRule(rule, settings) };
+  return { hsm: hsm === 'next' || hsm === 'daemon' ? hsm : await resolve(hsm), rule };
+}
+
+function toApplicationRule(rule: FaultRule, settings: FaultSettings): ApplicationRule {
+  const { call, action: given = '' } = settings;
+  const operation = call ?? given;
+  if (isPkcs11Call(operation) !== (call !== undefined)) {
+    refuse('--call takes a function such as C_Sign, and --action an action such as kms:Decrypt.');
+  }
+  if (settings.operation !== undefined) refuse('--operation needs --hsm.');
+  const { action } = rule;
+  if (action.do === 'crash') refuse('--crash needs --hsm.');
+  return {
+    ...rule,
+    operation,
+    action: 'ckr' in action ? { do: 'error', code: action.ckr } : action,
+  };
+}

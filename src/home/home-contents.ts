@@ -1,0 +1,151 @@
+import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { tryOr } from '../core/fallback.js';
+import type { Home } from '../core/system/home.js';
+import { pause } from '../core/deadline.js';
+import { isBackupId, isHsmId } from '../core/ids.js';
+import { readIdentity } from '../core/system/process-identity.js';
+
+/**
+ * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's
+ * folders may also contain the user's files.
+ */
+type Names = (name: string) => boolean;
+
+const matching =
+  (pattern: RegExp): Names =>
+  (name) =>
+    pattern.test(name);
+const stem = (name: string): string => name.slice(0, name.indexOf('.'));
+const CERTIFICATE =
+  /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
+const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json|copied-records)$/;
+/** The folders with the client certificates of `--as`, and their drafts. */
+const ROLE_FOLDER = /^AKIAKEYSPAN\d{12}\w+(-[A-Za-z0-9]{6})?$/;
+const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
+/** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
+const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
+const AUDIT = /^audit(\.\d+)?\.jsonl$/;
+const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
+const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
+
+const LOGS = 'logs';
+const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
+  ['secrets', (name) => SECRET.test(name) || ROLE_FOLDER.test(name)],
+  ['public', (name) => [CERTIFICATE, ADDRESSES, CLIENT].some((names) => names.test(name))],
+  ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
+  // these are folders
+  ['hsms', isHsmId],
+  ['objects', matching(/^[0-9a-f]{32}$/)],
+  ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
+  ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],
+  [LOGS, (name) => LOG.test(name) && (stem(name) === 'daemon' || isHsmId(stem(name)))],
+]);
+
+const OWN_FILES =
+  /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
+const RESTART_FILES = /^(last-start\.json|restart\.lock(\.[0-9a-f]{12})?)$/;
+const MACHINE_FILE = /^machine\.json(\.new)?$/;
+
+/**
+ * Files that do not make a folder count as in use, because an empty disk, version control or a file
+ * manager creates them.
+ */
+const IGNORED = new Set(['lost+found', '.gitignore', '.gitkeep', '.keep', '.DS_Store']);
+
+/** Whether the folder contains a Keyspan installation. */
+export function isHome(home: Home): boolean {
+  return (
+    exists(home.installationKey) ||
+    exists(join(home.store, 'store.db')) ||
+    readIdentity(home.ephemeralMark) !== undefined
+  );
+}
+
+/**
+ * How long a starting daemon may take to replace the marker file of a killed one, in milliseconds.
+ */
+const MARK_CHANGE_MS = 500;
+
+/**
+ * Whether the folder contains a persistent installation, which an ephemeral one must not delete.
+ */
+export async function isPermanent(home: Home): Promise<boolean> {
+  const isUnmarked = (): boolean => exists(home.store) && !exists(home.ephemeralMark);
+  if (!isUnmarked()) return false;
+  if (!exists(join(home.store, 'store.db'))) await pause(MARK_CHANGE_MS);
+  return isUnmarked();
+}
+
+/** The entries that prevent a folder from becoming a home. Empty for a home or an empty folder. */
+export function listUnrelatedEntries(home: Home): string[] {
+  if (exists(home.config) || isHome(home)) return [];
+  return list(home.root).filter((name) => {
+    const names = FOLDERS.get(name);
+    if (names) return !isFolder(join(home.root, name)) || !list(join(home.root, name)).every(names);
+    return !IGNORED.has(name) && !isOwnFile(home, name);
+  });
+}
+
+/**
+ * Removes an installation except for its logs, which are already open in the process that starts
+ * the next one.
+ */
+export function removeState(home: Home): void {
+  for (const [folder, names] of FOLDERS) {
+    if (folder !== LOGS) clear(join(home.root, folder), names);
+  }
+}
+
+/**
+ * Removes the installation, and its folder unless it holds other files.
+ * @returns the names of what is left
+ */
+export function removeHome(home: Home): string[] {
+  if (exists(home.machine)) unlinkShared(home);
+  for (const [folder, names] of FOLDERS) clear(join(home.root, folder), names);
+  for (const name of list(home.root)) {
+    if (isOwnFile(home, name)) rmSync(join(home.root, name));
+  }
+  removeEmpty(home.root);
+  return list(home.root);
+}
+
+/** The folders that are links into the shared directory if a home is one of several machines. */
+export const SHARED_FOLDERS = ['backups', 'objects'] as const;
+
+/** Their files belong to the other machines too. */
+function unlinkShared(home: Home): void {
+  for (const folder of SHARED_FOLDERS.map((name) => join(home.root, name))) {
+    if (lstatSync(folder, { throwIfNoEntry: false })?.isSymbolicLink()) unlinkSync(folder);
+  }
+}
+
+const isOwnFile = (home: Home, name: string): boolean =>
+  [OWN_FILES, RESTART_FILES, MACHINE_FILE].some((names) => names.test(name)) &&
+  !isFolder(join(home.root, name));
+
+function clear(folder: string, names: Names): void {
+  for (const name of list(folder).filter(names)) {
+    rmSync(join(folder, name), { recursive: true, force: true });
+  }
+  removeEmpty(folder);
+}
+
+/** Removes a folder, unless it is not empty or is a symlink or mount point. */
+function removeEmpty(folder: string): void {
+  try {
+    rmdirSync(folder);
+  } catch {
+    // not empty, or not removable
+  }
+}
+
+function list(folder: string): string[] {
+  return tryOr(() => readdirSync(folder), []);
+}
+
+const isFolder = (path: string): boolean =>
+  statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+
+const exists = (path: string): boolean => tryOr(() => lstatSync(path), undefined) !== undefined;

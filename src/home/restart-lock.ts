@@ -1,0 +1,60 @@
+import { createHash } from 'node:crypto';
+import { lstatSync, rmSync } from 'node:fs';
+import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
+import { KeyspanError } from '../core/errors.js';
+import { createExclusively } from '../core/system/exclusive-file.js';
+import type { Home } from '../core/system/home.js';
+import { findRunning, ownIdentity, readIdentity } from '../core/system/process-identity.js';
+import { withFile } from '../core/text/input-file.js';
+
+const POLL_MS = 100;
+
+/** Makes other restarts and `down` wait, so that they do not act between the stop and the start. */
+export async function lockRestart(home: Home, timeoutMs: number): Promise<Disposable> {
+  const path = home.restartLock;
+  const deadline = deadlineIn(timeoutMs);
+  while (!withFile(path, 'written', () => tryLock(home, path))) {
+    await waitForRestart(home, deadline);
+    if (hasPassed(deadline)) {
+      const message = 'Another process is still restarting the installation. Try again later.';
+      throw new KeyspanError('KeyspanRefused', message);
+    }
+    await pause(POLL_MS);
+  }
+  return { [Symbol.dispose]: () => rmSync(path, { force: true }) };
+}
+
+/**
+ * Takes a lock that is free, or whose owner was killed. Removing such a stale lock needs a second
+ * lock, or else the slower of two processes would remove the new lock of the faster one.
+ */
+function tryLock(home: Home, path: string): boolean {
+  const stale = identifyFile(path);
+  if (stale !== undefined) {
+    const suffix = createHash('sha256').update(stale).digest('hex').slice(0, 12);
+    const guard = `${home.restartLock}.${suffix}`;
+    if (findRunning(path) || !tryLock(home, guard)) return false;
+    if (identifyFile(path) === stale) rmSync(path);
+    rmSync(guard);
+  }
+  return createExclusively(path, JSON.stringify({ v: 1, ...ownIdentity() }));
+}
+
+/** Tells a lock from a later one at the same path, which may reuse its inode. */
+function identifyFile(path: string): string | undefined {
+  const file = lstatSync(path, { throwIfNoEntry: false });
+  return file && JSON.stringify([file.ino, file.mtimeMs, readIdentity(path)]);
+}
+
+/** @throws KeyspanError KeyspanRefused if a restart is still in progress at the deadline */
+export async function waitForRestart(home: Home, deadline: Deadline): Promise<void> {
+  for (;;) {
+    const owner = findRunning(home.restartLock);
+    if (!owner) return;
+    if (hasPassed(deadline)) {
+      const message = `Process ${owner.pid} is still restarting the installation. Try again later.`;
+      throw new KeyspanError('KeyspanRefused', message);
+    }
+    await pause(POLL_MS);
+  }
+}

@@ -1,0 +1,48 @@
+import { lstatSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { tryOr } from '../core/fallback.js';
+import { findHome, ownUserId } from '../core/system/home.js';
+import { hasEnded, readIdentity } from '../core/system/process-identity.js';
+import { FileError } from '../core/text/input-file.js';
+
+const PREFIX = 'keyspan-run-';
+const OWNER = new RegExp(String.raw`^${PREFIX}(\d+)-(?:(\d+)-)?\w{6}$`);
+/** Folders from releases up to 0.2.0 name no owner, and count as abandoned at this age. */
+const ABANDONED_MS = 3_600_000;
+
+/** Containers can share a temporary directory, but cannot see each other's processes. */
+const findPidNamespace = (): string => String(tryOr(() => statSync('/proc/self/ns/pid').ino, 0));
+
+/**
+ * Creates a private folder. Its name has this process's id, so there is no moment at which a kill
+ * leaves a folder whose owner is unknown.
+ * @throws FileError when the temporary directory cannot be used
+ */
+export function createTemporaryFolder(): string {
+  const place = tmpdir();
+  try {
+    return mkdtempSync(join(place, `${PREFIX}${process.pid}-${findPidNamespace()}-`));
+  } catch (error) {
+    throw new FileError(place, 'written', (error as NodeJS.ErrnoException).code ?? '', error);
+  }
+}
+
+/** This user's temporary folders that killed processes have left. */
+export const findAbandonedFolders = (): string[] =>
+  readdirSync(tmpdir())
+    .filter((name) => name.startsWith(PREFIX))
+    .map((name) => join(tmpdir(), name))
+    .filter(isAbandoned);
+
+/** A home belongs to its daemon once the daemon has marked it. The mark is removed last. */
+function isAbandoned(path: string): boolean {
+  const status = lstatSync(path, { throwIfNoEntry: false });
+  if (!status?.isDirectory() || status.uid !== ownUserId()) return false;
+  const [, owner, namespace] = OWNER.exec(basename(path)) ?? [];
+  if (namespace !== undefined && namespace !== findPidNamespace()) return false;
+  const mark = readIdentity(findHome(path).ephemeralMark);
+  if (mark) return hasEnded(mark);
+  if (owner !== undefined) return hasEnded({ pid: Number(owner), startedAt: '' });
+  return Date.now() - status.mtimeMs > ABANDONED_MS;
+}

@@ -1,0 +1,46 @@
+import type { ApiCallEvent } from '../audit/api-call.js';
+import { LIMITS } from '../core/limits.js';
+import { DIRECT_USER_AGENT, SET_UP_USER_AGENT } from '../protocol/keyspan/key-actions.js';
+import type { CallerCounts } from '../protocol/keyspan/record.js';
+
+export const nameAction = ({ service, action }: ApiCallEvent): string => `${service}:${action}`;
+
+/** The endpoints through which Keyspan calls KMS itself. */
+export const INTERNAL: ReadonlySet<string> = new Set(['seed', 's3', 'load']);
+
+/** Whether a request comes from one of Keyspan's set-up commands, or from a hook. */
+export const isSetUp = ({ door, caller: { origin } }: ApiCallEvent): boolean =>
+  door === 'operator'
+    ? origin?.userAgent !== DIRECT_USER_AGENT
+    : origin?.userAgent === SET_UP_USER_AGENT || origin?.isSetUp === true;
+
+export const isDenied = ({ code, message }: ApiCallEvent): boolean =>
+  code !== undefined &&
+  /AccessDenied|UnauthorizedOperation/.test(code) &&
+  !message?.startsWith('injected by');
+
+/** Once a list is full, all new names share one entry. */
+export const findPlace = (list: ReadonlyMap<string, unknown>, name: string): string =>
+  list.has(name) || list.size < LIMITS.record_entries_max ? name : 'others';
+
+/** Counts requests by caller and action. All unknown actions of a service share one name. */
+export class CallerCounter {
+  /** the number of pairs of a caller and an action */
+  size = 0;
+  readonly #callers = new Map<string, Record<string, number>>();
+
+  get counts(): CallerCounts {
+    return Object.fromEntries(this.#callers);
+  }
+
+  add(event: ApiCallEvent): void {
+    const [caller, action] = [
+      findPlace(this.#callers, event.caller.principal.arn),
+      nameAction(event),
+    ];
+    const counts = this.#callers.get(caller) ?? {};
+    if (counts[action] === undefined) this.size += 1;
+    counts[action] = (counts[action] ?? 0) + 1;
+    this.#callers.set(caller, counts);
+  }
+}

@@ -1,0 +1,27 @@
+import { LIMITS } from '../core/limits.js';
+import type { ProgramSelection } from '../protocol/keyspan/record.js';
+
+/** `--program`, which limits a record to the programs under test. */
+export class ProgramFilter {
+  readonly #wanted: readonly string[];
+  readonly #silent: Set<string>;
+  readonly #ignored = new Set<string>();
+
+  constructor(wanted: readonly string[]) {
+    this.#wanted = wanted;
+    this.#silent = new Set(wanted);
+  }
+
+  get selection(): ProgramSelection {
+    return { silent: [...this.#silent], ignored: [...this.#ignored] };
+  }
+
+  /** Notes that a program has made a call, and says whether that call counts. */
+  admits(name = 'unknown'): boolean {
+    // servers give their workers titles such as "nginx: worker process"
+    const match = this.#wanted.find((one) => name === one || name.startsWith(`${one}:`));
+    if (match !== undefined) this.#silent.delete(match);
+    else if (this.#ignored.size < LIMITS.p11_check_names_max) this.#ignored.add(name);
+    return match !== undefined;
+  }
+}

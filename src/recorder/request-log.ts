@@ -1,0 +1,167 @@
+import type { ApiCallEvent } from '../audit/api-call.js';
+import type { BreachEvent, CallWatcher } from '../audit/events.js';
+import { UNSIGNED } from '../auth/callers/caller-keys.js';
+import { SEED_ACTION, type RuleBreach } from '../core/call.js';
+import { sum, sumCounts } from '../core/counts.js';
+import type { ClientSocket } from '../core/faults/application-faults.js';
+import { LIMITS } from '../core/limits.js';
+import { BoundedMap } from '../core/memo.js';
+import { FindingList } from '../pkcs11/check/finding-list.js';
+import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
+import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
+import type { Denial, Gap } from '../protocol/keyspan/record.js';
+import type {
+  CheckedRequest,
+  RequestFinding,
+  RequestReport,
+} from '../protocol/keyspan/request-check.js';
+import type { RunningTests } from './running-tests.js';
+import {
+  CallerCounter,
+  findPlace,
+  INTERNAL,
+  isDenied,
+  isSetUp,
+  nameAction,
+} from './caller-counts.js';
+import type { ProgramFilter } from './program-filter.js';
+import { findUncertainties } from './request-rules.js';
+import { findSocketOwner } from './socket-owner.js';
+
+/** The actions that change what no snapshot restores. */
+const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
+
+/** A request that is still running after this many others is checked after all. */
+const IGNORED_MAX = 10_000;
+
+/** The part of a record that is about AWS requests. */
+export class RequestLog implements CallWatcher {
+  hasLastingChange = false;
+  readonly #tests: RunningTests;
+  readonly #programs: ProgramFilter | undefined;
+  readonly #findings = new FindingList<RequestFinding>();
+  readonly #callers = new CallerCounter();
+  /** the ids of the newest requests of the programs that `--program` leaves out */
+  readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
+  readonly #denials = new Map<string, Denial>();
+  readonly #unserved = new Map<string, number>();
+  readonly #callersOfFindings = new Map<string, string[]>();
+  #hasEvidence = false;
+  #failed = 0;
+  #setUp = 0;
+
+  constructor(tests: RunningTests, programs: ProgramFilter | undefined) {
+    this.#tests = tests;
+    this.#programs = programs;
+  }
+
+  get report(): RequestReport {
+    const callers = this.#callers.counts;
+    const actions = sumCounts(Object.values(callers));
+    const requests = sum(Object.values(actions));
+    const counts = { requests, failedRequests: this.#failed, setUpRequests: this.#setUp };
+    return { ...counts, actions, callers, ...this.#findings.content };
+  }
+
+  /** grows whenever the record gains more than a count */
+  get size(): number {
+    const entries = this.#findings.size + this.#callers.size + this.#denials.size;
+    return entries + this.#unserved.size + Number(this.#hasEvidence);
+  }
+
+  get callersOfFindings(): Record<string, string[]> {
+    return Object.fromEntries(this.#callersOfFindings);
+  }
+
+  get denials(): Denial[] {
+    return [...this.#denials.values()];
+  }
+
+  get gaps(): Gap[] {
+    return [...this.#unserved].map(([subject, count]) => ({
+      kind: 'unserved-request',
+      subject,
+      count,
+    }));
+  }
+
+  noteArrival(requestId: string, socket: ClientSocket): void {
+    if (this.#programs && !this.#programs.admits(findSocketOwner(socket)?.programName))
+      this.#ignored.set(requestId, true);
+  }
+
+  noteRequest(event: ApiCallEvent): void {
+    this.hasLastingChange ||= !event.isReadOnly && LASTING.test(nameAction(event));
+    if (this.#isSelected(event)) this.#list(event);
+  }
+
+  noteUnserved(requestId: string, name: string): void {
+    if (this.#ignored.has(requestId)) return;
+    const subject = findPlace(this.#unserved, name);
+    this.#unserved.set(subject, (this.#unserved.get(subject) ?? 0) + 1);
+  }
+
+  noteBreach({ breach, action, ...request }: BreachEvent): void {
+    if (this.#ignored.has(request.requestId)) return;
+    this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
+  }
+
+  #isSelected({ door, requestId, caller, code }: ApiCallEvent): boolean {
+    // a health check or a browser has asked for a path that Keyspan lacks
+    if (code === 'NoSuchBucket' && (caller.credentials?.accessKeyId ?? UNSIGNED) === UNSIGNED)
+      return false;
+    // ReplicateKey, for example, has a second record in the other region
+    if (caller.origin?.viaService === 'kms') return false;
+    // Keyspan's own commands do not arrive over the network
+    if (door === 'operator') return this.#programs?.admits('keyspan') ?? true;
+    return !this.#ignored.has(requestId);
+  }
+
+  #list(event: ApiCallEvent): void {
+    const { requestId, resource, breaches = [] } = event;
+    const { arn: caller, account } = event.caller.principal;
+    const name = nameAction(event);
+    if (!INTERNAL.has(event.door)) {
+      this.#callers.add(event);
+      if (isSetUp(event)) this.#setUp += 1;
+      else this.#hasEvidence = true;
+      if (isDenied(event)) this.#addDenial(event);
+      if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
+    }
+    const uncertainties = event.code === undefined ? findUncertainties(event) : [];
+    for (const breach of [...breaches, ...uncertainties]) {
+      const test = this.#tests.findNameByAccount(account);
+      this.#add(breach, { function: name, caller, resource, requestId, test });
+    }
+  }
+
+  #addDenial(event: ApiCallEvent): void {
+    const { resource, denial, message = '' } = event;
+    const [action, caller] = [nameAction(event), event.caller.principal.arn];
+    const place = findPlace(this.#denials, `${action} ${caller}`);
+    const reason = (denial as DenialExplanation | undefined)?.reason ?? message;
+    const known = this.#denials.get(place) ?? { action, caller, resource, reason, count: 0 };
+    this.#denials.set(place, { ...known, count: known.count + 1 });
+  }
+
+  #add(breach: RuleBreach, request: Omit<CheckedRequest, 'time'>): void {
+    const rule = breach.rule as AwsRuleId;
+    const {
+      kind,
+      subject,
+      outcome = 'refused',
+      reason,
+      advice,
+    } = { ...AWS_RULES[rule], ...breach };
+    this.#findings.add({ subject, outcome }, () => {
+      // a seed's policies concern every caller
+      if (request.function !== SEED_ACTION) this.#callersOfFindings.set(subject, []);
+      const test = request.test?.slice(0, LIMITS.p11_check_test_name_max_chars);
+      const firstCall = { time: new Date().toISOString(), ...request, test };
+      return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+    });
+    const callers = this.#callersOfFindings.get(subject);
+    const hasRoom = callers && callers.length < LIMITS.record_entries_max;
+    if (hasRoom && !callers.includes(request.caller)) callers.push(request.caller);
+  }
+}

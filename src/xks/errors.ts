@@ -1,0 +1,43 @@
+import { accept, open, optional, text, type Infer } from '../protocol/schema.js';
+import { XKS_BOUNDS } from '../core/key-stores/xks-bounds.js';
+
+/** The errors of the XKS proxy API, with their HTTP status. */
+export const XKS_ERRORS = {
+  ValidationException: 400,
+  InvalidStateException: 400,
+  InvalidCiphertextException: 400,
+  InvalidKeyUsageException: 400,
+  AuthenticationFailedException: 401,
+  AccessDeniedException: 403,
+  KeyNotFoundException: 404,
+  InvalidUriPathException: 404,
+  ThrottlingException: 429,
+  InternalException: 500,
+  UnsupportedOperationException: 501,
+  DependencyTimeoutException: 503,
+} as const;
+
+export type XksErrorName = keyof typeof XKS_ERRORS;
+
+/** The body of an error response. */
+export interface XksErrorResponse {
+  readonly errorName: XksErrorName;
+  /** printable ASCII */
+  readonly errorMessage?: string | undefined;
+}
+
+const errorResponse = open({
+  errorName: text({ max: 128 }),
+  errorMessage: optional(
+    text({ min: 0, max: XKS_BOUNDS.message_chars, pattern: /^[\u0020-\u007e]*$/ }),
+  ),
+});
+
+const isErrorName = (name: string): name is XksErrorName => Object.hasOwn(XKS_ERRORS, name);
+
+/** @returns `undefined` if the response is malformed or names no error of this API */
+export function readXksError(value: unknown): XksErrorResponse | undefined {
+  const response: Infer<typeof errorResponse> | undefined = accept(errorResponse, value);
+  if (!response || !isErrorName(response.errorName)) return undefined;
+  return { errorName: response.errorName, errorMessage: response.errorMessage };
+}

@@ -1,0 +1,242 @@
+import type { IncomingMessage } from 'node:http';
+import { Agent, request as httpsRequest } from 'node:https';
+import type { Socket } from 'node:net';
+import {
+  createSecureContext,
+  rootCertificates,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls';
+import { remainingMs, type Deadline } from '../core/deadline.js';
+import { LIMITS } from '../core/limits.js';
+import type { AllowedAddresses } from './allowed-addresses.js';
+import { XksFailure, type ConnectionFault } from './failure.js';
+
+/**
+ * A proxy must support at least one of these ciphers ("API content type"). The names are OpenSSL's.
+ */
+const CIPHERS = [
+  'TLS_AES_256_GCM_SHA384',
+  'TLS_CHACHA20_POLY1305_SHA256',
+  'ECDHE-RSA-AES256-GCM-SHA384',
+  'ECDHE-ECDSA-AES256-GCM-SHA384',
+].join(':');
+
+/** How KMS connects to proxies. */
+export interface ConnectionSettings {
+  readonly addresses: AllowedAddresses;
+  /** `HOST` or `HOST:PORT` to connect to; the certificate must still name the endpoint */
+  readonly target?: string | undefined;
+  /** PEM: CAs to trust in addition to the public ones */
+  readonly ca?: string | undefined;
+  /** PEM: presented to a proxy that requests a client certificate */
+  readonly identity?: { readonly cert: string; readonly key: string } | undefined;
+}
+
+export interface HttpRequest {
+  readonly method: string;
+  /** the path, sent unchanged */
+  readonly target: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  readonly type: string | undefined;
+  readonly body: Buffer;
+}
+
+let last: (Omit<ConnectionSettings, 'addresses'> & { readonly context: SecureContext }) | undefined;
+
+/** A daemon's connections share one TLS context, because loading all CAs blocks it for 30 ms. */
+function getSecureContext({ ca, identity }: ConnectionSettings): SecureContext {
+  if (last && last.ca === ca && last.identity === identity) return last.context;
+  const context = createSecureContext({
+    minVersion: 'TLSv1.2',
+    ciphers: CIPHERS,
+    ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
+    ...identity,
+  });
+  last = { ca, identity, context };
+  return context;
+}
+
+/**
+ * Keep-alive HTTPS connections to one proxy. Each request finishes by its deadline, and responses
+ * are limited in size. Redirects are not followed.
+ */
+export class HttpsConnection implements Disposable {
+  /** the Host header */
+  readonly host: string;
+  /** where to connect */
+  readonly #url: URL;
+  readonly #agent: Agent;
+  readonly #addresses: AllowedAddresses;
+  #established = 0;
+
+  /**
+   * @param endpoint for example `https://localhost:8443`
+   * @throws XksFailure for an invalid host name or port
+   */
+  constructor(endpoint: string, settings: ConnectionSettings) {
+    const { addresses, target } = settings;
+    if (!URL.canParse(endpoint))
+      throw new XksFailure('Unreachable', `${endpoint} is not a valid URL`);
+    this.#url = new URL(endpoint);
+    this.host = this.#url.host;
+    // Node takes the name for TLS from the Host header
+    if (target !== undefined) this.#url.host = target;
+    this.#addresses = addresses;
+    this.#agent = new Agent({
+      keepAlive: true,
+      maxSockets: LIMITS.key_store_connecting_max,
+      timeout: LIMITS.key_store_idle_ms,
+      lookup: addresses.lookup,
+      secureContext: getSecureContext(settings),
+    });
+  }
+
+  /** @throws XksFailure */
+  async send(request: HttpRequest, deadline: Deadline): Promise<HttpResponse> {
+    this.#addresses.requireHost(this.#hostname);
+    const first = await this.#attempt(request, deadline);
+    if (first !== 'stale') return first;
+    const second = await this.#attempt(request, deadline);
+    if (second !== 'stale') return second;
+    throw new XksFailure('Unreachable', `${this.host} closed two connections without responding`);
+  }
+
+  get #hostname(): string {
+    return this.#url.hostname.replace(/^\[|\]$/g, '');
+  }
+
+  /** @returns `stale` if the proxy had already closed the keep-alive connection */
+  #attempt(
+    { method, target, headers, body }: HttpRequest,
+    deadline: Deadline,
+  ): Promise<HttpResponse | 'stale'> {
+    return new Promise((resolve, reject) => {
+      const progress = new Progress();
+      const request = httpsRequest({
+        agent: this.#agent,
+        host: this.#hostname,
+        port: this.#url.port === '' ? 443 : this.#url.port,
+        method,
+        path: target,
+        headers: { ...headers, host: this.host, 'content-length': body.length },
+      });
+      const expire = (): void => {
+        const fault = progress.whenLate(this.#established > 0);
+        reject(new XksFailure(fault, `${this.host} did not answer in time`));
+        if (progress.isSent) timer = setTimeout(end, LIMITS.key_store_late_ms).unref();
+        else end();
+      };
+      const end = (): unknown => request.destroy();
+      let timer = setTimeout(expire, Math.max(0, remainingMs(deadline)));
+      const fail = (error: Error): void => {
+        clearTimeout(timer);
+        if (request.reusedSocket && isClosed(error) && !progress.hasResponse)
+          return resolve('stale');
+        return reject(progress.failure(this.host, error));
+      };
+      request.on('socket', (socket) => progress.follow(socket, () => this.#connected(socket)));
+      request.on('error', fail);
+      request.on('response', (response) => {
+        progress.hasResponse = true;
+        readResponse(response).then((answer) => {
+          clearTimeout(timer);
+          resolve(answer);
+        }, fail);
+      });
+      request.end(body);
+    });
+  }
+
+  /**
+   * Lets the agent open more connections, beyond the established ones, up to the limit on
+   * concurrent handshakes.
+   */
+  #connected(socket: Socket): void {
+    const count = (more: number): void => {
+      this.#established += more;
+      const { key_store_connecting_max: handshakes, key_store_connections_max: max } = LIMITS;
+      this.#agent.maxSockets = Math.min(this.#established + handshakes, max);
+    };
+    count(1);
+    socket.once('close', () => count(-1));
+  }
+
+  /** Closes all connections. Requests in progress fail. */
+  [Symbol.dispose](): void {
+    this.#agent.destroy();
+  }
+}
+
+/** How far a request got, which determines what an error on its socket means. */
+class Progress {
+  #step: 'waiting' | 'connecting' | 'securing' | 'asking' = 'waiting';
+  hasResponse = false;
+
+  /** @param connected called when a new socket has finished connecting */
+  follow(socket: Socket, connected: () => void): void {
+    if (!socket.connecting && (socket as TLSSocket).getCipher?.() !== undefined) {
+      this.#step = 'asking';
+      return;
+    }
+    this.#step = 'connecting';
+    socket.once('connect', () => (this.#step = 'securing'));
+    socket.once('secureConnect', () => {
+      this.#step = 'asking';
+      connected();
+    });
+  }
+
+  /** Whether the request has a connection, which others can reuse afterwards. */
+  get isSent(): boolean {
+    return this.#step !== 'waiting';
+  }
+
+  /** @param isReached whether other requests have connections to the proxy */
+  whenLate(isReached: boolean): ConnectionFault {
+    const isWaiting = this.#step === 'connecting' || this.#step === 'waiting';
+    return isWaiting && !isReached ? 'Unreachable' : 'TimedOut';
+  }
+
+  failure(host: string, error: Error): XksFailure {
+    if (error instanceof XksFailure) return error;
+    return new XksFailure(this.#classifyError(error), `${host}: ${error.message}`, {
+      cause: error,
+    });
+  }
+
+  #classifyError(error: Error): ConnectionFault {
+    const code = getErrorCode(error);
+    // with TLS 1.3, a proxy rejects our certificate only after it has accepted the connection
+    if (this.#step === 'securing' || code.startsWith('ERR_SSL_')) return 'TlsRefused';
+    if (code.startsWith('HPE_') || this.hasResponse) return 'Malformed';
+    return 'Unreachable';
+  }
+}
+
+const getErrorCode = (error: Error): string => (error as NodeJS.ErrnoException).code ?? '';
+const isClosed = (error: Error): boolean => ['ECONNRESET', 'EPIPE'].includes(getErrorCode(error));
+
+/** @throws XksFailure, or the error of a connection that broke */
+async function readResponse(response: IncomingMessage): Promise<HttpResponse> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    if (length > LIMITS.key_store_answer_max_bytes) {
+      response.destroy();
+      throw new XksFailure(
+        'Malformed',
+        `the response is longer than ${LIMITS.key_store_answer_max_bytes} bytes`,
+      );
+    }
+    chunks.push(chunk);
+  }
+  const { statusCode: status = 0, headers } = response;
+  return { status, type: headers['content-type'], body: Buffer.concat(chunks, length) };
+}

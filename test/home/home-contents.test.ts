@@ -1,0 +1,95 @@
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, test } from 'vitest';
+import { listUnrelatedEntries, isHome, removeHome } from '../../src/home/home-contents.js';
+import { findHome, type Home } from '../../src/core/system/home.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const HSM = 'hsm-aaaaaaaaaaa';
+/** The files in a home created by the first release, which has no marker file. */
+const FIRST_RELEASE = [
+  'secrets/installation.key',
+  'secrets/root.key',
+  'public/customerCA.crt',
+  'public/root.crt',
+  'public/AWS_CloudHSM_Root-G1.crt',
+  'public/liquid_security_certificate.crt',
+  'store/store.db',
+  'store/store.db-wal',
+  `hsms/${HSM}/softhsm2.conf`,
+  `hsms/${HSM}/tokens/8ae3ee34/token.object`,
+  'backups/backup-aaaaaaaaaaa.backup',
+  'audit/audit.jsonl',
+  'audit/audit.1.jsonl',
+  `audit/${HSM}.jsonl`,
+  `audit/${HSM}.jsonl.1`,
+  'logs/daemon.log',
+  `logs/${HSM}.log`,
+];
+const USERS = [
+  'keyspan.yaml',
+  'public/index.html',
+  'secrets/.env',
+  'backups/mine.backup',
+  'backups/site.sql',
+  'audit/2026.txt',
+  'logs/app.log',
+  'src/main.c',
+];
+
+function write(paths: readonly string[], root = temporaryDirectory()): Home {
+  for (const path of paths) {
+    mkdirSync(join(root, dirname(path)), { recursive: true });
+    writeFileSync(join(root, path), '');
+  }
+  return findHome(root);
+}
+
+const files = (root: string): string[] =>
+  readdirSync(root, { recursive: true, withFileTypes: true })
+    .filter((entry) => !entry.isDirectory())
+    .map((entry) => join(entry.parentPath, entry.name).slice(root.length + 1))
+    .sort();
+
+test('removes a whole home', () => {
+  const home = write([...FIRST_RELEASE, 'daemon.json', 'ephemeral']);
+  expect(isHome(home)).toBe(true);
+  expect(removeHome(home)).toEqual([]);
+  expect(() => readdirSync(home.root)).toThrow('ENOENT');
+});
+
+test("keeps the user's files in folders that have the same names as Keyspan's", () => {
+  const home = write([...FIRST_RELEASE, ...USERS]);
+  const kept = new Set(USERS.map((path) => path.split('/')[0] ?? ''));
+  expect(removeHome(home).sort()).toEqual([...kept].sort());
+  expect(files(home.root)).toEqual([...USERS].sort());
+});
+
+test("removes Keyspan's files behind a linked folder, and keeps the link", () => {
+  const elsewhere = write(['backup-aaaaaaaaaaa.backup', 'else']).root;
+  const home = write(['secrets/installation.key']);
+  symlinkSync(elsewhere, home.backups);
+  expect(removeHome(home)).toEqual(['backups']);
+  expect(readdirSync(elsewhere)).toEqual(['else']);
+});
+
+test('a home can be created in an empty folder, or where its creation was interrupted', () => {
+  for (const paths of [
+    [],
+    ['logs/daemon.log'],
+    ['lost+found/x', '.gitignore'],
+    ['keyspan.yaml', 'seed.yaml'],
+    [...FIRST_RELEASE, 'notes.txt'],
+  ]) {
+    expect(listUnrelatedEntries(write(paths))).toEqual([]);
+  }
+  const project = write(['package.json', 'public/index.html', 'store/a.ts', 'ephemeral/a']);
+  expect(isHome(project)).toBe(false);
+  expect(listUnrelatedEntries(project).sort()).toEqual([
+    'ephemeral',
+    'package.json',
+    'public',
+    'store',
+  ]);
+  expect(listUnrelatedEntries(write(['public']))).toEqual(['public']);
+});
