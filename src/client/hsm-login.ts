@@ -7,8 +7,9 @@ import {
   type HsmSessionAction,
   type HsmSessionParams,
   type SignedToken,
+  type HsmSessionResults,
 } from '../protocol/hsm/session.js';
-import type { ChangedUser, HsmSessionResults } from '../protocol/hsm/session-results.js';
+import type { ChangedUser } from '../protocol/hsm/session-results.js';
 import { decodeBlob } from './kms-actions.js';
 import type { Answer, CallOptions } from './requests.js';
 import { isTransient } from './retry.js';

@@ -3,8 +3,11 @@ import { KeyspanClient } from '../client/client.js';
 import { waitForSlowEnis } from '../client/handshake.js';
 import { KeyspanError } from '../core/errors.js';
 import { homeDirectory } from '../core/system/home.js';
-import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
-import { isKeyCreation, type HsmSessionAction } from '../protocol/hsm/session.js';
+import {
+  isKeyCreation,
+  type HsmSessionAction,
+  type HsmSessionResults,
+} from '../protocol/hsm/session.js';
 import type { OperatorRequest, OperatorResult } from '../installation/operator-client.js';
 import { usageError } from './cli/context.js';
 import type { Transport } from './cli/transport.js';

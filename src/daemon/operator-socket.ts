@@ -13,10 +13,10 @@ import { hsmHandlers } from '../operator/hsm-actions.js';
 import { keyHandlers } from '../operator/key-actions.js';
 import { MetricsServer } from '../operator/metrics.js';
 import { policyHandlers } from '../operator/policy-actions.js';
-import { snapshotHandlers, type SnapshotAction } from '../snapshots/snapshot-actions.js';
+import { snapshotHandlers } from '../snapshots/snapshot-actions.js';
+import type { CONSOLE_ACTIONS } from '../protocol/keyspan/console-actions.js';
+import type { MACHINE_ACTIONS } from '../protocol/keyspan/machines.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import type { KeyResults } from '../protocol/keyspan/key-actions.js';
-import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
@@ -27,22 +27,14 @@ import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
-import type { TokenContentAction } from './pkcs11/endpoint.js';
+import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../recorder/roles.js';
-import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
-type ServiceAction =
-  | 'PolicyExplain'
-  | 'IssueCredentials'
-  | 'Seed'
-  | 'TokenSeed'
-  | SnapshotAction
-  | keyof RoleResults
-  | keyof KeyResults;
+type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
 
-/** The actions that `prepareConsole` adds. */
-type ConsoleAction = 'ConsoleOpen' | 'ConsoleClose' | 'LoadStart' | 'LoadStop';
+/** The other actions that are added later: by `prepareConsole`, and with the PKCS #11 endpoint. */
+type LaterAction = keyof typeof CONSOLE_ACTIONS | keyof Pkcs11Services['handlers'] | 'Credentials';
 
 interface OperatorParts {
   readonly hsms: HsmServices;
@@ -60,10 +52,7 @@ export async function openOperatorSocket(
 ): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
   const { clusters } = hsms;
-  const handlers: Omit<
-    OperatorHandlers,
-    ServiceAction | ConsoleAction | 'Credentials' | TokenContentAction
-  > = {
+  const handlers: Omit<OperatorHandlers, ServiceAction | LaterAction> = {
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),
     ...clusterHandlers(clusters, events, status, context.locateEni),
@@ -93,7 +82,7 @@ function refuseMachines(): never {
   throw new KeyspanError('KeyspanRefused', message);
 }
 
-const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof MachineResults> = {
+const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof typeof MACHINE_ACTIONS> = {
   MachineInvite: refuseMachines,
   MachineRemove: refuseMachines,
   MachineAudit: async () => ({ chunks: [], unreachable: [] }),
@@ -103,27 +92,25 @@ const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof MachineResults> = {
 export const daemonHandlers = (
   { config, events, ending, leniencies }: DaemonContext,
   status: OperatorParts['status'],
-): Pick<
-  OperatorHandlers,
-  'Status' | 'StartSettings' | 'AuditHead' | 'LenienciesTake' | 'Shutdown'
-> => ({
-  Status: status,
-  StartSettings: async () => config.startedWith,
-  AuditHead: async () => {
-    await events.flushed();
-    return events.auditHead;
-  },
-  LenienciesTake: async () => {
-    const none = { requests: 0, calls: 0 };
-    const taken = { ...none, ...leniencies };
-    if (leniencies) Object.assign(leniencies, none);
-    return taken;
-  },
-  Shutdown: async () => {
-    setImmediate(() => ending.abort());
-    return { pid: process.pid, leniencies };
-  },
-});
+) =>
+  ({
+    Status: status,
+    StartSettings: async () => config.startedWith,
+    AuditHead: async () => {
+      await events.flushed();
+      return events.auditHead;
+    },
+    LenienciesTake: async () => {
+      const none = { requests: 0, calls: 0 };
+      const taken = { ...none, ...leniencies };
+      if (leniencies) Object.assign(leniencies, none);
+      return taken;
+    },
+    Shutdown: async () => {
+      setImmediate(() => ending.abort());
+      return { pid: process.pid, leniencies };
+    },
+  }) satisfies Partial<OperatorHandlers>;
 
 export async function listenForOperator(
   { config, events: { metrics }, log, cleanup, endpoints }: DaemonContext,
@@ -145,7 +132,7 @@ export async function listenForOperator(
 export function serviceHandlers(
   { config, store, clock, simulated, events, cleanup }: DaemonContext,
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget; recorder: Recorder },
-): Pick<OperatorHandlers, ServiceAction> {
+) {
   const { clusters, control, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };
@@ -162,5 +149,5 @@ export function serviceHandlers(
     ...snapshotHandlers(() => (snapshots ??= cleanup.use(new InstallationSnapshots(options)))),
     // from now on, moving the clock also waits for the KMS jobs that become due
     ...clockHandlers(clock, events, () => kms.jobs.runDueJobs()),
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

@@ -86,10 +86,7 @@ async function addFault(
  * The actions of `keyspan fault`. The selected cluster holds those for `daemon` and `next`.
  * @param clusters absent with etcd
  */
-export function faultHandlers(
-  application: ApplicationFaults | undefined,
-  clusters?: Clusters,
-): Pick<OperatorHandlers, 'FaultAdd' | 'FaultList' | 'FaultRemove' | 'FaultClear'> {
+export function faultHandlers(application: ApplicationFaults | undefined, clusters?: Clusters) {
   const injectors = () => clusters?.all.map(({ faults }) => requireFaults(faults)) ?? [];
   return {
     FaultAdd: async ({ cluster, hsm, rule }) => {
@@ -128,5 +125,5 @@ export function faultHandlers(
       await Promise.all(injectors().map((injector) => injector.clear(test)));
       return {};
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

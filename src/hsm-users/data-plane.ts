@@ -15,8 +15,8 @@ import {
   isKeyCreation,
   type HsmSessionAction,
   type HsmSessionParams,
+  type HsmSessionResults,
 } from '../protocol/hsm/session.js';
-import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
 import { LoginSessions, type LoginOwner } from './login-sessions.js';
 import { keyActions } from './key-actions.js';
 import { mtlsActions } from './mtls-actions.js';
@@ -263,7 +263,11 @@ const toLoginOwner = ({ principal, chain }: EniCaller, cluster: string): LoginOw
 function readParams<A extends HsmSessionAction>(action: A, params: unknown): HsmSessionParams<A> {
   const toError = (reason: string): Error =>
     new KeyspanError('ValidationException', `${action}: ${reason}`);
-  return validate<unknown>(HSM_SESSION_ACTIONS[action], params, toError) as HsmSessionParams<A>;
+  return validate<unknown>(
+    HSM_SESSION_ACTIONS[action].request,
+    params,
+    toError,
+  ) as HsmSessionParams<A>;
 }
 
 const VAULT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([

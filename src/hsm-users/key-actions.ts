@@ -23,24 +23,6 @@ import {
 import { audited, type Login } from './user-change.js';
 import type { HsmSessionHandlers, LoginContext, UserContext } from './user-context.js';
 
-type KeyActions = Pick<
-  HsmSessionHandlers,
-  | 'KeyFind'
-  | 'KeyGenerate'
-  | 'KeyGeneratePair'
-  | 'KeyImport'
-  | 'KeyPublic'
-  | 'KeyDelete'
-  | 'KeySetAttribute'
-  | 'KeyShare'
-  | 'KeyUnshare'
-  | 'KeyWrap'
-  | 'KeyUnwrap'
-  | 'KeyReplicate'
-  | 'KeySign'
-  | 'KeyVerify'
->;
-
 const DEFAULT_PAGE = 10;
 
 /** The rule `fips-short-secret`. */
@@ -135,17 +117,17 @@ function toRecordChange(name: string, value: boolean | string): RecordChange {
 }
 
 /** The actions of crypto-users on keys. */
-export function keyActions(context: UserContext): KeyActions {
+export function keyActions(context: UserContext) {
   return {
     ...lookups(context),
     ...creation(context),
     ...attributeChanges(context),
     ...deletionAndReplication(context),
     ...cryptography(context),
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
-function lookups({ sessions }: UserContext): Pick<KeyActions, 'KeyFind' | 'KeyPublic'> {
+function lookups({ sessions }: UserContext) {
   return {
     KeyFind: async ({ session: token, filter, after, limit = DEFAULT_PAGE, ...how }, call) => {
       const { cluster, session } = sessions.use(token);
@@ -173,7 +155,7 @@ function lookups({ sessions }: UserContext): Pick<KeyActions, 'KeyFind' | 'KeyPu
       if (!spki) throw new KeyspanError('HsmUsageRefused', 'the key has no public half');
       return { pem: encodePem('PUBLIC KEY', spki) };
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
 /** The options that all key creation actions share. */
@@ -208,12 +190,7 @@ function requireTwoHsms(
   throw new KeyspanError('VaultNotDurable', 'the cluster has one HSM');
 }
 
-type CreationActions = Pick<
-  KeyActions,
-  'KeyGenerate' | 'KeyGeneratePair' | 'KeyImport' | 'KeyUnwrap'
->;
-
-function creation(context: UserContext): CreationActions {
+function creation(context: UserContext) {
   const { sessions } = context;
   /** A new key has no reference yet, so the audit line contains its label. */
   const make = async <T>(
@@ -274,7 +251,7 @@ function creation(context: UserContext): CreationActions {
           cluster.keys.create(session, 'key-unwrap', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
 /** @throws KeyspanError HsmDataInvalid */
@@ -301,9 +278,7 @@ function auditedKeyAction<T>(
   return audited({ events }, { action, target }, work);
 }
 
-type ChangeActions = Pick<KeyActions, 'KeySetAttribute' | 'KeyShare' | 'KeyUnshare'>;
-
-function attributeChanges(context: UserContext): ChangeActions {
+function attributeChanges(context: UserContext) {
   const { sessions } = context;
   const change = async (
     action: string,
@@ -342,12 +317,10 @@ function attributeChanges(context: UserContext): ChangeActions {
       const asked = { change: { unshare: [username] }, approval };
       return await change('key unshare', params, asked, call);
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
-function deletionAndReplication(
-  context: UserContext,
-): Pick<KeyActions, 'KeyDelete' | 'KeyReplicate'> {
+function deletionAndReplication(context: UserContext) {
   const { sessions } = context;
   return {
     KeyDelete: async ({ session: token, key }, call) => {
@@ -369,7 +342,7 @@ function deletionAndReplication(
       );
       return { key: described };
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
 export type Cryptography = 'KeyWrap' | 'KeySign' | 'KeyVerify';

@@ -10,10 +10,8 @@ import {
 import { audited } from './user-change.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 
-type MtlsActions = Pick<HsmSessionHandlers, Extract<keyof HsmSessionHandlers, `Mtls${string}`>>;
-
 /** The trust anchors and the enforcement of mutual TLS. */
-export function mtlsActions({ findCluster, sessions, events }: UserContext): MtlsActions {
+export function mtlsActions({ findCluster, sessions, events }: UserContext) {
   const change = <T>(command: string, token: string, work: (admin: MtlsAdmin) => Promise<T>) => {
     const { cluster, session } = sessions.use(token);
     const record = {
@@ -48,5 +46,5 @@ export function mtlsActions({ findCluster, sessions, events }: UserContext): Mtl
         const hasKeyStore = record.origin !== 'installation' && logins.has(USERS.kms);
         return fields.level === 'cluster' && hasKeyStore ? { cutsOffKms: true } : {};
       }),
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }

@@ -23,32 +23,16 @@ import {
 } from './user-change.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 
-type QuorumActions = Pick<
-  HsmSessionHandlers,
-  | 'QuorumList'
-  | 'QuorumListValues'
-  | 'QuorumGenerate'
-  | 'QuorumSetValue'
-  | 'QuorumDelete'
-  | 'UserMfaTokens'
-  | 'UserChangeMfa'
-  | 'UserChangeQuorum'
-  | 'UserReplicate'
->;
-
 /** Second factors and quorum approval (M of N users). */
-export function quorumActions(context: UserContext): QuorumActions {
-  return { ...approvals(context), ...factors(context), ...transfers(context) };
+export function quorumActions(context: UserContext) {
+  return {
+    ...approvals(context),
+    ...factors(context),
+    ...transfers(context),
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
-function approvals({
-  findCluster,
-  sessions,
-  events,
-}: UserContext): Pick<
-  QuorumActions,
-  'QuorumList' | 'QuorumListValues' | 'QuorumGenerate' | 'QuorumSetValue' | 'QuorumDelete'
-> {
+function approvals({ findCluster, sessions, events }: UserContext) {
   const auditedAction = async <T>(
     action: string,
     session: string,
@@ -84,15 +68,10 @@ function approvals({
         await deleteTokens(login.session, scope);
         return {};
       }),
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
-function factors({
-  findCluster,
-  sessions,
-  secrets,
-  events,
-}: UserContext): Pick<QuorumActions, 'UserMfaTokens' | 'UserChangeMfa' | 'UserChangeQuorum'> {
+function factors({ findCluster, sessions, secrets, events }: UserContext) {
   const change = userChange({ sessions, events, findCluster });
   return {
     UserMfaTokens: async ({ cluster: id, username, role }) => {
@@ -117,15 +96,10 @@ function factors({
         changeQuorum(session, readPublicPem(publicKey), tokens),
       );
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
-function transfers({
-  sessions,
-  secrets,
-  events,
-  findCluster,
-}: UserContext): Pick<QuorumActions, 'UserReplicate'> {
+function transfers({ sessions, secrets, events, findCluster }: UserContext) {
   return {
     UserReplicate: async ({ session, destination: other, username, role }) => {
       const [source, destination] = [sessions.use(session), sessions.use(other)];
@@ -138,5 +112,5 @@ function transfers({
         return { user: await replicateUser(source, destination, user, { cluster, secrets }) };
       });
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }

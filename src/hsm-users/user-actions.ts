@@ -10,20 +10,8 @@ import type { AwsBreach } from '../protocol/aws/rules.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 import { storeShownPassword, refuseKmsUser, userChange } from './user-change.js';
 
-type UserActions = Pick<
-  HsmSessionHandlers,
-  | 'HsmInfo'
-  | 'UserList'
-  | 'UserLogin'
-  | 'UserLogout'
-  | 'UserCreate'
-  | 'UserDelete'
-  | 'UserChangePassword'
-  | 'ClusterActivate'
->;
-
 /** The actions on HSM users, including those that need no login. */
-export function userActions(options: UserContext): UserActions {
+export function userActions(options: UserContext) {
   const { findCluster, secrets, activated, events, sessions } = options;
   const getUsers = (cluster: RunningCluster): ClusterUsers =>
     new ClusterUsers({ cluster, secrets, activated });
@@ -78,7 +66,7 @@ export function userActions(options: UserContext): UserActions {
       events.operatorEvent({ action: 'cluster activate', target: cluster.id });
       return {};
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }
 
 const LOGGED_IN: AwsBreach = {
@@ -87,9 +75,7 @@ const LOGGED_IN: AwsBreach = {
 };
 
 /** The actions that change HSM users. */
-function userChanges(
-  context: UserContext,
-): Pick<UserActions, 'UserCreate' | 'UserDelete' | 'UserChangePassword'> {
+function userChanges(context: UserContext) {
   const { secrets } = context;
   const change = userChange(context);
   return {
@@ -125,5 +111,5 @@ function userChanges(
       });
       return { ...changed, ...(receipt && { receipt }) };
     },
-  };
+  } satisfies Partial<HsmSessionHandlers>;
 }

@@ -5,8 +5,11 @@ import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { ClientChain } from '../cluster/trust/client-chain.js';
 import type { Call } from '../core/call.js';
-import type { HsmSessionAction, HsmSessionParams } from '../protocol/hsm/session.js';
-import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
+import type {
+  HsmSessionAction,
+  HsmSessionParams,
+  HsmSessionResults,
+} from '../protocol/hsm/session.js';
 import type { LoginSessions } from './login-sessions.js';
 
 /** The actions of HSM users, independent of the endpoint. */

@@ -14,10 +14,11 @@ import type {
   OperatorAction,
   OperatorResults,
 } from '../protocol/keyspan/operator.js';
-import type { Exact, Json, JsonRequest } from '../protocol/schema.js';
+import type { JsonParams } from '../protocol/action.js';
+import type { Exact, Json } from '../protocol/schema.js';
 import { listOuterCommands, register, type OuterCommand } from '../home/record-folder.js';
 
-export type OperatorRequest<A extends OperatorAction> = JsonRequest<(typeof OPERATOR_ACTIONS)[A]>;
+export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
 export type OperatorResult<A extends OperatorAction> = A extends HsmSessionAction
   ? Json<OperatorResults[A]>

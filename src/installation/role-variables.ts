@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/system/home.js';
-import type { RoleResults } from '../protocol/keyspan/role-actions.js';
+import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import { leaveToOwner } from '../home/home-owner.js';
 import { listOuterCommands } from '../home/record-folder.js';
 import { callOperator } from './operator-client.js';
@@ -68,7 +68,7 @@ function isIntact(folder: string): boolean {
 /** Both files appear at once, because parallel workers may ask for the same role. */
 async function writeCertificate(
   home: Home,
-  { caller, accessKeyId }: RoleResults['RoleKey'],
+  { caller, accessKeyId }: OperatorResults['RoleKey'],
   folder: string,
 ): Promise<void> {
   const request = { principal: caller, accessKeyId };

@@ -5,7 +5,7 @@ import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { KeyspanError } from '../core/errors.js';
-import type { BackupResults, BackupStatus } from '../protocol/keyspan/backup-actions.js';
+import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
 import type { OperatorHandlers } from './server.js';
 
 export interface BackupActionsOptions {
@@ -21,9 +21,7 @@ export interface BackupActionsOptions {
 }
 
 /** The operator's actions on backups. The daemon reads and writes the files itself. */
-export function backupHandlers(
-  options: BackupActionsOptions,
-): Pick<OperatorHandlers, keyof BackupResults> {
+export function backupHandlers(options: BackupActionsOptions) {
   const { backups, jobs, control, events, steady } = options;
   const toBackupStatus = (record: BackupRecord): BackupStatus => ({
     id: record.id,
@@ -55,7 +53,7 @@ export function backupHandlers(
       events.operatorEvent({ action: 'backup import', target: record.id });
       return toBackupStatus(record);
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 /** Rejects relative paths, because the daemon has a different working directory. */

@@ -16,11 +16,7 @@ import type { OperatorHandlers } from './server.js';
 const ROLE_CERTIFICATE_DAYS = 3652;
 
 /** Issues client certificates, for any valid principal. */
-export function certificateHandlers(
-  home: Home,
-  secrets: Secrets,
-  events: Events,
-): Pick<OperatorHandlers, 'IssueCertificate' | 'IssueRoleCertificate'> {
+export function certificateHandlers(home: Home, secrets: Secrets, events: Events) {
   const certify = async (params: { principal: string; days: number; accessKeyId?: string }) => {
     const { arn } = parsePrincipal(params.principal);
     const authority = await secrets.authority('clients');
@@ -35,7 +31,7 @@ export function certificateHandlers(
   return {
     IssueCertificate: certify,
     IssueRoleCertificate: (params) => certify({ ...params, days: ROLE_CERTIFICATE_DAYS }),
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 /** as in the CloudHSM User Guide */
@@ -45,11 +41,7 @@ const CLUSTER_CERTIFICATE_DAYS = 3652;
  * Supplies what an operator brings to a new cluster: its certificate, signed by the installation's
  * CA as `openssl x509 -req` would sign it, and a password for its admin.
  */
-export function csrHandlers(
-  control: Pick<ControlPlane, 'find'>,
-  secrets: Secrets,
-  events: Events,
-): Pick<OperatorHandlers, 'SignClusterCsr' | 'AdminPasswordCreate'> {
+export function csrHandlers(control: Pick<ControlPlane, 'find'>, secrets: Secrets, events: Events) {
   return {
     SignClusterCsr: async ({ cluster }) => {
       const { ceremony } = control.find(cluster).record;
@@ -80,5 +72,5 @@ export function csrHandlers(
       await secrets.replacePassword(id, USERS.admin, password);
       return { password };
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

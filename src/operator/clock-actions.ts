@@ -20,7 +20,7 @@ export function clockHandlers(
   clock: AdjustableClock,
   events: Events,
   settled: () => Promise<void>,
-): Pick<OperatorHandlers, 'ClockShow' | 'ClockAdvance' | 'ClockReset'> {
+) {
   return {
     ClockShow: async () => clock.status(),
     ClockAdvance: async (by) => {
@@ -35,5 +35,5 @@ export function clockHandlers(
       await settled();
       return status;
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

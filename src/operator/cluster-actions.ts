@@ -61,21 +61,13 @@ function listCertificates({ record, mtls }: ServedCluster): CertificateStatus[] 
   ];
 }
 
-type ClusterAction =
-  | 'ClusterCertificates'
-  | 'ClusterCheck'
-  | 'ClusterDiscardLost'
-  | 'ClusterDiscardUnknown'
-  | 'ClusterEndpoints'
-  | 'StoreAdopt';
-
 /** The actions of `keyspan cluster` and `keyspan store`. */
 export function clusterHandlers(
   clusters: Clusters,
   events: Events,
   status: () => Promise<InstallationStatus>,
   locate?: Locate,
-): Pick<OperatorHandlers, ClusterAction> {
+) {
   return {
     ClusterCertificates: async ({ cluster }) => ({
       certificates: listCertificates(selectCluster(clusters, cluster)),
@@ -105,5 +97,5 @@ export function clusterHandlers(
       events.operatorEvent({ action: 'store adopt', target: cluster });
       return await status();
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

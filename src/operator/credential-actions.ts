@@ -16,9 +16,7 @@ interface CredentialOptions extends CallerParts {
  * Issues credentials for any principal without evaluating policies, as is done for client
  * certificates.
  */
-export function credentialHandlers(
-  parts: CredentialOptions,
-): Pick<OperatorHandlers, 'IssueCredentials'> {
+export function credentialHandlers(parts: CredentialOptions) {
   return {
     IssueCredentials: async ({ principal: given, seconds: durationSeconds }) => {
       const { principal: acting, id: of } = findNamedCaller(parts, given);
@@ -28,7 +26,7 @@ export function credentialHandlers(
       const { accessKeyId, secretAccessKey, sessionToken } = issued;
       return { accessKeyId, secretAccessKey, sessionToken };
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 /** Shows the root's access key and the passwords that Keyspan generated for a cluster. */
@@ -36,7 +34,7 @@ export function rootCredentialHandlers(
   clusters: Clusters,
   secrets: Secrets,
   callers: { rootAccessKey(): AccessKeyPair },
-): Pick<OperatorHandlers, 'Credentials'> {
+) {
   return {
     Credentials: async ({ cluster }) => {
       const id = cluster === undefined ? clusters.own?.id : selectCluster(clusters, cluster).id;
@@ -48,5 +46,5 @@ export function rootCredentialHandlers(
       const rootAccessKey = callers.rootAccessKey();
       return { ...(admin && { admin }), ...(cryptoUser && { cryptoUser }), rootAccessKey };
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

@@ -9,9 +9,6 @@ import type { HsmStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
 
-type ProcessVerb = 'Start' | 'Resume' | 'Stop' | 'Kill' | 'Pause' | 'Crash';
-type HsmAction = `Hsm${ProcessVerb | 'Add' | 'Remove' | 'Replace' | 'Wipe'}`;
-
 /** What each command asks of an HSM's supervisor. */
 const INTENTS = {
   start: 'run',
@@ -50,7 +47,7 @@ async function addHsm(
 }
 
 /** The actions of `keyspan hsm`. */
-export function hsmHandlers(parts: HsmParts, events: Events): Pick<OperatorHandlers, HsmAction> {
+export function hsmHandlers(parts: HsmParts, events: Events) {
   const { clusters } = parts;
   const findCluster = (id: string): RunningCluster => clusters.withHsm(id) ?? unknownHsm(id);
   const status = async (id: string): Promise<HsmStatus> =>
@@ -84,5 +81,5 @@ export function hsmHandlers(parts: HsmParts, events: Events): Pick<OperatorHandl
     HsmReplace: async ({ id }) =>
       report('replace', await findCluster(id).membership.replace(id as HsmId)),
     HsmWipe: async ({ id }) => report('wipe', await findCluster(id).membership.wipe(id as HsmId)),
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

@@ -5,7 +5,7 @@ import { newRequestId, type HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Kms } from '../aws/kms/kms.js';
 import { isSlow } from '../protocol/aws/kms.js';
-import { DIRECT_USER_AGENT, type KeyResults } from '../protocol/keyspan/key-actions.js';
+import { DIRECT_USER_AGENT } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import type { OperatorHandlers } from './server.js';
 import { findCaller, requirePrincipal, type CallerParts } from './operator-caller.js';
@@ -24,7 +24,7 @@ const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
 const DIRECT_ORIGIN = { ...ORIGIN, userAgent: DIRECT_USER_AGENT };
 
 /** The actions of `keyspan key`. */
-export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyResults> {
+export function keyHandlers(parts: KeyParts) {
   const { kms, clusters } = parts;
   return {
     KeyList: async (query) => kms.inventory.list(query),
@@ -49,7 +49,7 @@ export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyRe
       const caller = { principal, region, origin: isDirect ? DIRECT_ORIGIN : ORIGIN };
       return await kms.perform(action, params, 'json', caller, call, ENDPOINT_LABEL);
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 /** @param vault the id of a cluster, or of an external key store, which has HSM keys in one */

@@ -14,7 +14,7 @@ export function policyHandlers(
   { kms, s3 }: { readonly kms: Kms; readonly s3: { load(): Promise<S3> } },
   parts: CallerParts,
   region: string,
-): Pick<OperatorHandlers, 'PolicyExplain'> {
+) {
   return {
     PolicyExplain: async (question) => {
       const { principal: given, accessKey } = question;
@@ -30,5 +30,5 @@ export function policyHandlers(
       const service = isS3 ? await s3.load() : kms;
       return service.explain({ ...question, key }, { principal, region, origin: LOCAL_ORIGIN });
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

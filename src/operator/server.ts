@@ -14,9 +14,9 @@ import type { Infer } from '../protocol/schema.js';
 import { readParams, serveAction, toErrorBody } from './json-actions.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
-type Params<A extends OperatorAction> = Infer<(typeof OPERATOR_ACTIONS)[A]>;
+type Params<A extends OperatorAction> = Infer<(typeof OPERATOR_ACTIONS)[A]['request']>;
 
-/** The operator's actions. */
+/** A function that implements some of these returns an object that `satisfies` a part of them. */
 export type OperatorHandlers = {
   readonly [A in OperatorAction]: (params: Params<A>) => Promise<OperatorResults[A]>;
 };
@@ -64,7 +64,7 @@ export class OperatorServer {
    * @throws KeyspanError ValidationException, or the action's error
    */
   async perform(name: OperatorAction, given: unknown): Promise<object> {
-    return await this.run(name, readParams(name, OPERATOR_ACTIONS[name], given));
+    return await this.run(name, readParams(name, OPERATOR_ACTIONS[name].request, given));
   }
 
   /** Runs an action whose parameters have been validated. */

@@ -15,10 +15,8 @@ interface TokenActionsOptions<C extends ServedCluster = RunningCluster> {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-type TokenAction = 'TokenCreate' | 'TokenList' | 'TokenDelete';
-
 /** The operator's actions on the tokens of the `softhsm` profile. */
-export function tokenHandlers(options: TokenActionsOptions): Pick<OperatorHandlers, TokenAction> {
+export function tokenHandlers(options: TokenActionsOptions) {
   const { clusters, events } = options;
   return {
     TokenCreate: (params) => createToken(options, params),
@@ -30,7 +28,7 @@ export function tokenHandlers(options: TokenActionsOptions): Pick<OperatorHandle
       events.operatorEvent({ action: 'token delete', target: serial });
       return status;
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 export async function createToken(

@@ -18,10 +18,8 @@ interface XksActionsOptions {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-export type XksAction = Extract<keyof OperatorHandlers, `Xks${string}`>;
-
 /** The operator's actions on the tenants of the XKS proxy. */
-export function xksHandlers(options: XksActionsOptions): Pick<OperatorHandlers, XksAction> {
+export function xksHandlers(options: XksActionsOptions) {
   const { tenants, changed, cluster, simulated, events } = options;
   const recordChange = (action: string, target: string): void => {
     changed();
@@ -61,7 +59,7 @@ export function xksHandlers(options: XksActionsOptions): Pick<OperatorHandlers, 
       recordChange('xks policy', path);
       return { path };
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 const toTenantStatus = ({

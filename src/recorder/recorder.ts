@@ -3,7 +3,7 @@ import { LIMITS } from '../core/limits.js';
 import { hasEnded, identify, ownIdentity } from '../core/system/process-identity.js';
 import { listOuterCommands, register } from '../home/record-folder.js';
 import type { OperatorHandlers } from '../operator/server.js';
-import type { RecordPlan, RecordResults, RunRecord } from '../protocol/keyspan/record.js';
+import type { RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { OwnRecording, type OwnRecordingParts } from './own-recording.js';
 import { Recording } from './recording.js';
 import type { Roles } from './roles.js';
@@ -29,7 +29,7 @@ export class Recorder implements AsyncDisposable {
     this.#own = new OwnRecording(parts);
   }
 
-  handlers(): Pick<OperatorHandlers, keyof RecordResults> {
+  handlers() {
     return {
       RecordStart: async (plan) => ({ role: (await this.#start(plan, { isInner: false })).role }),
       RoleStart: async ({ id }) => ({ role: await (await this.#find(id)).startRole(this.roles) }),
@@ -38,7 +38,7 @@ export class Recorder implements AsyncDisposable {
       OwnRecordRead: () => this.#own.read(),
       OwnRecordSummary: () => this.#own.summarize(),
       OwnRecordReset: () => this.#own.restart().then(() => ({})),
-    };
+    } satisfies Partial<OperatorHandlers>;
   }
 
   /**

@@ -10,7 +10,7 @@ import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { requirePrincipal } from '../operator/operator-caller.js';
 import type { OperatorHandlers } from '../operator/server.js';
-import type { RoleRequest, RoleResults } from '../protocol/keyspan/role-actions.js';
+import type { RoleRequest } from '../protocol/keyspan/role-actions.js';
 import { PermissionLog, type RecordedRole } from './permission-log.js';
 import { RoleRun } from './role-run.js';
 
@@ -50,7 +50,7 @@ export class Roles {
     if (parts.isEphemeral) parts.events.watchFailures((record) => this.#noteFailure(record));
   }
 
-  handlers(): Pick<OperatorHandlers, keyof RoleResults> {
+  handlers() {
     const { callers, events } = this.#parts;
     return {
       RoleKey: async ({ principal: given, account = this.#parts.account }) => {
@@ -61,7 +61,7 @@ export class Roles {
         return { caller, ...callers.roleKeys.issue(principal, id), temporary };
       },
       AwsRefusals: async () => ({ records: [...this.#failures.values()] }),
-    };
+    } satisfies Partial<OperatorHandlers>;
   }
 
   #find(given: string, account = this.#parts.account): { principal: Principal; id: string } {

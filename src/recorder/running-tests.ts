@@ -2,8 +2,9 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { hasEnded, identify, type ProcessIdentity } from '../core/system/process-identity.js';
+import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../operator/server.js';
-import type { TestRefusal, TestResults } from '../protocol/keyspan/test-actions.js';
+import type { TestRefusal } from '../protocol/keyspan/test-actions.js';
 
 interface RunningTest {
   readonly name: string;
@@ -58,7 +59,7 @@ export class RunningTests {
     }
   }
 
-  handlers(): Pick<OperatorHandlers, keyof TestResults> {
+  handlers() {
     return {
       TestBegin: async (params) => this.#begin(params),
       TestClaim: async ({ id }) => this.#claim(this.#require(id)),
@@ -75,7 +76,7 @@ export class RunningTests {
         this.#tests.delete(id);
         return {};
       },
-    };
+    } satisfies Partial<OperatorHandlers>;
   }
 
   #begin(params: {
@@ -83,7 +84,7 @@ export class RunningTests {
     pid: number;
     owner: number;
     isGroup: boolean;
-  }): TestResults['TestBegin'] {
+  }): OperatorResults['TestBegin'] {
     const { pid } = params;
     const others = this.#listOthers(pid);
     const claimant = others.find(({ claim }) => claim !== undefined);
@@ -100,7 +101,7 @@ export class RunningTests {
     return { id: this.#lastId };
   }
 
-  #claim(test: RunningTest): TestResults['TestClaim'] {
+  #claim(test: RunningTest): OperatorResults['TestClaim'] {
     test.claim ??= 'waiting';
     const others = this.#listOthers(test.pid);
     const waiting = new Set(others.filter(({ claim }) => claim === 'waiting').map((t) => t.pid));

@@ -43,13 +43,14 @@ export interface SeedTarget {
 }
 
 /** The operator handlers that apply a seed, or only tokens, to a running daemon. */
-export const seedHandlers = (target: SeedTarget): Pick<OperatorHandlers, 'Seed' | 'TokenSeed'> => ({
-  TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
-  Seed: async ({ path }) => {
-    const seed = await (await import('./seed-file.js')).readSeed(path);
-    return await applySeed(seed, target);
-  },
-});
+export const seedHandlers = (target: SeedTarget) =>
+  ({
+    TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
+    Seed: async ({ path }) => {
+      const seed = await (await import('./seed-file.js')).readSeed(path);
+      return await applySeed(seed, target);
+    },
+  }) satisfies Partial<OperatorHandlers>;
 
 /**
  * Creates whatever in a seed is missing, with many keys in parallel, and then wipes the key

@@ -1,8 +1,6 @@
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../operator/server.js';
 
-export type SnapshotAction = 'SnapshotTake' | 'SnapshotList' | 'SnapshotRestore' | 'SnapshotDelete';
-
 interface Snapshots {
   take(name?: string): Promise<OperatorResults['SnapshotTake']>;
   list(): OperatorResults['SnapshotList']['snapshots'];
@@ -11,9 +9,7 @@ interface Snapshots {
 }
 
 /** The operator's actions on snapshots. */
-export function snapshotHandlers(
-  snapshots: () => Snapshots,
-): Pick<OperatorHandlers, SnapshotAction> {
+export function snapshotHandlers(snapshots: () => Snapshots) {
   return {
     SnapshotTake: ({ name }) => snapshots().take(name),
     SnapshotList: async () => ({ snapshots: snapshots().list() }),
@@ -22,5 +18,5 @@ export function snapshotHandlers(
       snapshots().delete(id);
       return { id };
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }

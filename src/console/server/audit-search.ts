@@ -7,7 +7,7 @@ import { matchWords } from '../../core/text/list-order.js';
 import type { AuditPage, CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
 import type { Infer } from '../../protocol/schema.js';
 
-type Search = Infer<typeof CONSOLE_VIEWS.AuditSearch>;
+type Search = Infer<typeof CONSOLE_VIEWS.AuditSearch.request>;
 type AuditRecord = AuditPage['records'][number];
 
 const SEQUENCE = '"sequence":';

@@ -1,26 +1,22 @@
 import type { Events } from '../../audit/events.js';
 import { isKeyspanError } from '../../core/errors.js';
 import {
-  BUTTON_ACTIONS,
-  BUTTON_VIEWS,
   CONSOLE_VIEWS,
-  READING_ACTIONS,
   type ConsoleView,
   type ViewResults,
 } from '../../protocol/keyspan/console-api.js';
-import type { Infer } from '../../protocol/schema.js';
+import { OPERATOR_ACTIONS, type OperatorAction } from '../../protocol/keyspan/operator.js';
+import type { Action, Params } from '../../protocol/action.js';
 import type { OperatorServer } from '../../operator/server.js';
 import { readParams } from '../../operator/json-actions.js';
 import type { PageAction } from './server.js';
 
 export type ViewHandlers = {
   readonly [V in ConsoleView]: (
-    params: Infer<(typeof CONSOLE_VIEWS)[V]>,
+    params: Params<(typeof CONSOLE_VIEWS)[V]>,
     peer: string,
   ) => Promise<ViewResults[V]>;
 };
-
-const AUDITED: ReadonlySet<string> = new Set([...BUTTON_ACTIONS, ...BUTTON_VIEWS]);
 
 interface PageActionParts {
   readonly operator: Pick<OperatorServer, 'perform'>;
@@ -34,14 +30,16 @@ interface PageActionParts {
 export function listPageActions(parts: PageActionParts): Map<string, PageAction> {
   const { operator, views } = parts;
   const actions = new Map<string, PageAction>();
-  const add = (name: string, action: PageAction): void =>
-    void actions.set(name, AUDITED.has(name) ? audited(name, action, parts) : action);
-  for (const name of [...READING_ACTIONS, ...BUTTON_ACTIONS]) {
-    add(name, (params) => operator.perform(name, params));
+  const add = (name: string, declared: Action, action: PageAction): void =>
+    void actions.set(name, declared.console === 'button' ? audited(name, action, parts) : action);
+  for (const [name, declared] of Object.entries<Action>(OPERATOR_ACTIONS)) {
+    if (!declared.console) continue;
+    add(name, declared, (params) => operator.perform(name as OperatorAction, params));
   }
-  for (const [name, schema] of Object.entries(CONSOLE_VIEWS)) {
+  for (const [name, declared] of Object.entries<Action>(CONSOLE_VIEWS)) {
     const view = views[name as ConsoleView] as PageAction;
-    add(name, async (params, peer) => await view(readParams(name, schema, params), peer));
+    const read = (params: unknown): unknown => readParams(name, declared.request, params);
+    add(name, declared, async (params, peer) => await view(read(params), peer));
   }
   return actions;
 }

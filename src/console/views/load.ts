@@ -17,7 +17,7 @@ const BYTES = 32;
  */
 export async function startLoad(
   { kms, hsms: { clusters, ...own } }: ConsoleParts,
-  { key: given, rate, seconds }: Infer<typeof CONSOLE_ACTIONS.LoadStart>,
+  { key: given, rate, seconds }: Infer<typeof CONSOLE_ACTIONS.LoadStart.request>,
 ): Promise<LoadGenerator> {
   const found =
     given === undefined ? undefined : kms.inventory.find(kms.inventory.toReference(given), {}, own);

@@ -5,10 +5,10 @@ import { LIMITS } from '../../core/limits.js';
 import { matchWords, sortRows, type Sortable } from '../../core/text/list-order.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { parseCiphertext } from '../../aws/kms/formats/ciphertext.js';
+import type { ViewResults } from '../../protocol/keyspan/console-api.js';
 import type {
   ObjectDetails,
   ObjectSummary,
-  ObjectViewResults,
   OBJECT_VIEWS,
 } from '../../protocol/keyspan/object-views.js';
 import type { Infer } from '../../protocol/schema.js';
@@ -16,7 +16,7 @@ import type { S3Context } from '../../aws/s3/context.js';
 import type { Content } from '../../aws/s3/records/schemas.js';
 import type { Target } from '../../aws/s3/records/versions.js';
 
-type ObjectQuery = Infer<typeof OBJECT_VIEWS.ObjectList>;
+type ObjectQuery = Infer<typeof OBJECT_VIEWS.ObjectList.request>;
 type ListAliases = (keyArn: string) => readonly string[];
 
 /** The views behind the console's page of S3 objects. */
@@ -46,7 +46,7 @@ async function list(
   { versions }: S3Context,
   { bucket, prefix, filter, order, after, limit }: ObjectQuery,
   listAliases: ListAliases,
-): Promise<ObjectViewResults['ObjectList']> {
+): Promise<ViewResults['ObjectList']> {
   const read = async (marker: string, count: number) => {
     const query = { prefix: toWellFormed(prefix), delimiter: '', marker, limit: count };
     const { items, next } = await versions.listObjects(toWellFormed(bucket), query);

@@ -23,7 +23,10 @@ export class TraceWatch {
     this.#tracer = tracer;
   }
 
-  async read({ from, target }: Infer<typeof APPLICATION_VIEWS.TraceWatch>): Promise<TraceUpdate> {
+  async read({
+    from,
+    target,
+  }: Infer<typeof APPLICATION_VIEWS.TraceWatch.request>): Promise<TraceUpdate> {
     // the daemon sets the pace, because browsers slow down the timers of a tab in the background
     if (from) await pause(LIMITS.console_trace_interval_ms);
     this.#idle = this.#idle?.refresh() ?? this.#startChecking();

@@ -10,12 +10,12 @@ import type {
   Answers,
   MtlsReport,
   ReportedUser,
-  UserViewResults,
+  USER_VIEWS,
 } from '../../protocol/keyspan/user-views.js';
 
 export const userViews = (
   control: Pick<ControlPlane, 'find'>,
-): Pick<ViewHandlers, keyof UserViewResults> => ({
+): Pick<ViewHandlers, keyof typeof USER_VIEWS> => ({
   UserReport: async ({ cluster: id }) => {
     const cluster = control.find(id);
     const { members, mtls } = cluster;

@@ -15,14 +15,12 @@ import { changeTokenPin, importIntoToken, showToken } from './show-token.js';
 import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
 
-export type TokenContentAction = 'TokenDefault' | 'TokenShow' | 'TokenImport' | 'TokenChangePin';
-
 export interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
   readonly listApplications: P11Endpoint['listApplications'];
   readonly tracer: Tracer;
   readonly tokens: SeededTokens;
-  readonly handlers: Pick<OperatorHandlers, TokenContentAction>;
+  readonly handlers: ReturnType<typeof tokenContentHandlers>;
 }
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
@@ -69,22 +67,30 @@ export async function openPkcs11(
     ],
     tracer,
     tokens,
-    handlers: {
-      TokenDefault: async ({ cluster }) => ({ token: await findDefault(cluster) }),
-      TokenShow: (params) => showToken(clusters.all, params),
-      TokenImport: async (params) => {
-        const imported = await importIntoToken(clusters.all, params);
-        events.operatorEvent({ action: 'token import', target: params.serial });
-        return imported;
-      },
-      TokenChangePin: async (params) => {
-        const token = await changeTokenPin(clusters.all, params);
-        tokens.notePin(params.serial, params.newPin);
-        events.operatorEvent({ action: 'token change-pin', target: params.serial });
-        return token;
-      },
-    },
+    handlers: tokenContentHandlers(context, { clusters, tokens }, findDefault),
   };
+}
+
+function tokenContentHandlers(
+  { events }: DaemonContext,
+  { clusters, tokens }: { clusters: WatchedClusters['clusters']; tokens: SeededTokens },
+  findDefault: (cluster: string | undefined) => Promise<DefaultToken | undefined>,
+) {
+  return {
+    TokenDefault: async ({ cluster }) => ({ token: await findDefault(cluster) }),
+    TokenShow: (params) => showToken(clusters.all, params),
+    TokenImport: async (params) => {
+      const imported = await importIntoToken(clusters.all, params);
+      events.operatorEvent({ action: 'token import', target: params.serial });
+      return imported;
+    },
+    TokenChangePin: async (params) => {
+      const token = await changeTokenPin(clusters.all, params);
+      tokens.notePin(params.serial, params.newPin);
+      events.operatorEvent({ action: 'token change-pin', target: params.serial });
+      return token;
+    },
+  } satisfies Partial<OperatorHandlers>;
 }
 
 /** @returns a function that lists the active clusters, each always with the same slot id */

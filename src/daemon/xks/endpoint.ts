@@ -1,9 +1,8 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { isLoopback } from '../../core/system/server.js';
-import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
-import { xksHandlers, type XksAction } from '../../operator/xks-actions.js';
+import { xksHandlers } from '../../operator/xks-actions.js';
 import { XksServer } from '../../aws/xks/proxy/server.js';
 import { XksProxy } from '../../aws/xks/proxy/proxy.js';
 import { XksTenants } from '../../aws/xks/tenants/tenants.js';
@@ -56,7 +55,7 @@ export class XksEndpoint implements AsyncDisposable {
     proxy.prepare();
   }
 
-  handlers(): Pick<OperatorHandlers, XksAction> {
+  handlers() {
     const { cluster, events, simulated } = this.#options;
     return xksHandlers({
       tenants: this.#tenants,

@@ -16,10 +16,7 @@ const READ_AUDIT: Method<{ hsm: HsmId | undefined; from: AuditPosition | undefin
   name: 'read-audit',
 };
 
-export function auditHandlers(
-  home: Home,
-  machine: Machine,
-): Pick<OperatorHandlers, 'MachineAudit'> {
+export function auditHandlers(home: Home, machine: Machine) {
   const { server, peers, roster, record } = machine;
   server.handle(READ_AUDIT, ({ hsm, from }) => readEnd(home, hsm, from));
   return {
@@ -41,7 +38,7 @@ export function auditHandlers(
         unreachable,
       };
     },
-  };
+  } satisfies Partial<OperatorHandlers>;
 }
 
 /** Reads what follows `from`, also across a rotation, or else the end of the log. */

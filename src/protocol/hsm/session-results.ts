@@ -1,4 +1,3 @@
-import type { MtlsLevel } from './mtls-frames.js';
 import type { CliRole, AdminService } from './user-schemas.js';
 
 /** An HSM in the format of CloudHSM's CLI. `hsm-id` is added by Keyspan. */
@@ -108,60 +107,4 @@ export interface DescribedKey {
 export interface BriefKey {
   readonly 'key-reference': string;
   readonly attributes: { readonly label: string };
-}
-
-type Empty = Record<string, never>;
-
-/** The result of each action. */
-export interface HsmSessionResults {
-  HsmInfo: { readonly hsms: readonly HsmInfo[] };
-  UserList: { readonly users: readonly ListedUser[] };
-  ClusterActivate: Empty;
-  QuorumList: { readonly tokens: readonly ListedToken[] };
-  QuorumListValues: QuorumValues;
-  UserMfaTokens: { readonly tokens: readonly UnsignedToken[] };
-  UserLogin: {
-    readonly session: string;
-    readonly username: string;
-    readonly role: CliRole;
-    /** to be sent when this login is repeated */
-    readonly receipt: string;
-  };
-  UserLogout: Empty;
-  UserCreate: ChangedUser;
-  UserDelete: ChangedUser;
-  UserChangePassword: ChangedUser & { readonly receipt?: string };
-  UserChangeMfa: ChangedUser;
-  UserChangeQuorum: CliUser;
-  UserReplicate: { readonly user: ListedUser };
-  QuorumGenerate: { readonly tokens: readonly UnsignedToken[] };
-  QuorumSetValue: Empty;
-  QuorumDelete: Empty;
-  MtlsListTrustAnchors: { readonly anchors: readonly ListedAnchor[] };
-  MtlsGetEnforcement: { readonly level: MtlsLevel | 'inconsistent' };
-  MtlsRegisterTrustAnchor: { readonly anchor: ListedAnchor };
-  MtlsDeregisterTrustAnchor: Empty;
-  /** `cutsOffKms` if a custom key store is connected to the cluster */
-  MtlsSetEnforcement: { readonly cutsOffKms?: true };
-  KeyFind: {
-    /** `DescribedKey` if `verbose` is true */
-    readonly keys: readonly (DescribedKey | BriefKey)[];
-    /** the number of keys that match the filter */
-    readonly total: number;
-    /** whether there are more pages */
-    readonly more: boolean;
-  };
-  KeyGenerate: { readonly key: DescribedKey };
-  KeyGeneratePair: { readonly publicKey: DescribedKey; readonly privateKey: DescribedKey };
-  KeyImport: { readonly key: DescribedKey };
-  KeyPublic: { readonly pem: string };
-  KeyDelete: Empty;
-  KeySetAttribute: Empty;
-  KeyShare: Empty;
-  KeyUnshare: Empty;
-  KeyWrap: { readonly data: Uint8Array; readonly iv?: Uint8Array };
-  KeyUnwrap: { readonly key: DescribedKey };
-  KeyReplicate: { readonly key: DescribedKey };
-  KeySign: { readonly signature: Uint8Array };
-  KeyVerify: { readonly valid: boolean };
 }

@@ -10,6 +10,7 @@ import {
   secretSpec,
   wrapMechanismSchema,
 } from './mechanisms.js';
+import { action, returns, type Action, type Params, type Results } from '../action.js';
 import {
   SchemaError,
   flag,
@@ -33,9 +34,22 @@ import {
   newPassword,
   username,
   role,
+  type CliRole,
 } from './user-schemas.js';
 import { keyReference, label } from './key-schemas.js';
-import { MTLS_LEVELS } from './mtls-frames.js';
+import { MTLS_LEVELS, type MtlsLevel } from './mtls-frames.js';
+import type {
+  BriefKey,
+  ChangedUser,
+  CliUser,
+  DescribedKey,
+  HsmInfo,
+  ListedAnchor,
+  ListedToken,
+  ListedUser,
+  QuorumValues,
+  UnsignedToken,
+} from './session-results.js';
 
 export type { PairSpec, SecretSpec, SignMechanism, WrapMechanism } from './mechanisms.js';
 export type {
@@ -100,237 +114,334 @@ const filterFields = object({
 export type KeyFilter = Infer<typeof filterFields>;
 const filter = optional(filterFields);
 
-/** The actions with their parameters. */
 export const HSM_SESSION_ACTIONS = {
   // with or without a login
-  HsmInfo: object({ cluster, session: optional(session) }),
-  UserList: object({ cluster, session: optional(session) }),
-  ClusterActivate: object({ cluster, password: chosenPassword }),
-  QuorumList: object({ cluster, session: optional(session) }),
-  QuorumListValues: object({ cluster, session: optional(session) }),
-  MtlsListTrustAnchors: object({ cluster, session: optional(session) }),
-  MtlsGetEnforcement: object({ cluster, session: optional(session) }),
+  HsmInfo: action(
+    object({ cluster, session: optional(session) }),
+    returns<{ readonly hsms: readonly HsmInfo[] }>(),
+    { namesCluster: true, isReadOnly: true },
+  ),
+  UserList: action(
+    object({ cluster, session: optional(session) }),
+    returns<{ readonly users: readonly ListedUser[] }>(),
+    { namesCluster: true, isReadOnly: true, console: 'read' },
+  ),
+  ClusterActivate: action(object({ cluster, password: chosenPassword }), returns(), {
+    namesCluster: true,
+    console: 'button',
+  }),
+  QuorumList: action(
+    object({ cluster, session: optional(session) }),
+    returns<{ readonly tokens: readonly ListedToken[] }>(),
+    { namesCluster: true, isReadOnly: true },
+  ),
+  QuorumListValues: action(
+    object({ cluster, session: optional(session) }),
+    returns<QuorumValues>(),
+    { namesCluster: true, isReadOnly: true },
+  ),
+  MtlsListTrustAnchors: action(
+    object({ cluster, session: optional(session) }),
+    returns<{ readonly anchors: readonly ListedAnchor[] }>(),
+    { namesCluster: true, isReadOnly: true },
+  ),
+  MtlsGetEnforcement: action(
+    object({ cluster, session: optional(session) }),
+    returns<{ readonly level: MtlsLevel | 'inconsistent' }>(),
+    { namesCluster: true, isReadOnly: true },
+  ),
   /** a challenge from each HSM, for a login with a second factor */
-  UserMfaTokens: object({ cluster, username, role }),
-  UserLogin: object({
-    cluster,
-    username,
-    role,
-    password,
-    mfa: optional(signedTokens),
-    /** from an earlier login with this password, whose refusal then is not counted as a guess */
-    receipt: optional(text({ max: 128 })),
-  }),
-  UserLogout: object({ session }),
+  UserMfaTokens: action(
+    object({ cluster, username, role }),
+    returns<{ readonly tokens: readonly UnsignedToken[] }>(),
+    { namesCluster: true, isReadOnly: true },
+  ),
+  UserLogin: action(
+    object({
+      cluster,
+      username,
+      role,
+      password,
+      mfa: optional(signedTokens),
+      /** from an earlier login with this password, whose refusal then is not counted as a guess */
+      receipt: optional(text({ max: 128 })),
+    }),
+    returns<{
+      readonly session: string;
+      readonly username: string;
+      readonly role: CliRole;
+      /** to be sent when this login is repeated */
+      readonly receipt: string;
+    }>(),
+    { namesCluster: true, console: 'button' },
+  ),
+  UserLogout: action(object({ session }), returns(), { console: 'button' }),
   // user management: only for admins, except for changing one's own password, second factor and key
-  UserCreate: object({ session, username, role, password: chosenPassword, approval: approved }),
-  UserDelete: object({ session, username, role, approval: approved }),
-  UserChangePassword: object({
-    session,
-    username,
-    role,
-    password: chosenPassword,
-    approval: approved,
-    deregisterMfa: optional(flag),
-    deregisterQuorum: optional(flag),
-    /** asks for a receipt for the new password, like the one that `UserLogin` returns */
-    withReceipt: optional(flag),
-  }),
+  UserCreate: action(
+    object({ session, username, role, password: chosenPassword, approval: approved }),
+    returns<ChangedUser>(),
+    { console: 'button' },
+  ),
+  UserDelete: action(
+    object({ session, username, role, approval: approved }),
+    returns<ChangedUser>(),
+    { console: 'button' },
+  ),
+  UserChangePassword: action(
+    object({
+      session,
+      username,
+      role,
+      password: chosenPassword,
+      approval: approved,
+      deregisterMfa: optional(flag),
+      deregisterQuorum: optional(flag),
+      /** asks for a receipt for the new password, like the one that `UserLogin` returns */
+      withReceipt: optional(flag),
+    }),
+    returns<ChangedUser & { readonly receipt?: string }>(),
+    { console: 'button' },
+  ),
   /** registers a key as second factor; without `publicKey`, removes it */
-  UserChangeMfa: object({
-    session,
-    username,
-    role,
-    publicKey: optional(pem),
-    tokens: optional(signedTokens),
-    password: optional(chosenPassword),
-    approval: approved,
-    /** use the key also for approvals */
-    changeQuorum: optional(flag),
-  }),
+  UserChangeMfa: action(
+    object({
+      session,
+      username,
+      role,
+      publicKey: optional(pem),
+      tokens: optional(signedTokens),
+      password: optional(chosenPassword),
+      approval: approved,
+      /** use the key also for approvals */
+      changeQuorum: optional(flag),
+    }),
+    returns<ChangedUser>(),
+  ),
   /** registers the user's key for approvals */
-  UserChangeQuorum: object({ session, publicKey: pem, tokens: signedTokens }),
+  UserChangeQuorum: action(
+    object({ session, publicKey: pem, tokens: signedTokens }),
+    returns<CliUser>(),
+  ),
   /**
    * copies a user to a cluster of the same family; `destination` is an admin's session in that
    * cluster
    */
-  UserReplicate: object({ session, destination: session, username, role }),
+  UserReplicate: action(
+    object({ session, destination: session, username, role }),
+    returns<{ readonly user: ListedUser }>(),
+  ),
   // quorum
-  QuorumGenerate: object({
-    session,
-    service: oneOf(...QUORUM_SERVICES),
-    /** for `key-usage` and `key-management` */
-    key: optional(keyReference),
-  }),
-  QuorumSetValue: object({
-    session,
-    service: oneOf(...ADMIN_SERVICES),
-    value: int({ min: 1, max: LIMITS.quorum_approvals_max }),
-    approval: approved,
-  }),
-  QuorumDelete: object({ session, scope: oneOf('user', 'all') }),
+  QuorumGenerate: action(
+    object({
+      session,
+      service: oneOf(...QUORUM_SERVICES),
+      /** for `key-usage` and `key-management` */
+      key: optional(keyReference),
+    }),
+    returns<{ readonly tokens: readonly UnsignedToken[] }>(),
+  ),
+  QuorumSetValue: action(
+    object({
+      session,
+      service: oneOf(...ADMIN_SERVICES),
+      value: int({ min: 1, max: LIMITS.quorum_approvals_max }),
+      approval: approved,
+    }),
+    returns(),
+  ),
+  QuorumDelete: action(object({ session, scope: oneOf('user', 'all') }), returns()),
   // mutual TLS: for admins
-  /** `certificate`: a root, or a CA with its issuers, in PEM */
-  MtlsRegisterTrustAnchor: object({
-    session,
-    certificate: text({ max: LIMITS.trust_anchor_max_bytes }),
-    approval: approved,
-  }),
-  MtlsDeregisterTrustAnchor: object({ session, reference: int({ min: 0 }), approval: approved }),
-  /** only for the user `admin`, on a connection with a certificate from a trust anchor */
-  MtlsSetEnforcement: object({ session, level: oneOf(...MTLS_LEVELS), approval: approved }),
+  /** registers a root, or a CA with its issuers, in PEM */
+  MtlsRegisterTrustAnchor: action(
+    object({
+      session,
+      certificate: text({ max: LIMITS.trust_anchor_max_bytes }),
+      approval: approved,
+    }),
+    returns<{ readonly anchor: ListedAnchor }>(),
+  ),
+  MtlsDeregisterTrustAnchor: action(
+    object({ session, reference: int({ min: 0 }), approval: approved }),
+    returns(),
+  ),
+  /**
+   * only for the user `admin`, on a connection with a certificate from a trust anchor. Returns
+   * `cutsOffKms` if a custom key store is connected to the cluster
+   */
+  MtlsSetEnforcement: action(
+    object({ session, level: oneOf(...MTLS_LEVELS), approval: approved }),
+    returns<{ readonly cutsOffKms?: true }>(),
+  ),
   // keys: for crypto-users
   /** keys that the user may see, sorted by reference; an admin sees only references and labels */
-  KeyFind: object({
-    session,
-    filter,
-    /** the page starts after this reference */
-    after: optional(keyReference),
-    limit: optional(int({ min: 1, max: LIMITS.key_page_max })),
-    /** false: references and labels from one HSM; true: all attributes, compared across HSMs */
-    verbose: optional(flag),
-    /**
-     * if false, it also works when fewer HSMs are in service than the key-availability rule
-     * requires
-     */
-    availabilityCheck: optional(flag),
-  }),
-  KeyGenerate: object({
-    session,
-    spec: secretSpec,
-    key: named,
-    sessionKey,
-    availabilityCheck,
-    share: shares,
-    quorum: optional(keyQuorum),
-  }),
-  KeyGeneratePair: object({
-    session,
-    spec: pairSpec,
-    publicKey: named,
-    privateKey: named,
-    sessionKey,
-    availabilityCheck,
-    share: shares,
-    quorum: optional(keyQuorum),
-  }),
-  /** a public key: SubjectPublicKeyInfo in PEM */
-  KeyImport: object({
-    session,
-    pem,
-    type: oneOf('rsa', 'ec'),
-    key: named,
-    sessionKey,
-    availabilityCheck,
-    share: shares,
-  }),
+  KeyFind: action(
+    object({
+      session,
+      filter,
+      /** the page starts after this reference */
+      after: optional(keyReference),
+      limit: optional(int({ min: 1, max: LIMITS.key_page_max })),
+      /** false: references and labels from one HSM; true: all attributes, compared across HSMs */
+      verbose: optional(flag),
+      /**
+       * if false, it also works when fewer HSMs are in service than the key-availability rule
+       * requires
+       */
+      availabilityCheck: optional(flag),
+    }),
+    returns<{
+      /** `DescribedKey` if `verbose` is true */
+      readonly keys: readonly (DescribedKey | BriefKey)[];
+      /** the number of keys that match the filter */
+      readonly total: number;
+      /** whether there are more pages */
+      readonly more: boolean;
+    }>(),
+    { isReadOnly: true, console: 'read' },
+  ),
+  KeyGenerate: action(
+    object({
+      session,
+      spec: secretSpec,
+      key: named,
+      sessionKey,
+      availabilityCheck,
+      share: shares,
+      quorum: optional(keyQuorum),
+    }),
+    returns<{ readonly key: DescribedKey }>(),
+    { createsKey: true },
+  ),
+  KeyGeneratePair: action(
+    object({
+      session,
+      spec: pairSpec,
+      publicKey: named,
+      privateKey: named,
+      sessionKey,
+      availabilityCheck,
+      share: shares,
+      quorum: optional(keyQuorum),
+    }),
+    returns<{ readonly publicKey: DescribedKey; readonly privateKey: DescribedKey }>(),
+    { createsKey: true },
+  ),
+  /** imports a public key: SubjectPublicKeyInfo in PEM */
+  KeyImport: action(
+    object({
+      session,
+      pem,
+      type: oneOf('rsa', 'ec'),
+      key: named,
+      sessionKey,
+      availabilityCheck,
+      share: shares,
+    }),
+    returns<{ readonly key: DescribedKey }>(),
+    { createsKey: true },
+  ),
   /** returns the public key: SubjectPublicKeyInfo in PEM */
-  KeyPublic: object({ session, key: keyReference }),
-  KeyDelete: object({ session, key: keyReference }),
-  KeySetAttribute: object({
-    session,
-    key: keyReference,
-    name: text({ max: 64 }),
-    value: attributeValue,
-    approval: approved,
+  KeyPublic: action(object({ session, key: keyReference }), returns<{ readonly pem: string }>(), {
+    isReadOnly: true,
   }),
-  KeyShare: object({ session, key: keyReference, username, approval: approved }),
-  KeyUnshare: object({ session, key: keyReference, username, approval: approved }),
-  KeyWrap: object({
-    session,
-    payload: keyReference,
-    wrapping: keyReference,
-    mechanism: wrapMechanism,
-    payloadApproval: approved,
-    wrappingApproval: approved,
-  }),
-  KeyUnwrap: object({
-    session,
-    wrapping: keyReference,
-    mechanism: wrapMechanism,
-    data,
-    kind: oneOf(...UNWRAP_KINDS),
-    key: named,
-    sessionKey,
-    availabilityCheck,
-    share: shares,
-    quorum: optional(keyQuorum),
-    approval: approved,
-  }),
+  KeyDelete: action(object({ session, key: keyReference }), returns()),
+  KeySetAttribute: action(
+    object({
+      session,
+      key: keyReference,
+      name: text({ max: 64 }),
+      value: attributeValue,
+      approval: approved,
+    }),
+    returns(),
+  ),
+  KeyShare: action(object({ session, key: keyReference, username, approval: approved }), returns()),
+  KeyUnshare: action(
+    object({ session, key: keyReference, username, approval: approved }),
+    returns(),
+  ),
+  KeyWrap: action(
+    object({
+      session,
+      payload: keyReference,
+      wrapping: keyReference,
+      mechanism: wrapMechanism,
+      payloadApproval: approved,
+      wrappingApproval: approved,
+    }),
+    returns<{ readonly data: Uint8Array; readonly iv?: Uint8Array }>(),
+    { isReadOnly: true },
+  ),
+  KeyUnwrap: action(
+    object({
+      session,
+      wrapping: keyReference,
+      mechanism: wrapMechanism,
+      data,
+      kind: oneOf(...UNWRAP_KINDS),
+      key: named,
+      sessionKey,
+      availabilityCheck,
+      share: shares,
+      quorum: optional(keyQuorum),
+      approval: approved,
+    }),
+    returns<{ readonly key: DescribedKey }>(),
+    { createsKey: true },
+  ),
   /**
    * copies a key to a cluster of the same family; `destination` is a session of the user or an
    * admin in that cluster
    */
-  KeyReplicate: object({ session, destination: session, key: keyReference }),
-  KeySign: object({
-    session,
-    key: keyReference,
-    mechanism: signMechanism,
-    data,
-    /**
-     * `data` is a digest: for `rsa-pkcs` a DigestInfo (RFC 8017), for `ml-dsa` the message's
-     * representative μ (FIPS 204)
-     */
-    digested: optional(flag),
-    /** in FIPS mode, lets ECDSA sign a hash that is weaker than its key */
-    allowWeakHash: optional(flag),
-    approval: approved,
-  }),
-  KeyVerify: object({
-    session,
-    key: keyReference,
-    mechanism: signMechanism,
-    data,
-    digested: optional(flag),
-    signature: blob({ min: 1, max: LIMITS.kms_ciphertext_max_bytes }),
-  }),
-} as const;
+  KeyReplicate: action(
+    object({ session, destination: session, key: keyReference }),
+    returns<{ readonly key: DescribedKey }>(),
+  ),
+  KeySign: action(
+    object({
+      session,
+      key: keyReference,
+      mechanism: signMechanism,
+      data,
+      /**
+       * `data` is a digest: for `rsa-pkcs` a DigestInfo (RFC 8017), for `ml-dsa` the message's
+       * representative μ (FIPS 204)
+       */
+      digested: optional(flag),
+      /** in FIPS mode, lets ECDSA sign a hash that is weaker than its key */
+      allowWeakHash: optional(flag),
+      approval: approved,
+    }),
+    returns<{ readonly signature: Uint8Array }>(),
+    { isReadOnly: true, console: 'button' },
+  ),
+  KeyVerify: action(
+    object({
+      session,
+      key: keyReference,
+      mechanism: signMechanism,
+      data,
+      digested: optional(flag),
+      signature: blob({ min: 1, max: LIMITS.kms_ciphertext_max_bytes }),
+    }),
+    returns<{ readonly valid: boolean }>(),
+    { isReadOnly: true, console: 'button' },
+  ),
+};
 
 export type HsmSessionAction = keyof typeof HSM_SESSION_ACTIONS;
-export type HsmSessionParams<A extends HsmSessionAction> = Infer<(typeof HSM_SESSION_ACTIONS)[A]>;
+export type HsmSessionParams<A extends HsmSessionAction> = Params<(typeof HSM_SESSION_ACTIONS)[A]>;
+/** The result of each action. */
+export type HsmSessionResults = Results<typeof HSM_SESSION_ACTIONS>;
 export const isHsmSessionAction = (name: string): name is HsmSessionAction =>
   Object.hasOwn(HSM_SESSION_ACTIONS, name);
 
-/** Actions that name a cluster instead of a session. */
-const CLUSTER_ACTIONS: ReadonlySet<HsmSessionAction> = new Set<HsmSessionAction>([
-  'HsmInfo',
-  'UserList',
-  'ClusterActivate',
-  'QuorumList',
-  'QuorumListValues',
-  'MtlsListTrustAnchors',
-  'MtlsGetEnforcement',
-  'UserMfaTokens',
-  'UserLogin',
-]);
-export const isClusterAction = (action: HsmSessionAction): boolean => CLUSTER_ACTIONS.has(action);
+const ACTIONS: Readonly<Record<HsmSessionAction, Action>> = HSM_SESSION_ACTIONS;
 
-/** Actions that change nothing, so that they can be repeated. */
-const READ_ONLY: ReadonlySet<string> = new Set<HsmSessionAction>([
-  'HsmInfo',
-  'UserList',
-  'QuorumList',
-  'QuorumListValues',
-  'MtlsListTrustAnchors',
-  'MtlsGetEnforcement',
-  'UserMfaTokens',
-  'KeyFind',
-  'KeyPublic',
-  'KeyWrap',
-  'KeySign',
-  'KeyVerify',
-]);
-
+export const isClusterAction = (name: HsmSessionAction): boolean => !!ACTIONS[name].namesCluster;
+export const isKeyCreation = (name: HsmSessionAction): boolean => !!ACTIONS[name].createsKey;
 /** Whether an action changes something, so that its requests need an idempotency token. */
-export const isChange = (action: HsmSessionAction): boolean => !READ_ONLY.has(action);
-
-const KEY_CREATION: ReadonlySet<string> = new Set<HsmSessionAction>([
-  'KeyGenerate',
-  'KeyGeneratePair',
-  'KeyImport',
-  'KeyUnwrap',
-]);
-export const isKeyCreation = (action: HsmSessionAction): boolean => KEY_CREATION.has(action);
+export const isChange = (name: HsmSessionAction): boolean => !ACTIONS[name].isReadOnly;
 
 /** Whether a request has an approval, which can be used only once. */
 export const isApproved = (params: object): boolean =>

@@ -1,4 +1,5 @@
 import type { Profile } from '../p11/mechanism-table.js';
+import { action, returns } from '../action.js';
 import { int, object, oneOf, optional, orElse } from '../schema.js';
 import { CHECK_TARGETS, type CheckReport, type TracePage } from './pkcs11-trace.js';
 
@@ -9,18 +10,21 @@ const position = int({ min: 0, max: Number.MAX_SAFE_INTEGER });
  * daemon answers them for its own machine.
  */
 export const APPLICATION_VIEWS = {
-  ApplicationList: object({}),
+  ApplicationList: action(object({}), returns<ApplicationList>()),
   /** has no secrets */
-  ConnectionShow: object({}),
-  ConnectionSecrets: object({}),
+  ConnectionShow: action(object({}), returns<Connection>()),
+  ConnectionSecrets: action(object({}), returns<ConnectionSecrets>(), { console: 'button' }),
   /** traces and checks all calls for as long as it is repeated; with `from`, it waits a moment */
-  TraceWatch: object({
-    from: optional(object({ calls: position, refusals: position })),
-    target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm'),
-  }),
+  TraceWatch: action(
+    object({
+      from: optional(object({ calls: position, refusals: position })),
+      target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm'),
+    }),
+    returns<TraceUpdate>(),
+  ),
   /** forgets the findings */
-  TraceClear: object({}),
-} as const;
+  TraceClear: action(object({}), returns()),
+};
 
 /** An application's sessions with one token. */
 export interface TokenUse {
@@ -88,12 +92,4 @@ export interface TraceUpdate {
   /** the first update has the last refusals from before the trace began */
   readonly refusals: TracePage;
   readonly report: CheckReport;
-}
-
-export interface ApplicationViewResults {
-  ApplicationList: ApplicationList;
-  ConnectionShow: Connection;
-  ConnectionSecrets: ConnectionSecrets;
-  TraceWatch: TraceUpdate;
-  TraceClear: Record<string, never>;
 }

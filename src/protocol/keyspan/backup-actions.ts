@@ -1,6 +1,7 @@
 // The operator's actions on backups.
 import { REGION } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
+import { action, returns } from '../action.js';
 import { object, optional, text } from '../schema.js';
 
 export interface BackupStatus {
@@ -25,19 +26,22 @@ const passphrase = text({
 
 export const BACKUP_ACTIONS = {
   /** takes a backup now; without `cluster`, of the default cluster or else the only one */
-  BackupCreate: object({ cluster: optional(text({ max: 64 })) }),
-  BackupList: object({}),
-  BackupExport: object({ id: text({ max: 64 }), path, passphrase }),
-  BackupImport: object({
-    path,
-    passphrase,
-    region: optional(text({ max: 32, pattern: REGION })),
+  BackupCreate: action(object({ cluster: optional(text({ max: 64 })) }), returns<BackupStatus>(), {
+    console: 'button',
   }),
-} as const;
-
-export interface BackupResults {
-  BackupCreate: BackupStatus;
-  BackupList: { readonly backups: readonly BackupStatus[] };
-  BackupExport: BackupStatus;
-  BackupImport: BackupStatus;
-}
+  BackupList: action(object({}), returns<{ readonly backups: readonly BackupStatus[] }>(), {
+    console: 'read',
+  }),
+  BackupExport: action(
+    object({ id: text({ max: 64 }), path, passphrase }),
+    returns<BackupStatus>(),
+  ),
+  BackupImport: action(
+    object({
+      path,
+      passphrase,
+      region: optional(text({ max: 32, pattern: REGION })),
+    }),
+    returns<BackupStatus>(),
+  ),
+};

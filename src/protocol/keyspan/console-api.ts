@@ -1,109 +1,71 @@
+// The API of the console's pages: `POST /api/<Action>`, in the same format as on the operator's
+// socket. It consists of the operator's actions that are declared for the console, and the views
+// below (src/console/DESIGN.md).
 import { REGION } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { keyReference } from '../hsm/key-schemas.js';
-import {
-  anything,
-  flag,
-  int,
-  object,
-  optional,
-  orElse,
-  text,
-  type Json,
-  type JsonRequest,
-} from '../schema.js';
-import { APPLICATION_VIEWS, type ApplicationViewResults } from './application-views.js';
-import type { OPERATOR_ACTIONS, OperatorAction, OperatorResults } from './operator.js';
+import { action, returns, type JsonParams, type Results } from '../action.js';
+import { anything, flag, int, object, optional, orElse, text, type Json } from '../schema.js';
+import { APPLICATION_VIEWS } from './application-views.js';
+import type { OPERATOR_ACTIONS, OperatorAction } from './operator.js';
 import type { KeyStoreSummary } from './key-stores.js';
-import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
-import { USER_VIEWS, type UserViewResults } from './user-views.js';
-
-/**
- * The API of the console's pages: `POST /api/<Action>`, in the same format as on the operator's
- * socket. It consists of the operator's actions that are listed here, and the views below.
- * @see src/console/DESIGN.md
- */
-export const READING_ACTIONS = [
-  'BackupList',
-  'FaultList',
-  'KeyFind',
-  'KeyList',
-  'KeyShow',
-  'KeyStoreCheck',
-  'OwnRecordSummary',
-  'PolicyExplain',
-  'TokenList',
-  'TokenShow',
-  'UserList',
-] as const satisfies readonly OperatorAction[];
-
-/** The actions behind buttons, which the audit log records with the page's address. */
-export const BUTTON_ACTIONS = [
-  'BackupCreate',
-  'ClockAdvance',
-  'ClockReset',
-  'ClusterActivate',
-  'FaultAdd',
-  'FaultClear',
-  'HsmAdd',
-  'HsmKill',
-  'HsmPause',
-  'HsmRemove',
-  'HsmResume',
-  'HsmStart',
-  'HsmWipe',
-  'KeySign',
-  'KeyVerify',
-  'KmsCall',
-  'LoadStart',
-  'LoadStop',
-  'OwnRecordReset',
-  'SignClusterCsr',
-  'TokenDelete',
-  'TokenSeed',
-  'UserChangePassword',
-  'UserCreate',
-  'UserDelete',
-  'UserLogin',
-  'UserLogout',
-] as const satisfies readonly OperatorAction[];
+import { OBJECT_VIEWS } from './object-views.js';
+import { USER_VIEWS } from './user-views.js';
 
 const cluster = text({ max: 64 });
 const pem = text({ max: LIMITS.trust_anchor_max_bytes });
 
-/** The actions that only the console has, with the schemas of their requests. */
+/** The actions that only the console has. A view that is not a button's reads. */
 export const CONSOLE_VIEWS = {
   ...APPLICATION_VIEWS,
   ...OBJECT_VIEWS,
   ...USER_VIEWS,
   /** the newest matching records of the audit log */
-  AuditSearch: object({
-    text: orElse(text({ min: 0, max: 256 }), ''),
-    errorsOnly: orElse(flag, false),
-    withoutLoad: orElse(flag, false),
-    /** only records with a higher sequence number */
-    after: optional(int({ min: 0, max: Number.MAX_SAFE_INTEGER })),
-  }),
+  AuditSearch: action(
+    object({
+      text: orElse(text({ min: 0, max: 256 }), ''),
+      errorsOnly: orElse(flag, false),
+      withoutLoad: orElse(flag, false),
+      /** only records with a higher sequence number */
+      after: optional(int({ min: 0, max: Number.MAX_SAFE_INTEGER })),
+    }),
+    returns<AuditPage>(),
+  ),
   /** what `keyspan aws cloudhsmv2` does, as the root of the given account */
-  CloudHsmCall: object({
-    action: text({ max: 64 }),
-    params: anything,
-    account: optional(text({ pattern: /^\d{12}$/, max: 12 })),
-    region: optional(text({ max: 32, pattern: REGION })),
-  }),
-  DueList: object({}),
+  CloudHsmCall: action(
+    object({
+      action: text({ max: 64 }),
+      params: anything,
+      account: optional(text({ pattern: /^\d{12}$/, max: 12 })),
+      region: optional(text({ max: 32, pattern: REGION })),
+    }),
+    returns<object>(),
+    { console: 'button' },
+  ),
+  DueList: action(object({}), returns<{ readonly items: readonly DueItem[] }>()),
   /** without `claim`, the certificates that the cluster was initialized with */
-  InspectClaim: object({ cluster, claim: optional(object({ signedCert: pem, trustAnchor: pem })) }),
-  KeyStoreList: object({}),
-  PrincipalList: object({ account: text({ pattern: /^\d{12}$/, max: 12 }) }),
+  InspectClaim: action(
+    object({ cluster, claim: optional(object({ signedCert: pem, trustAnchor: pem })) }),
+    returns<CertificateReport>(),
+  ),
+  KeyStoreList: action(object({}), returns<{ readonly stores: readonly KeyStoreSummary[] }>()),
+  PrincipalList: action(
+    object({ account: text({ pattern: /^\d{12}$/, max: 12 }) }),
+    // ARNs
+    returns<{ readonly principals: readonly string[] }>(),
+  ),
   /** asks each HSM for a key of the user who is logged in */
-  UserKeyCopies: object({ session: text({ max: 64 }), key: keyReference }),
-  VerifyHsmIdentity: object({ cluster }),
-} as const;
+  UserKeyCopies: action(
+    object({ session: text({ max: 64 }), key: keyReference }),
+    // HSMs that did not answer are in neither list
+    returns<{ readonly holding: readonly string[]; readonly lacking: readonly string[] }>(),
+  ),
+  VerifyHsmIdentity: action(object({ cluster }), returns<CertificateReport>(), {
+    console: 'button',
+  }),
+};
 export type ConsoleView = keyof typeof CONSOLE_VIEWS;
-
-/** The views that are behind buttons. */
-export const BUTTON_VIEWS = ['CloudHsmCall', 'ConnectionSecrets', 'VerifyHsmIdentity'] as const;
+export type ViewResults = Results<typeof CONSOLE_VIEWS>;
 
 export interface AuditPage {
   /** newest first */
@@ -147,22 +109,12 @@ export interface CertificateReport {
   readonly checks: readonly { readonly text: string; readonly passed: boolean }[];
 }
 
-export interface ViewResults extends ApplicationViewResults, ObjectViewResults, UserViewResults {
-  AuditSearch: AuditPage;
-  CloudHsmCall: object;
-  DueList: { readonly items: readonly DueItem[] };
-  InspectClaim: CertificateReport;
-  KeyStoreList: { readonly stores: readonly KeyStoreSummary[] };
-  /** ARNs */
-  PrincipalList: { readonly principals: readonly string[] };
-  /** HSMs that did not answer are in neither list */
-  UserKeyCopies: { readonly holding: readonly string[]; readonly lacking: readonly string[] };
-  VerifyHsmIdentity: CertificateReport;
-}
-
-type SharedAction = (typeof READING_ACTIONS | typeof BUTTON_ACTIONS)[number];
-export type ConsoleResults = Json<ViewResults & Pick<OperatorResults, SharedAction>>;
-export type ConsoleAction = keyof ConsoleResults;
-export type ConsoleRequest<A extends ConsoleAction> = JsonRequest<
-  (typeof CONSOLE_VIEWS & typeof OPERATOR_ACTIONS)[A]
->;
+type OperatorActions = typeof OPERATOR_ACTIONS;
+type ConsoleActions = typeof CONSOLE_VIEWS & {
+  [
+    A in OperatorAction as OperatorActions[A] extends { console: string } ? A : never
+  ]: OperatorActions[A];
+};
+export type ConsoleAction = keyof ConsoleActions;
+export type ConsoleResults = Json<Results<ConsoleActions>>;
+export type ConsoleRequest<A extends ConsoleAction> = JsonParams<ConsoleActions[A]>;

@@ -1,4 +1,5 @@
 // The operator's actions that show or issue credentials and certificates.
+import { action, returns } from '../action.js';
 import { int, object, optional, orElse, text } from '../schema.js';
 
 export interface CredentialsDocument {
@@ -37,35 +38,51 @@ export interface CertificateStatus {
   readonly pem: string;
 }
 
+/** The arguments of InitializeCluster, in PEM. */
+export interface SignedCsr {
+  readonly signedCert: string;
+  readonly trustAnchor: string;
+}
+
 /** a cluster's id; if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
 
 export const CREDENTIAL_ACTIONS = {
-  Credentials: object({ cluster }),
+  Credentials: action(object({ cluster }), returns<CredentialsDocument>()),
   /** generates and keeps the password with which `ClusterActivate` is to be called */
-  AdminPasswordCreate: object({ cluster: text({ max: 64 }) }),
-  ClusterCertificates: object({ cluster }),
-  IssueCertificate: object({
-    principal: text({ max: 2_048 }),
-    /** validity in days */
-    days: orElse(int({ min: 1, max: 3_650 }), 365),
+  AdminPasswordCreate: action(
+    object({ cluster: text({ max: 64 }) }),
+    returns<{ readonly password: string }>(),
+  ),
+  /** signs the CSR of an uninitialized cluster with the installation's CA */
+  SignClusterCsr: action(object({ cluster: text({ max: 64 }) }), returns<SignedCsr>(), {
+    console: 'button',
   }),
+  ClusterCertificates: action(
+    object({ cluster }),
+    // none until the cluster is initialized
+    returns<{ readonly certificates: readonly CertificateStatus[] }>(),
+  ),
+  IssueCertificate: action(
+    object({
+      principal: text({ max: 2_048 }),
+      /** validity in days */
+      days: orElse(int({ min: 1, max: 3_650 }), 365),
+    }),
+    returns<CertificateDocument>(),
+  ),
   /** for the result of `RoleKey`: a certificate that is valid only as long as that access key is */
-  IssueRoleCertificate: object({ principal: text({ max: 2_048 }), accessKeyId: text({ max: 64 }) }),
-  IssueCredentials: object({
-    /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
-    principal: text({ max: 2_048 }),
-    /** validity in seconds */
-    seconds: orElse(int({ min: 1, max: 43_200 }), 3_600),
-  }),
-} as const;
-
-export interface CredentialResults {
-  Credentials: CredentialsDocument;
-  AdminPasswordCreate: { readonly password: string };
-  /** none until the cluster is initialized */
-  ClusterCertificates: { readonly certificates: readonly CertificateStatus[] };
-  IssueCertificate: CertificateDocument;
-  IssueRoleCertificate: CertificateDocument;
-  IssueCredentials: IssuedCredentials;
-}
+  IssueRoleCertificate: action(
+    object({ principal: text({ max: 2_048 }), accessKeyId: text({ max: 64 }) }),
+    returns<CertificateDocument>(),
+  ),
+  IssueCredentials: action(
+    object({
+      /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
+      principal: text({ max: 2_048 }),
+      /** validity in seconds */
+      seconds: orElse(int({ min: 1, max: 43_200 }), 3_600),
+    }),
+    returns<IssuedCredentials>(),
+  ),
+};

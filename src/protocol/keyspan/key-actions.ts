@@ -3,6 +3,7 @@ import { isKmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { GrantConstraints } from '../aws/grant-constraints.js';
 import { OPERATOR_ACCESS_KEY } from '../aws/policy-explanation.js';
+import { action, returns } from '../action.js';
 import { anything, flag, id, int, object, oneOf, optional, orElse, text } from '../schema.js';
 
 /** The operator's actions on KMS keys. */
@@ -23,38 +24,56 @@ export const DIRECT_USER_AGENT = 'keyspan call';
 
 export const KEY_ACTIONS = {
   /** without `account` or `region`: the keys of all of them. No policy is evaluated. */
-  KeyList: object({
-    account,
-    region,
-    /** the id of a custom key store */
-    keyStore: optional(text({ max: 64 })),
-    /** part of an id, ARN, alias or description, in any case */
-    search: optional(text({ min: 0, max: 2_048 })),
-    order: optional(listOrder('name', 'state', 'spec', 'description', 'region', 'created')),
-    /** the previous page's `next` */
-    after: optional(text({ max: 256 })),
-    limit: orElse(int({ min: 1, max: LIMITS.listed_keys_max }), LIMITS.listed_keys_max),
-  }),
+  KeyList: action(
+    object({
+      account,
+      region,
+      /** the id of a custom key store */
+      keyStore: optional(text({ max: 64 })),
+      /** part of an id, ARN, alias or description, in any case */
+      search: optional(text({ min: 0, max: 2_048 })),
+      order: optional(listOrder('name', 'state', 'spec', 'description', 'region', 'created')),
+      /** the previous page's `next` */
+      after: optional(text({ max: 256 })),
+      limit: orElse(int({ min: 1, max: LIMITS.listed_keys_max }), LIMITS.listed_keys_max),
+    }),
+    returns<KeyPage>(),
+    { console: 'read' },
+  ),
   /** `account` and `region` say where an alias is; by default in the installation's */
-  KeyShow: object({ key: text({ max: 2_048 }), account, region }),
-  /** fails as UpdateCustomKeyStore would with this cluster once the store is disconnected */
-  KeyStoreCheck: object({ id: text({ max: 64 }), cluster: text({ max: 64 }) }),
-  /** finds the ARN of a user name or of `role/NAME` */
-  PrincipalShow: object({ name: text({ max: 2_048 }), account }),
-  /** runs a KMS action, which is authorized and audited like any other request of its caller */
-  KmsCall: object({
-    action: text({ max: 128 }),
-    /** as in KMS's JSON protocol */
-    params: anything,
-    /** an ARN, a user name or `role/NAME`; by default the installation's root */
-    as: optional(text({ max: 2_048 })),
-    /** names the caller instead of `as` */
-    accessKey: optional(OPERATOR_ACCESS_KEY),
-    region,
-    /** whether it is the user's own request, of `keyspan call`, and not a step of a command */
-    isDirect: optional(flag),
+  KeyShow: action(object({ key: text({ max: 2_048 }), account, region }), returns<KeyDetails>(), {
+    console: 'read',
   }),
-} as const;
+  /** fails as UpdateCustomKeyStore would with this cluster once the store is disconnected */
+  KeyStoreCheck: action(
+    object({ id: text({ max: 64 }), cluster: text({ max: 64 }) }),
+    returns<object>(),
+    { console: 'read' },
+  ),
+  /** finds the ARN of a user name or of `role/NAME` */
+  PrincipalShow: action(
+    object({ name: text({ max: 2_048 }), account }),
+    returns<{ readonly arn: string }>(),
+  ),
+  /** runs a KMS action, which is authorized and audited like any other request of its caller */
+  KmsCall: action(
+    object({
+      action: text({ max: 128 }),
+      /** as in KMS's JSON protocol */
+      params: anything,
+      /** an ARN, a user name or `role/NAME`; by default the installation's root */
+      as: optional(text({ max: 2_048 })),
+      /** names the caller instead of `as` */
+      accessKey: optional(OPERATOR_ACCESS_KEY),
+      region,
+      /** whether it is the user's own request, of `keyspan call`, and not a step of a command */
+      isDirect: optional(flag),
+    }),
+    // the action's result, with blobs in base64
+    returns<Readonly<Record<string, unknown>>>(),
+    { console: 'button' },
+  ),
+};
 
 /** Dates are ISO 8601 in UTC, by the simulated clock. Enumerations have the values of KMS. */
 export interface KeySummary {
@@ -121,15 +140,6 @@ export interface KeyPage {
   readonly total: number;
   /** absent with `order` */
   readonly next?: string | undefined;
-}
-
-export interface KeyResults {
-  KeyList: KeyPage;
-  KeyShow: KeyDetails;
-  KeyStoreCheck: object;
-  PrincipalShow: { readonly arn: string };
-  /** the action's result, with blobs in base64 */
-  KmsCall: Readonly<Record<string, unknown>>;
 }
 
 /** Looks like a mistyped key id, for which KMS has the better message. */

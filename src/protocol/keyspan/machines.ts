@@ -1,5 +1,6 @@
 // The operator's view of an installation on several machines.
 import { isHsmId } from '../../core/ids.js';
+import { action, returns } from '../action.js';
 import { flag, id, int, mapOf, object, optional, orElse, text, type Infer } from '../schema.js';
 
 export interface MachineStatus {
@@ -31,20 +32,23 @@ export interface AuditChunk {
 }
 
 export const MACHINE_ACTIONS = {
-  MachineInvite: object({}),
-  MachineRemove: object({ name: text({ max: 256 }), force: orElse(flag, false) }),
+  MachineInvite: action(
+    object({}),
+    // `expires`: ISO 8601, UTC
+    returns<{ readonly invitation: string; readonly expires: string }>(),
+  ),
+  MachineRemove: action(
+    object({ name: text({ max: 256 }), force: orElse(flag, false) }),
+    returns<{ readonly name: string }>(),
+  ),
   /** the audit logs of the other machines' daemons, or of an HSM; `from` is by machine */
-  MachineAudit: object({ hsm: optional(id(isHsmId)), from: orElse(mapOf(position), {}) }),
-} as const;
-
-export interface MachineResults {
-  /** `expires`: ISO 8601, UTC */
-  MachineInvite: { readonly invitation: string; readonly expires: string };
-  MachineRemove: { readonly name: string };
-  MachineAudit: {
-    /** this machine's name; absent with SQLite */
-    readonly machine?: string;
-    readonly chunks: readonly AuditChunk[];
-    readonly unreachable: readonly string[];
-  };
-}
+  MachineAudit: action(
+    object({ hsm: optional(id(isHsmId)), from: orElse(mapOf(position), {}) }),
+    returns<{
+      /** this machine's name; absent with SQLite */
+      readonly machine?: string;
+      readonly chunks: readonly AuditChunk[];
+      readonly unreachable: readonly string[];
+    }>(),
+  ),
+};

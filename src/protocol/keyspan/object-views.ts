@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import { action, returns } from '../action.js';
 import { int, object, orElse, text } from '../schema.js';
 import { listOrder } from './key-actions.js';
 
@@ -7,22 +8,30 @@ const bucket = text({ max: 63 });
 const name = text({ min: 0, max: LIMITS.s3_key_max_bytes });
 
 export const OBJECT_VIEWS = {
-  BucketList: object({}),
+  BucketList: action(object({}), returns<{ readonly buckets: readonly string[] }>()),
   /**
    * The latest versions. Too many to sort are listed by name and without the filter, and then
    * `after` is the previous page's `next`.
    */
-  ObjectList: object({
-    bucket,
-    prefix: orElse(name, ''),
-    /** words of the name, the kind of encryption, or the key's ARN or aliases */
-    filter: orElse(name, ''),
-    order: listOrder('name', 'encryption', 'kmsKey', 'size', 'written'),
-    after: orElse(name, ''),
-    limit: int({ min: 1, max: LIMITS.s3_page_max }),
-  }),
-  ObjectShow: object({ bucket, key: name }),
-} as const;
+  ObjectList: action(
+    object({
+      bucket,
+      prefix: orElse(name, ''),
+      /** words of the name, the kind of encryption, or the key's ARN or aliases */
+      filter: orElse(name, ''),
+      order: listOrder('name', 'encryption', 'kmsKey', 'size', 'written'),
+      after: orElse(name, ''),
+      limit: int({ min: 1, max: LIMITS.s3_page_max }),
+    }),
+    returns<{
+      readonly objects: readonly ObjectSummary[];
+      /** the number of matches; absent if there are too many objects to sort */
+      readonly total?: number;
+      readonly next?: string | undefined;
+    }>(),
+  ),
+  ObjectShow: action(object({ bucket, key: name }), returns<ObjectDetails>()),
+};
 
 export interface ObjectSummary {
   readonly key: string;
@@ -50,15 +59,4 @@ export interface ObjectDetails extends ObjectSummary {
         readonly encryptedBucketKey: string | undefined;
       }
     | undefined;
-}
-
-export interface ObjectViewResults {
-  BucketList: { readonly buckets: readonly string[] };
-  ObjectList: {
-    readonly objects: readonly ObjectSummary[];
-    /** the number of matches; absent if there are too many objects to sort */
-    readonly total?: number;
-    readonly next?: string | undefined;
-  };
-  ObjectShow: ObjectDetails;
 }

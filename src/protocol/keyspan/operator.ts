@@ -1,24 +1,24 @@
+import { action, returns, type Results } from '../action.js';
 import { anything, flag, int, object, oneOf, optional, orElse, text } from '../schema.js';
 import type { ApplicationFault } from '../../core/faults/application-faults.js';
 import type { ChainHead } from '../../core/audit-seal.js';
 import type { ListedFault } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
-import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
-import { BACKUP_ACTIONS, type BackupResults } from './backup-actions.js';
-import { REPAIR_ACTIONS, type RepairResults } from './repair-actions.js';
-import { CREDENTIAL_ACTIONS, type CredentialResults } from './credential-actions.js';
-import { XKS_ACTIONS, type XksResults } from './xks-actions.js';
-import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
+import { BACKUP_ACTIONS } from './backup-actions.js';
+import { REPAIR_ACTIONS } from './repair-actions.js';
+import { CREDENTIAL_ACTIONS } from './credential-actions.js';
+import { XKS_ACTIONS } from './xks-actions.js';
+import { KEY_ACTIONS } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
-import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
+import { CONSOLE_ACTIONS } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
 import { type TracedCall, type TracePage } from './pkcs11-trace.js';
-import { RECORD_ACTIONS, type RecordResults } from './record.js';
-import { ROLE_ACTIONS, type RoleResults } from './role-actions.js';
-import { TEST_ACTIONS, type TestResults } from './test-actions.js';
-import { MACHINE_ACTIONS, type MachineResults, type MachineStatus } from './machines.js';
+import { RECORD_ACTIONS } from './record.js';
+import { ROLE_ACTIONS } from './role-actions.js';
+import { TEST_ACTIONS } from './test-actions.js';
+import { MACHINE_ACTIONS, type MachineStatus } from './machines.js';
 import type { Leniencies } from './request-check.js';
 
 /**
@@ -247,161 +247,162 @@ const tokenText = text({ min: 0, max: 1_024 });
 
 const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
 
-/** The actions, with the schemas of their requests. */
 export const OPERATOR_ACTIONS = {
-  Status: empty,
+  Status: action(empty, returns<InstallationStatus>()),
   ...CREDENTIAL_ACTIONS,
-  StartSettings: empty,
-  AuditHead: empty,
-  Shutdown: empty,
+  StartSettings: action(empty, returns<StartSettings>()),
+  AuditHead: action(
+    empty,
+    // the latest seal in the audit log's file
+    returns<ChainHead>(),
+  ),
+  Shutdown: action(
+    empty,
+    returns<{ readonly pid: number; readonly leniencies?: Leniencies | undefined }>(),
+  ),
   /** creates everything in a seed that is missing */
-  Seed: object({ path }),
+  Seed: action(object({ path }), returns<SeedResult>()),
   /** copies an ephemeral installation into a new home, for an inner run */
-  HomeCopy: object({ to: path }),
-  HsmStart: hsm,
-  HsmStop: hsm,
-  HsmKill: hsm,
-  HsmCrash: hsm,
-  HsmPause: hsm,
-  HsmResume: hsm,
+  HomeCopy: action(object({ to: path }), returns()),
+  HsmStart: action(hsm, returns<HsmStatus>(), { console: 'button' }),
+  HsmStop: action(hsm, returns<HsmStatus>()),
+  HsmKill: action(hsm, returns<HsmStatus>(), { console: 'button' }),
+  HsmCrash: action(hsm, returns<HsmStatus>()),
+  HsmPause: action(hsm, returns<HsmStatus>(), { console: 'button' }),
+  HsmResume: action(hsm, returns<HsmStatus>(), { console: 'button' }),
   /** `az`: a zone's name or letter */
-  HsmAdd: object({ cluster, az: optional(text({ max: 32 })) }),
-  HsmRemove: hsm,
-  HsmReplace: hsm,
-  HsmWipe: hsm,
-  FaultAdd: object({ cluster, hsm: text({ max: 64 }), rule: anything }),
-  FaultList: empty,
-  FaultRemove: object({ cluster, hsm: text({ max: 64 }), id: int({ min: 1 }) }),
+  HsmAdd: action(
+    object({ cluster, az: optional(text({ max: 32 })) }),
+    // returned once the new HSM is in service
+    returns<HsmStatus>(),
+    { console: 'button' },
+  ),
+  HsmRemove: action(hsm, returns<{ readonly id: string }>(), { console: 'button' }),
+  HsmReplace: action(hsm, returns<HsmStatus>()),
+  HsmWipe: action(hsm, returns<HsmStatus>(), { console: 'button' }),
+  FaultAdd: action(
+    object({ cluster, hsm: text({ max: 64 }), rule: anything }),
+    returns<{ readonly id: number }>(),
+    { console: 'button' },
+  ),
+  FaultList: action(
+    empty,
+    returns<{ readonly faults: readonly (PlacedFault | ApplicationFault)[] }>(),
+    { console: 'read' },
+  ),
+  FaultRemove: action(object({ cluster, hsm: text({ max: 64 }), id: int({ min: 1 }) }), returns()),
   /** `test`: only the faults of this test */
-  FaultClear: object({ test: optional(int({ min: 1 })) }),
+  FaultClear: action(object({ test: optional(int({ min: 1 })) }), returns(), { console: 'button' }),
   ...RECORD_ACTIONS,
   ...TEST_ACTIONS,
   ...ROLE_ACTIONS,
   ...MACHINE_ACTIONS,
-  StoreAdopt: object({ cluster }),
-  ClusterEndpoints: object({ cluster }),
+  StoreAdopt: action(object({ cluster }), returns<InstallationStatus>()),
+  ClusterEndpoints: action(object({ cluster }), returns<ClusterEndpoints>()),
   ...REPAIR_ACTIONS,
   ...BACKUP_ACTIONS,
   ...KEY_ACTIONS,
-  PolicyExplain: POLICY_QUESTION,
+  PolicyExplain: action(POLICY_QUESTION, returns<PolicyExplanation>(), { console: 'read' }),
   ...XKS_ACTIONS,
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */
-  TokenCreate: object({ label: tokenText, soPin: tokenText, pin: optional(tokenText) }),
+  TokenCreate: action(
+    object({ label: tokenText, soPin: tokenText, pin: optional(tokenText) }),
+    returns<TokenStatus>(),
+  ),
   /** creates the tokens whose labels do not exist yet */
-  TokenSeed: object({ tokens: tokenSpecs }),
-  TokenDefault: object({ cluster }),
-  TokenList: empty,
-  TokenShow: object({
-    serial: text({ max: 16 }),
-    pin: optional(tokenText),
-    limit: orElse(int({ min: 1, max: LIMITS.p11_shown_objects_max }), LIMITS.p11_shown_objects_max),
+  TokenSeed: action(object({ tokens: tokenSpecs }), returns<TokenSeedResult>(), {
+    console: 'button',
   }),
+  TokenDefault: action(
+    object({ cluster }),
+    // no token while no cluster is active
+    returns<{ readonly token?: DefaultToken | undefined }>(),
+  ),
+  TokenList: action(empty, returns<{ readonly tokens: readonly TokenStatus[] }>(), {
+    console: 'read',
+  }),
+  TokenShow: action(
+    object({
+      serial: text({ max: 16 }),
+      pin: optional(tokenText),
+      limit: orElse(
+        int({ min: 1, max: LIMITS.p11_shown_objects_max }),
+        LIMITS.p11_shown_objects_max,
+      ),
+    }),
+    returns<TokenContents>(),
+    { console: 'read' },
+  ),
   /** the key is PKCS #8 and the certificates X.509, all in PEM; `id` is in hex */
-  TokenImport: object({
-    serial: text({ max: 16 }),
-    pin: tokenText,
-    label: text({ max: 256 }),
-    id: optional(text({ max: 256, pattern: /^(?:[\da-f]{2})+$/i })),
-    privateKey: optional(text({ max: LIMITS.pem_file_max_bytes })),
-    certificates: optional(text({ max: LIMITS.token_import_max_bytes })),
-  }),
+  TokenImport: action(
+    object({
+      serial: text({ max: 16 }),
+      pin: tokenText,
+      label: text({ max: 256 }),
+      id: optional(text({ max: 256, pattern: /^(?:[\da-f]{2})+$/i })),
+      privateKey: optional(text({ max: LIMITS.pem_file_max_bytes })),
+      certificates: optional(text({ max: LIMITS.token_import_max_bytes })),
+    }),
+    // lists only the new objects
+    returns<TokenContents>(),
+  ),
   /** sets the user's PIN; `pin` is the present one of `role` */
-  TokenChangePin: object({
-    serial: text({ max: 16 }),
-    role: oneOf('user', 'so'),
-    pin: tokenText,
-    newPin: tokenText,
+  TokenChangePin: action(
+    object({
+      serial: text({ max: 16 }),
+      role: oneOf('user', 'so'),
+      pin: tokenText,
+      newPin: tokenText,
+    }),
+    returns<TokenStatus>(),
+  ),
+  TokenDelete: action(object({ serial: text({ max: 16 }) }), returns<TokenStatus>(), {
+    console: 'button',
   }),
-  TokenDelete: object({ serial: text({ max: 16 }) }),
   /** `from`: the previous page's `next`; without it, the trace starts now */
-  Pkcs11Trace: object({
-    from: optional(int({ min: 0, max: Number.MAX_SAFE_INTEGER })),
-    errors: orElse(flag, false),
+  Pkcs11Trace: action(
+    object({
+      from: optional(int({ min: 0, max: Number.MAX_SAFE_INTEGER })),
+      errors: orElse(flag, false),
+    }),
+    returns<TracePage>(),
+  ),
+  Pkcs11Refusals: action(
+    empty,
+    // the last refusals that are not routine, oldest first, and the number of all calls
+    returns<{
+      readonly calls: readonly TracedCall[];
+      readonly total: number;
+      /** what programs under `--softhsm` found wrong with their token directories */
+      readonly directories?: readonly string[];
+      /** how often they have gone on because the daemon did not say whether a call should fail */
+      readonly unanswered?: number;
+    }>(),
+  ),
+  LenienciesTake: action(empty, returns<Leniencies>()),
+  ClockShow: action(empty, returns<ClockStatus>()),
+  ClockAdvance: action(
+    object({ byMs: offset, force: orElse(flag, false) }),
+    returns<ClockStatus>(),
+    { console: 'button' },
+  ),
+  ClockReset: action(object({ force: orElse(flag, false) }), returns<ClockStatus>(), {
+    console: 'button',
   }),
-  Pkcs11Refusals: empty,
-  LenienciesTake: empty,
-  ClockShow: empty,
-  ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
-  ClockReset: object({ force: orElse(flag, false) }),
-  SnapshotTake: object({ name: optional(text({ max: 64, pattern: /^\w[\w.-]*$/ })) }),
-  SnapshotList: empty,
-  SnapshotRestore: snapshot,
-  SnapshotDelete: snapshot,
+  SnapshotTake: action(
+    object({ name: optional(text({ max: 64, pattern: /^\w[\w.-]*$/ })) }),
+    returns<SnapshotStatus>(),
+  ),
+  SnapshotList: action(empty, returns<{ readonly snapshots: readonly SnapshotStatus[] }>()),
+  SnapshotRestore: action(snapshot, returns<SnapshotStatus>()),
+  SnapshotDelete: action(snapshot, returns<{ readonly id: string }>()),
   ...CONSOLE_ACTIONS,
   // CloudHSM's CLI
   ...HSM_SESSION_ACTIONS,
-} as const;
+};
 
 export type OperatorAction = keyof typeof OPERATOR_ACTIONS;
-
-/** The results of the actions. */
-export interface OperatorResults
-  extends
-    BackupResults,
-    RepairResults,
-    CredentialResults,
-    XksResults,
-    RecordResults,
-    TestResults,
-    RoleResults,
-    MachineResults,
-    ConsoleActionResults,
-    HsmSessionResults,
-    KeyResults {
-  Status: InstallationStatus;
-  /** the latest seal in the audit log's file */
-  AuditHead: ChainHead;
-  Shutdown: { readonly pid: number; readonly leniencies?: Leniencies | undefined };
-  Seed: SeedResult;
-  HomeCopy: Record<string, never>;
-  HsmStart: HsmStatus;
-  HsmStop: HsmStatus;
-  HsmKill: HsmStatus;
-  HsmCrash: HsmStatus;
-  HsmPause: HsmStatus;
-  HsmResume: HsmStatus;
-  /** returned once the new HSM is in service */
-  HsmAdd: HsmStatus;
-  HsmRemove: { readonly id: string };
-  HsmReplace: HsmStatus;
-  HsmWipe: HsmStatus;
-  FaultAdd: { readonly id: number };
-  FaultList: { readonly faults: readonly (PlacedFault | ApplicationFault)[] };
-  FaultClear: Record<string, never>;
-  FaultRemove: Record<string, never>;
-  StoreAdopt: InstallationStatus;
-  ClusterEndpoints: ClusterEndpoints;
-  PolicyExplain: PolicyExplanation;
-  StartSettings: StartSettings;
-  TokenCreate: TokenStatus;
-  TokenSeed: TokenSeedResult;
-  /** no token while no cluster is active */
-  TokenDefault: { readonly token?: DefaultToken | undefined };
-  TokenList: { readonly tokens: readonly TokenStatus[] };
-  TokenShow: TokenContents;
-  /** lists only the new objects */
-  TokenImport: TokenContents;
-  TokenChangePin: TokenStatus;
-  TokenDelete: TokenStatus;
-  Pkcs11Trace: TracePage;
-  /** the last refusals that are not routine, oldest first, and the number of all calls */
-  Pkcs11Refusals: {
-    readonly calls: readonly TracedCall[];
-    readonly total: number;
-    /** what programs under `--softhsm` found wrong with their token directories */
-    readonly directories?: readonly string[];
-    /** how often they have gone on because the daemon did not say whether a call should fail */
-    readonly unanswered?: number;
-  };
-  LenienciesTake: Leniencies;
-  ClockShow: ClockStatus;
-  ClockAdvance: ClockStatus;
-  ClockReset: ClockStatus;
-  SnapshotTake: SnapshotStatus;
-  SnapshotList: { readonly snapshots: readonly SnapshotStatus[] };
-  SnapshotRestore: SnapshotStatus;
-  SnapshotDelete: { readonly id: string };
-}
+export type OperatorResults = Results<typeof OPERATOR_ACTIONS>;
 
 /** What to do next with a cluster that is not active yet. */
 export interface NextStep {

@@ -1,5 +1,6 @@
 // The record that a daemon keeps for a check, a drill or `--as` (src/verdicts/DESIGN.md).
 import { LIMITS } from '../../core/limits.js';
+import { action, returns } from '../action.js';
 import { int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
 import { drillRequest, type DrillObservation } from './drill.js';
 import { CHECK_TARGETS, type CheckReport } from './pkcs11-trace.js';
@@ -31,26 +32,19 @@ export type RecordPlan = Infer<typeof recordPlan>;
 
 export const RECORD_ACTIONS = {
   /** does nothing if a record with this id has been started */
-  RecordStart: recordPlan,
-  RoleStart: object({ id }),
-  RecordRead: object({ id }),
-  RecordFinish: object({ id }),
+  RecordStart: action(
+    recordPlan,
+    // `role`: the ARN of the record's role or user, after `RoleStart`
+    returns<{ readonly role?: string | undefined }>(),
+  ),
+  RoleStart: action(object({ id }), returns<{ readonly role: string }>()),
+  RecordRead: action(object({ id }), returns<RunRecord>()),
+  RecordFinish: action(object({ id }), returns<RunRecord>()),
   /** the record that the daemon has kept since its start, or since `OwnRecordReset` */
-  OwnRecordRead: object({}),
-  OwnRecordSummary: object({}),
-  OwnRecordReset: object({}),
+  OwnRecordRead: action(object({}), returns<OwnRecord>()),
+  OwnRecordSummary: action(object({}), returns<RecordSummary>(), { console: 'read' }),
+  OwnRecordReset: action(object({}), returns(), { console: 'button' }),
 };
-
-export interface RecordResults {
-  /** `role`: the ARN of the record's role or user, after `RoleStart` */
-  RecordStart: { readonly role?: string | undefined };
-  RoleStart: { readonly role: string };
-  RecordRead: RunRecord;
-  RecordFinish: RunRecord;
-  OwnRecordRead: OwnRecord;
-  OwnRecordSummary: RecordSummary;
-  OwnRecordReset: Record<string, never>;
-}
 
 /** What an installation has seen, without a command around the programs. */
 export interface OwnRecord {

@@ -1,6 +1,7 @@
 // The operator's actions that compare a cluster's HSMs with its ledger.
 import { isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { action, returns } from '../action.js';
 import { flag, id, list, object, optional, orElse, text } from '../schema.js';
 
 /** The keys of one HSM, compared with the ledger. All numbers except `held` count discrepancies. */
@@ -68,17 +69,17 @@ export interface DiscardedCopies {
 const cluster = optional(text({ max: 64 }));
 
 export const REPAIR_ACTIONS = {
-  ClusterCheck: object({ cluster, repair: orElse(flag, false) }),
+  ClusterCheck: action(object({ cluster, repair: orElse(flag, false) }), returns<ClusterCheck>()),
   /** without `keys`: all copies that are not in the ledger */
-  ClusterDiscardUnknown: object({
-    cluster,
-    keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
-  }),
-  ClusterDiscardLost: object({ cluster }),
-} as const;
-
-export interface RepairResults {
-  ClusterCheck: ClusterCheck;
-  ClusterDiscardUnknown: DiscardedCopies;
-  ClusterDiscardLost: { readonly discarded: readonly LostKey[] };
-}
+  ClusterDiscardUnknown: action(
+    object({
+      cluster,
+      keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
+    }),
+    returns<DiscardedCopies>(),
+  ),
+  ClusterDiscardLost: action(
+    object({ cluster }),
+    returns<{ readonly discarded: readonly LostKey[] }>(),
+  ),
+};

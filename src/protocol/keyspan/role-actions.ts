@@ -1,6 +1,7 @@
 // The operator's actions behind `--as` and `keyspan permissions`.
 import { LIMITS } from '../../core/limits.js';
 import type { PolicyCondition } from '../aws/policy-explanation.js';
+import { action, returns } from '../action.js';
 import { flag, object, optional, text, type Infer } from '../schema.js';
 
 /** an ARN, a user name, `user/NAME` or `role/NAME` */
@@ -20,30 +21,31 @@ export type RoleRequest = Infer<typeof roleRequest>;
 
 export const ROLE_ACTIONS = {
   /** by default for the root; `account` is where a name is looked up */
-  RoleKey: object({ principal: optional(principal), account: optional(text({ max: 12 })) }),
+  RoleKey: action(
+    object({ principal: optional(principal), account: optional(text({ max: 12 })) }),
+    // an access key that needs no token and never expires; `caller` is the ARN that it acts as
+    returns<{
+      readonly caller: string;
+      readonly accessKeyId: string;
+      readonly secretAccessKey: string;
+      /** for a role: a key that needs its token, as on AWS. A daemon before 0.7.0 has none */
+      readonly temporary?:
+        | Record<'accessKeyId' | 'secretAccessKey' | 'sessionToken', string>
+        | undefined;
+    }>(),
+  ),
   /** the latest AWS requests that have failed, oldest first */
-  AwsRefusals: object({}),
-} as const;
+  AwsRefusals: action(
+    object({}),
+    // audit records, as JSON
+    returns<{ readonly records: readonly string[] }>(),
+  ),
+};
 
 export const ALLOW_EVERYTHING = JSON.stringify({
   Version: '2012-10-17',
   Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }],
 });
-
-export interface RoleResults {
-  /** an access key that needs no token and never expires; `caller` is the ARN that it acts as */
-  RoleKey: {
-    readonly caller: string;
-    readonly accessKeyId: string;
-    readonly secretAccessKey: string;
-    /** for a role: a key that needs its token, as on AWS. A daemon before 0.7.0 has none */
-    readonly temporary?:
-      | Record<'accessKeyId' | 'secretAccessKey' | 'sessionToken', string>
-      | undefined;
-  };
-  /** audit records, as JSON */
-  AwsRefusals: { readonly records: readonly string[] };
-}
 
 /** How often each action occurred. */
 export type ActionCounts = Readonly<Record<string, number>>;

@@ -1,5 +1,6 @@
 // What `keyspan/testing` and the kits tell the daemon about the tests that are running.
 import { LIMITS } from '../../core/limits.js';
+import { action, returns } from '../action.js';
 import { flag, int, object, text } from '../schema.js';
 
 const id = int({ min: 1 });
@@ -10,18 +11,35 @@ export const TEST_ACTIONS = {
    * `pid` is the process that runs the test, and `owner` the one that will end it. A group, such as
    * a class of tests, counts as running only once it has asked for a claim
    */
-  TestBegin: object({
-    name: text({ min: 0, max: LIMITS.test_name_max_chars }),
-    pid,
-    owner: pid,
-    isGroup: flag,
-  }),
+  TestBegin: action(
+    object({
+      name: text({ min: 0, max: LIMITS.test_name_max_chars }),
+      pid,
+      owner: pid,
+      isGroup: flag,
+    }),
+    returns<Waiting | { readonly id: number }>(),
+  ),
   /** asks to be the only process whose tests run, until this test ends */
-  TestClaim: object({ id }),
+  TestClaim: action(
+    object({ id }),
+    // `othersWait`: tests of other processes are half done, and wait for their own claims
+    returns<Waiting | { readonly othersWait: boolean }>(),
+  ),
   /** what this account is refused concerns no other test */
-  TestAccount: object({ id, account: text({ max: 12 }) }),
-  TestRefusals: object({ id }),
-  TestEnd: object({ id }),
+  TestAccount: action(object({ id, account: text({ max: 12 }) }), returns()),
+  TestRefusals: action(
+    object({ id }),
+    returns<{
+      /** the last requests that failed */
+      readonly records: readonly TestRefusal[];
+      /** how many failed before those */
+      readonly omitted: number;
+      /** the other processes that have run tests in the meantime */
+      readonly otherPids: readonly number[];
+    }>(),
+  ),
+  TestEnd: action(object({ id }), returns()),
 };
 
 /** The caller must ask again. */
@@ -35,20 +53,4 @@ export interface TestRefusal {
   readonly record: string;
   /** whether a test of another process may have sent the request */
   readonly isShared: boolean;
-}
-
-export interface TestResults {
-  TestBegin: Waiting | { readonly id: number };
-  /** `othersWait`: tests of other processes are half done, and wait for their own claims */
-  TestClaim: Waiting | { readonly othersWait: boolean };
-  TestAccount: Record<string, never>;
-  TestRefusals: {
-    /** the last requests that failed */
-    readonly records: readonly TestRefusal[];
-    /** how many failed before those */
-    readonly omitted: number;
-    /** the other processes that have run tests in the meantime */
-    readonly otherPids: readonly number[];
-  };
-  TestEnd: Record<string, never>;
 }

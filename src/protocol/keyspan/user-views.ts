@@ -2,12 +2,13 @@ import type { HsmUser } from '../hsm/frames.js';
 import type { MtlsLevel } from '../hsm/mtls-frames.js';
 import type { HsmQuorumValues } from '../hsm/quorum-frames.js';
 import type { ListedUser } from '../hsm/session-results.js';
+import { action, returns } from '../action.js';
 import { object, text } from '../schema.js';
 
 /** The console's view of who may use a cluster. Like `user list`, it needs no login. */
 export const USER_VIEWS = {
-  UserReport: object({ cluster: text({ max: 64 }) }),
-} as const;
+  UserReport: action(object({ cluster: text({ max: 64 }) }), returns<UserReport>()),
+};
 
 /** The active HSMs, grouped by their answer. If there are several groups, the HSMs disagree. */
 export type Answers<T> = readonly { readonly hsms: readonly string[]; readonly value: T }[];
@@ -33,8 +34,4 @@ export interface UserReport {
   /** both are absent if no HSM is active, or if mutual TLS shuts the operator out */
   readonly users?: readonly ReportedUser[];
   readonly quorum?: Answers<HsmQuorumValues>;
-}
-
-export interface UserViewResults {
-  UserReport: UserReport;
 }

@@ -1,5 +1,6 @@
 // The operator's actions on the tenants of the XKS proxy.
 import { LIMITS } from '../../core/limits.js';
+import { action, returns } from '../action.js';
 import { object, optional, text } from '../schema.js';
 
 /** A credential for AWS's CreateCustomKeyStore, as the AWS console reads it from a file. */
@@ -34,28 +35,33 @@ const xksPath = text({ max: 128, pattern: /^(?:\/[A-Za-z0-9_-]+)*\/kms\/xks\/v1$
 const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
 
 export const XKS_ACTIONS = {
-  XksCredentialCreate: object({
-    cluster,
-    path: xksPath,
-    /** a crypto-user; defaults to the one that `up` creates, whose password is known */
-    user: optional(
-      object({
-        name: text({ max: LIMITS.hsm_user_name_max_chars }),
-        password: text({ max: LIMITS.hsm_password_max_chars }),
-      }),
-    ),
-    /** if absent, the tenant's policy is kept */
-    policy: optional(xksPolicy),
-  }),
-  XksCredentialList: object({}),
-  XksCredentialDelete: object({ accessKeyId: text({ max: 30 }) }),
+  XksCredentialCreate: action(
+    object({
+      cluster,
+      path: xksPath,
+      /** a crypto-user; defaults to the one that `up` creates, whose password is known */
+      user: optional(
+        object({
+          name: text({ max: LIMITS.hsm_user_name_max_chars }),
+          password: text({ max: LIMITS.hsm_password_max_chars }),
+        }),
+      ),
+      /** if absent, the tenant's policy is kept */
+      policy: optional(xksPolicy),
+    }),
+    returns<XksCredentialDocument>(),
+  ),
+  XksCredentialList: action(
+    object({}),
+    returns<{ readonly tenants: readonly XksTenantStatus[] }>(),
+  ),
+  XksCredentialDelete: action(
+    object({ accessKeyId: text({ max: 30 }) }),
+    returns<{ readonly accessKeyId: string }>(),
+  ),
   /** omit `policy` to remove the tenant's policy */
-  XksPolicySet: object({ path: xksPath, policy: optional(xksPolicy) }),
-} as const;
-
-export interface XksResults {
-  XksCredentialCreate: XksCredentialDocument;
-  XksCredentialList: { readonly tenants: readonly XksTenantStatus[] };
-  XksCredentialDelete: { readonly accessKeyId: string };
-  XksPolicySet: { readonly path: string };
-}
+  XksPolicySet: action(
+    object({ path: xksPath, policy: optional(xksPolicy) }),
+    returns<{ readonly path: string }>(),
+  ),
+};

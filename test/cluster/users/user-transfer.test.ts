@@ -9,12 +9,10 @@ import type { UserContext } from '../../../src/hsm-users/user-context.js';
 import type {
   HsmSessionAction,
   HsmSessionParams,
+  HsmSessionResults,
   SignedToken,
 } from '../../../src/protocol/hsm/session.js';
-import type {
-  HsmSessionResults,
-  UnsignedToken,
-} from '../../../src/protocol/hsm/session-results.js';
+import type { UnsignedToken } from '../../../src/protocol/hsm/session-results.js';
 import { PartsFixture } from '../../support/cluster/parts-fixture.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { refused } from '../../support/refusal.js';

@@ -5,9 +5,11 @@ import { HSM_SESSION_ACTIONS, isHsmSessionAction } from '../../../src/protocol/h
 describe('a request of the data plane', () => {
   test('accepts bytes and base64', () => {
     const sign = { session: 's', key: '0x0000000000000001', mechanism: { name: 'ecdsa' } };
-    const given = HSM_SESSION_ACTIONS.KeySign({ ...sign, data: 'aGk=' });
+    const given = HSM_SESSION_ACTIONS.KeySign.request({ ...sign, data: 'aGk=' });
     expect(given.data).toEqual(Buffer.from('hi'));
-    expect(HSM_SESSION_ACTIONS.KeySign({ ...sign, data: Buffer.from('hi') })).toEqual(given);
+    expect(HSM_SESSION_ACTIONS.KeySign.request({ ...sign, data: Buffer.from('hi') })).toEqual(
+      given,
+    );
   });
 
   test.each([
@@ -18,7 +20,7 @@ describe('a request of the data plane', () => {
     ['UserCreate', { session: 's', username: 'ab', role: 'admin', password: 'with:colon' }],
     ['QuorumGenerate', { session: 's', service: 'another' }],
   ] as const)('%s is refused if it violates its schema', (action, params) => {
-    expect(() => HSM_SESSION_ACTIONS[action](params)).toThrow(SchemaError);
+    expect(() => HSM_SESSION_ACTIONS[action].request(params)).toThrow(SchemaError);
   });
 
   test('is recognised by its name', () => {

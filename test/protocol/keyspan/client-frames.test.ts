@@ -62,8 +62,8 @@ describe('requests', () => {
 
 test("the operator's requests are validated too", () => {
   const { HsmKill, IssueCertificate, Status } = OPERATOR_ACTIONS;
-  expect(IssueCertificate({ principal: 'p' })).toEqual({ principal: 'p', days: 365 });
-  expect(accept<unknown>(IssueCertificate, { principal: 'p', days: 0 })).toBeUndefined();
-  expect(accept<unknown>(HsmKill, {})).toBeUndefined();
-  expect(accept<unknown>(Status, { extra: 1 })).toBeUndefined();
+  expect(IssueCertificate.request({ principal: 'p' })).toEqual({ principal: 'p', days: 365 });
+  expect(accept<unknown>(IssueCertificate.request, { principal: 'p', days: 0 })).toBeUndefined();
+  expect(accept<unknown>(HsmKill.request, {})).toBeUndefined();
+  expect(accept<unknown>(Status.request, { extra: 1 })).toBeUndefined();
 });

@@ -24,7 +24,7 @@ interface Place {
 }
 type SomePlace = { readonly [K in keyof Place]?: string | undefined };
 
-type KeyQuery = Infer<typeof KEY_ACTIONS.KeyList>;
+type KeyQuery = Infer<typeof KEY_ACTIONS.KeyList.request>;
 
 /** Lists a cluster's active HSMs that hold a key. */
 export type FindHolders = (cluster: string, hsmKey: string) => string[];

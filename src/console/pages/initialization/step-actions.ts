@@ -1,5 +1,5 @@
 import { CA_OPTIONS } from '../../../steps/next-step.js';
-import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
+import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import { defineAction, waitFor, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
 import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';

@@ -1,4 +1,4 @@
-import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
+import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import type { CertificateReport } from '../../../protocol/keyspan/console-api.js';
 import { ActionForm } from '../components/action-button.js';
 import { Command } from '../components/command.js';
