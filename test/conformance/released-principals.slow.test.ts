@@ -15,7 +15,7 @@ import {
 
 const FOLDER = join(VECTORS, 'home-0.6.0');
 
-describe('a home of 0.6.0', () => testReleasedHome('0.6.0'));
+describe('a home of 0.6.0', () => void testReleasedHome('0.6.0'));
 
 test('a home of 0.6.0 keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', () =>
   expectKemKeyEndpointAndTags('0.6.0'));

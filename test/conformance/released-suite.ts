@@ -22,8 +22,11 @@ export const VECTORS = join(import.meta.dirname, '../vectors');
 const ROOT = { accessKeyId: 'test', secretAccessKey: 'test' };
 const run = promisify(execFile);
 
-/** Declares the tests of what every home has since 0.3.0. */
-export function testReleasedHome(release: string): void {
+/**
+ * Declares the tests of what every home has since 0.3.0.
+ * @returns a function that gives further tests the home's AWS endpoint
+ */
+export function testReleasedHome(release: string): () => string {
   const folder = join(VECTORS, `home-${release}`);
   const saved = JSON.parse(readFileSync(join(folder, 'expect.json'), 'utf8'));
   const keyArn = `arn:aws:kms:us-east-1:123456789012:key/${saved.key}`;
@@ -219,6 +222,8 @@ export function testReleasedHome(release: string): void {
     await succeed('audit', 'verify');
     await succeed('cluster', 'check');
   });
+
+  return () => endpoint;
 }
 
 /** Checks what every home has since 0.5.0. */

@@ -55,18 +55,7 @@ export class ExternalKeyScene implements AsyncDisposable {
   }
 
   params(): Record<string, unknown> {
-    const { endpoint, uriPath, accessKeyId, secretAccessKey } = this.proxy.access;
-    return {
-      CustomKeyStoreName: 'theirs',
-      CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
-      XksProxyConnectivity: 'PUBLIC_ENDPOINT',
-      XksProxyUriEndpoint: endpoint,
-      XksProxyUriPath: uriPath,
-      XksProxyAuthenticationCredential: {
-        AccessKeyId: accessKeyId,
-        RawSecretAccessKey: secretAccessKey.toString(),
-      },
-    };
+    return this.proxy.keyStoreParams;
   }
 
   /**

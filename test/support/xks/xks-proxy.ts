@@ -98,6 +98,22 @@ export class XksProxy implements AsyncDisposable {
     return { endpoint, uriPath, region, accessKeyId, secretAccessKey: secret };
   }
 
+  /** The parameters of CreateCustomKeyStore. */
+  get keyStoreParams(): Record<string, unknown> {
+    const { endpoint, uriPath, accessKeyId, secretAccessKey } = this.access;
+    return {
+      CustomKeyStoreName: 'theirs',
+      CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+      XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+      XksProxyUriEndpoint: endpoint,
+      XksProxyUriPath: uriPath,
+      XksProxyAuthenticationCredential: {
+        AccessKeyId: accessKeyId,
+        RawSecretAccessKey: secretAccessKey.toString(),
+      },
+    };
+  }
+
   addKey(id: string): ExternalKey {
     const usage = ['ENCRYPT', 'DECRYPT', 'WRAP'];
     const key = { secret: randomBytes(32), spec: 'AES_256', usage, status: 'ENABLED' };
