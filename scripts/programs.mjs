@@ -21,3 +21,12 @@ export const findChrome = () =>
   listOnPath('google-chrome', 'google-chrome-stable', 'chromium', 'chromium-browser').find(
     (path) => readVersion(path) !== '',
   );
+
+export const DEBIAN_AWS = '/usr/bin/aws';
+
+/** The path of version 2 of the AWS CLI. Debian's comes first, because the tests can preload it. */
+export const findAwsCli = () =>
+  [DEBIAN_AWS, ...listOnPath('aws')].find((path) => readVersion(path).startsWith('aws-cli/2.'));
+
+export const isDebianAwsCli = (path) =>
+  path === DEBIAN_AWS && existsSync('/usr/lib/python3/dist-packages/awscli');

@@ -14,17 +14,29 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  test:
+  # each job installs the packages and the clients that its tests use
+  default:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 22, cache: npm }
+      - run: ./scripts/test
+
+  slow:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix: { shard: [1, 2, 3] }
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 22, cache: npm }
       # Ubuntu restricts user namespaces, which the container tests need for bubblewrap
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      # both runs of ./scripts/test, which install the dependencies and the clients that they use
-      - run: bash .ci/run
+      - run: ./scripts/test --slow --shard=${{ matrix.shard }}/${{ strategy.job-total }}
 
   containers:
     runs-on: ubuntu-24.04

@@ -1,3 +1,4 @@
+// @module-tag disk
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { AuditFile, hasSeal, lastSealOfPreviousFile, rotate } from '../../src/audit/audit-file.js';

@@ -1,3 +1,11 @@
+// @module-tag gnutls
+// @module-tag jdk
+// @module-tag jq
+// @module-tag nginx
+// @module-tag openssl-pkcs11
+// @module-tag osslsigncode
+// @module-tag p11-kit
+// @module-tag ssh
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag jq
 // @module-tag aws-cli
 import { test } from 'vitest';
 import { awsCli } from '../support/aws/aws-cli.js';

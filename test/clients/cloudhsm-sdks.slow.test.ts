@@ -1,3 +1,5 @@
+// @module-tag jdk
+// @module-tag maven
 import type { Backup, Cluster, Hsm } from '@aws-sdk/client-cloudhsm-v2';
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';

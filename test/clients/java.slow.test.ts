@@ -1,5 +1,7 @@
 // Checks what the table in docs/guides/pkcs11.md says about Java, with Keyspan's module and with
 // p11-kit's client.
+// @module-tag jdk
+// @module-tag p11-kit
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clientVersion } from '../../src/native-files/client-module.js';

@@ -1,3 +1,12 @@
+// @module-tag gnutls
+// @module-tag jdk
+// @module-tag jq
+// @module-tag nginx
+// @module-tag nss
+// @module-tag openssl-pkcs11
+// @module-tag p11-kit
+// @module-tag python
+// @module-tag ssh
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';

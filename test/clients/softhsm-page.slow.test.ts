@@ -1,3 +1,5 @@
+// @module-tag jq
+// @module-tag p11-kit
 import { test } from 'vitest';
 import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';

@@ -1,3 +1,4 @@
+// @module-tag python
 import { DescribeBackupsCommand } from '@aws-sdk/client-cloudhsm-v2';
 import {
   DescribeCustomKeyStoresCommand,

@@ -1,3 +1,4 @@
+// @module-tag jq
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';

@@ -1,5 +1,8 @@
 // Each example runs as its README says, with the packed kits and outside the checkout. The files in
 // `additions` take its SDK through a key store, in an installation that the examples share.
+// @module-tag jdk
+// @module-tag maven
+// @module-tag release
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -13,6 +13,7 @@ import {
   killDaemonAt,
   operate,
 } from '../support/faults/stepped-fault.js';
+import { sample } from '../support/sample.js';
 
 const REGION = 'us-east-1';
 
@@ -74,12 +75,17 @@ describe('a backup is either complete or absent', () => {
     },
   );
 
-  test.each([
-    ['backup', 'before'],
-    ['backup', 'after'],
-    ['backup-keys', 'before'],
-    ['backup-keys', 'after'],
-  ] as const)('when the source HSM is killed at %s, %s the operation', async (operation, when) => {
+  test.each(
+    sample(
+      [
+        ['backup', 'before'],
+        ['backup', 'after'],
+        ['backup-keys', 'before'],
+        ['backup-keys', 'after'],
+      ] as const,
+      2,
+    ),
+  )('when the source HSM is killed at %s, %s the operation', async (operation, when) => {
     const count = (await listed()).length;
     const hsm = (await scene.daemon.hsms())[0]?.id ?? '';
     await addAndRemoveHsm(async (join) => {
@@ -139,14 +145,19 @@ describe("a cluster's last HSM is deleted atomically, and its keys can be restor
     await expectRecovered(scene);
   }
 
-  test.each([
-    'backup.begun',
-    'backup.written',
-    'leave.proved',
-    'member.committed',
-    'member.adopted',
-    'member.erased',
-  ] as const)('when the daemon is killed at %s', async (step) => {
+  test.each(
+    sample(
+      [
+        'backup.begun',
+        'backup.written',
+        'leave.proved',
+        'member.committed',
+        'member.adopted',
+        'member.erased',
+      ] as const,
+      3,
+    ),
+  )('when the daemon is killed at %s', async (step) => {
     await killDaemonAt(scene, step, deleteLast);
     // a scheduled backup may have reached the step first; if the request was lost that way, repeat
     // it

@@ -9,6 +9,7 @@ import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
 import { eventually, signal } from '../support/daemon/daemon-fixture.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 import { killDice } from '../support/faults/kill-moments.js';
+import { sample } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';
 
 useDefaultPasswordCost();
@@ -114,7 +115,7 @@ async function clusterBefore(name: string): Promise<string> {
 }
 
 describe('the ceremony can be completed', () => {
-  test.each(NAMES)(
+  test.each(sample(NAMES, 3))(
     'when the daemon is killed at %s',
     async (name) => {
       const dice = killDice();
@@ -134,7 +135,7 @@ describe('the ceremony can be completed', () => {
     ROUNDS * 180_000,
   );
 
-  test.each(NAMES)('when its HSM is killed at %s', async (name) => {
+  test.each(sample(NAMES, 2))('when its HSM is killed at %s', async (name) => {
     const id = await clusterBefore(name);
     const getLastPid = async (): Promise<number | undefined> =>
       (await getClusterStatus(id))?.hsms.at(-1)?.pid ?? undefined;

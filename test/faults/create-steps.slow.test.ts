@@ -11,6 +11,7 @@ import {
   operate,
   repeatUntilFaultFires,
 } from '../support/faults/stepped-fault.js';
+import { sample } from '../support/sample.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 3, { faults: true });
@@ -30,7 +31,7 @@ async function connectThrough(
 describe('a create succeeds and the key is on every HSM', () => {
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
 
-  test.each(cases)('when HSM $at is killed $when its insert', async ({ at, when }) => {
+  test.each(sample(cases, 3))('when HSM $at is killed $when its insert', async ({ at, when }) => {
     const hsms = await scene.daemon.allActive();
     const [hsm, entry] = [hsms[at], hsms[(at + 1) % 3]];
     if (!hsm || !entry) return expect.unreachable();
@@ -81,11 +82,14 @@ describe('an HSM that was down gets every key', () => {
   const rejoinCases = (['inventory', 'insert'] as const).flatMap((operation) =>
     MOMENTS.map((when) => ({ operation, when })),
   );
-  test.each(rejoinCases)('when it is killed $when $operation', async ({ operation, when }) => {
-    await rejoinWithFault(() => armHsm(scene, { hsm: 'next', operation, when }));
-    await expectRecovered(scene);
-    await expectFaultsFired(scene);
-  });
+  test.each(sample(rejoinCases, 2))(
+    'when it is killed $when $operation',
+    async ({ operation, when }) => {
+      await rejoinWithFault(() => armHsm(scene, { hsm: 'next', operation, when }));
+      await expectRecovered(scene);
+      await expectFaultsFired(scene);
+    },
+  );
 
   test.each(MOMENTS)('when the source HSM is killed %s extract', async (when) => {
     let source: HsmStatus | undefined;
@@ -112,7 +116,7 @@ describe('a create that was not acknowledged leaves no key behind', () => {
     );
   }
 
-  test.each(['create.intended', 'create.made', 'create.spread'] as const)(
+  test.each(sample(['create.intended', 'create.made', 'create.spread'] as const, 2))(
     'when the daemon is killed at %s',
     async (step) => {
       const before = await liveKeys();

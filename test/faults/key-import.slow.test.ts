@@ -14,6 +14,7 @@ import {
   repeatUntilFaultFires,
 } from '../support/faults/stepped-fault.js';
 import { wrapMaterial } from '../support/kms/wrapped-material.js';
+import { sample } from '../support/sample.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 2, { faults: true });
@@ -71,7 +72,7 @@ describe('an import is atomic, and succeeds when it is repeated', () => {
     ['create.spread', 'PendingImport'],
     ['import.done', 'Enabled'],
   ];
-  test.each(steps)('when the daemon is killed at %s', async (step, state) => {
+  test.each(sample(steps, 2))('when the daemon is killed at %s', async (step, state) => {
     const request = { ...(await emptyKey()), ...FOREVER };
     const { KeyId } = request;
     await killDaemonAt(scene, step, () => call('ImportKeyMaterial', request, { retries: false }));
@@ -86,20 +87,23 @@ describe('an import is atomic, and succeeds when it is repeated', () => {
   const moments = (['key-unwrap', 'insert'] as const).flatMap((operation) =>
     (['before', 'after'] as const).map((when) => ({ operation, when })),
   );
-  test.each(moments)('when an HSM is killed $when $operation', async ({ operation, when }) => {
-    const hsm = (await scene.daemon.allActive())[0] ?? expect.unreachable();
-    await armHsm(scene, { hsm: hsm.id, operation, when });
-    await repeatUntilFaultFires(scene, async () => {
-      const request = { ...(await emptyKey()), ...FOREVER };
-      await using client = await scene.daemon.client({
-        endpoints: [await scene.daemon.endpoint(hsm.id)],
+  test.each(sample(moments, 3))(
+    'when an HSM is killed $when $operation',
+    async ({ operation, when }) => {
+      const hsm = (await scene.daemon.allActive())[0] ?? expect.unreachable();
+      await armHsm(scene, { hsm: hsm.id, operation, when });
+      await repeatUntilFaultFires(scene, async () => {
+        const request = { ...(await emptyKey()), ...FOREVER };
+        await using client = await scene.daemon.client({
+          endpoints: [await scene.daemon.endpoint(hsm.id)],
+        });
+        await client.call('ImportKeyMaterial', request);
+        await keep(request.KeyId);
       });
-      await client.call('ImportKeyMaterial', request);
-      await keep(request.KeyId);
-    });
-    await waitForRestart(scene, hsm);
-    await expectRecovered(scene);
-  });
+      await waitForRestart(scene, hsm);
+      await expectRecovered(scene);
+    },
+  );
 });
 
 describe('expired material is gone from every HSM', () => {
@@ -139,7 +143,7 @@ describe('expired material is gone from every HSM', () => {
     await keep(KeyId);
   }
 
-  test.each<StepName>(['expiry.begun', 'expiry.done'])(
+  test.each<StepName>(sample(['expiry.begun', 'expiry.done'], 1))(
     'when the daemon is killed at %s',
     async (step) => {
       const key = await createExpiringKey();

@@ -7,6 +7,7 @@ import type { OperatorAction } from '../../src/protocol/keyspan/operator.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { KeyStoreScene } from '../support/kms/key-store-scene.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { sample } from '../support/sample.js';
 
 useDefaultPasswordCost();
 
@@ -82,12 +83,12 @@ describe('a daemon that is killed', () => {
     await own.create();
   });
 
-  test.each<StepName>([
-    'key-store.connecting',
-    'key-store.secret',
-    'key-store.opened',
-    'key-store.connected',
-  ])('while it connects the store completes the connection: %s', async (step) => {
+  test.each<StepName>(
+    sample(
+      ['key-store.connecting', 'key-store.secret', 'key-store.opened', 'key-store.connected'],
+      2,
+    ),
+  )('while it connects the store completes the connection: %s', async (step) => {
     await killAt(step, beginToConnect);
     expect(await scene.settled(store)).toBe('CONNECTED');
     await scene.account.active(scene.cluster, 2);

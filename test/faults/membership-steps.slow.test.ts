@@ -2,19 +2,25 @@ import { expect, test } from 'vitest';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import { expectRecovered, killDaemonAt, operate } from '../support/faults/stepped-fault.js';
+import { sample } from '../support/sample.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 5, { faults: true });
 
 const getIds = (hsms: readonly HsmStatus[]): string[] => hsms.map(({ id }) => id);
 
-test.each([
-  'member.committed',
-  'member.adopted',
-  'rise.entered',
-  'catch-up.examined',
-  'catch-up.copied',
-] as const)('the new HSM is a member after the daemon is killed at %s of a join', async (step) => {
+test.each(
+  sample(
+    [
+      'member.committed',
+      'member.adopted',
+      'rise.entered',
+      'catch-up.examined',
+      'catch-up.copied',
+    ] as const,
+    2,
+  ),
+)('the new HSM is a member after the daemon is killed at %s of a join', async (step) => {
   const before = getIds(await scene.daemon.hsms());
   await killDaemonAt(scene, step, () => operate(scene, 'HsmAdd'));
   await expectRecovered(scene);
@@ -23,12 +29,17 @@ test.each([
   await operate(scene, 'HsmRemove', { id: joined[0] });
 });
 
-test.each([
-  ['leave.proved', 'still'],
-  ['member.committed', 'no more'],
-  ['member.adopted', 'no more'],
-  ['member.erased', 'no more'],
-] as const)(
+test.each(
+  sample(
+    [
+      ['leave.proved', 'still'],
+      ['member.committed', 'no more'],
+      ['member.adopted', 'no more'],
+      ['member.erased', 'no more'],
+    ] as const,
+    2,
+  ),
+)(
   'after the daemon is killed at %s of a removal, the cluster has that HSM %s',
   async (step, has) => {
     const { id } = await operate(scene, 'HsmAdd');

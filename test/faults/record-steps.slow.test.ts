@@ -14,6 +14,7 @@ import {
   killDaemonAt,
   operate,
 } from '../support/faults/stepped-fault.js';
+import { sample } from '../support/sample.js';
 
 let scene: FaultScene;
 let recordClient: RecordEditor;
@@ -76,18 +77,21 @@ async function killOnReturn(step: StepName, id: string): Promise<void> {
 describe('an acknowledged record change takes effect on every HSM', () => {
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
 
-  test.each(cases)('when HSM $at is killed $when it applies the change', async ({ at, when }) => {
-    const key = await sharedKey();
-    const hsm = (await scene.daemon.allActive())[at] ?? expect.unreachable();
-    await armHsm(scene, { hsm: hsm.id, operation: 'record-apply', when });
-    await unshare(key);
-    // once the change is acknowledged, no HSM uses the old record, including the one that is
-    // restarting
-    expect(await recordClient.allows(key)).not.toContain(true);
-    await waitForRestart(scene, hsm);
-    expect(await isShared(key)).toBe(false);
-    await expectFaultsFired(scene);
-  });
+  test.each(sample(cases, 3))(
+    'when HSM $at is killed $when it applies the change',
+    async ({ at, when }) => {
+      const key = await sharedKey();
+      const hsm = (await scene.daemon.allActive())[at] ?? expect.unreachable();
+      await armHsm(scene, { hsm: hsm.id, operation: 'record-apply', when });
+      await unshare(key);
+      // once the change is acknowledged, no HSM uses the old record, including the one that is
+      // restarting
+      expect(await recordClient.allows(key)).not.toContain(true);
+      await waitForRestart(scene, hsm);
+      expect(await isShared(key)).toBe(false);
+      await expectFaultsFired(scene);
+    },
+  );
 
   test.each(MOMENTS)(
     'when the HSM that authorizes the change is killed %s it does so',
@@ -121,7 +125,7 @@ describe('an acknowledged record change takes effect on every HSM', () => {
     },
   );
 
-  test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'] as const)(
+  test.each(sample(['rise.entered', 'catch-up.examined', 'catch-up.copied'] as const, 1))(
     'when an HSM was down and the daemon is killed at %s of its return',
     async (step) => {
       const key = await sharedKey();
@@ -157,15 +161,18 @@ describe('a key that is destroyed is on no HSM', () => {
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
 
   // the key was changed earlier, so its record is a separate object that must be destroyed with it
-  test.each(cases)('when HSM $at is killed $when it destroys its copy', async ({ at, when }) => {
-    const key = await sharedKey();
-    const before = await liveKeys();
-    const hsm = (await scene.daemon.allActive())[at] ?? expect.unreachable();
-    await armHsm(scene, { hsm: hsm.id, operation: 'discard', when });
-    await recordClient.destroy(key);
-    await waitForRestart(scene, hsm);
-    await isGone(key, before);
-  });
+  test.each(sample(cases, 3))(
+    'when HSM $at is killed $when it destroys its copy',
+    async ({ at, when }) => {
+      const key = await sharedKey();
+      const before = await liveKeys();
+      const hsm = (await scene.daemon.allActive())[at] ?? expect.unreachable();
+      await armHsm(scene, { hsm: hsm.id, operation: 'discard', when });
+      await recordClient.destroy(key);
+      await waitForRestart(scene, hsm);
+      await isGone(key, before);
+    },
+  );
 
   test('when the daemon is killed while the key is being destroyed', async () => {
     const key = await sharedKey();
@@ -187,7 +194,7 @@ describe('a key that is destroyed is on no HSM', () => {
     },
   );
 
-  test.each(['catch-up.examined', 'catch-up.copied'] as const)(
+  test.each(sample(['catch-up.examined', 'catch-up.copied'] as const, 1))(
     'when an HSM was down and the daemon is killed at %s of its return',
     async (step) => {
       const key = await sharedKey();

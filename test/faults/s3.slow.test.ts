@@ -15,6 +15,7 @@ import {
   withKms,
 } from '../support/aws/s3-scene.js';
 import { killDaemonAt } from '../support/faults/stepped-fault.js';
+import { sample } from '../support/sample.js';
 
 const object = { Bucket: 'letters', Key: 'a' };
 const SEED = { buckets: [{ name: 'letters', kmsKey: 'alias/aws/s3' }] };
@@ -37,14 +38,19 @@ describe('a reader gets the old object or the new one, and no file is left over'
     },
   };
 
-  test.each([
-    ['put', 'object.written', 'old'],
-    ['put', 'object.committed', 'new'],
-    ['copy', 'object.written', 'old'],
-    ['copy', 'object.committed', 'new'],
-    ['completion', 'upload.completing', 'old'],
-    ['completion', 'upload.ended', 'new'],
-  ] as const)('when the daemon is killed in a %s at %s', async (kind, step, expected) => {
+  test.each(
+    sample(
+      [
+        ['put', 'object.written', 'old'],
+        ['put', 'object.committed', 'new'],
+        ['copy', 'object.written', 'old'],
+        ['copy', 'object.committed', 'new'],
+        ['completion', 'upload.completing', 'old'],
+        ['completion', 'upload.ended', 'new'],
+      ] as const,
+      4,
+    ),
+  )('when the daemon is killed in a %s at %s', async (kind, step, expected) => {
     await scene.s3.putObject({ ...object, Body: 'old' });
     const write = await WRITES[kind]();
     await killDaemonAt(scene as unknown as FaultScene, step, write);

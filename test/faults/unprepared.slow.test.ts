@@ -1,4 +1,5 @@
 // Faults in an installation that was started without --faults, and in programs that are running.
+// @module-tag python
 import { afterEach, describe, expect, test } from 'vitest';
 import { useCommands } from '../support/daemon/everyday.js';
 import { PythonApplication } from '../support/faults/python-application.js';

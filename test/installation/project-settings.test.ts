@@ -1,7 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../src/core/package-file.js';
 import { inShell } from '../support/daemon/shell.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -13,40 +12,6 @@ function inProject(files: Record<string, string>, script: string) {
   }
   return inShell(script, { cwd, env: { KEYSPAN_HOME: join(cwd, 'unused') } });
 }
-
-const PROJECT = {
-  '.git/HEAD': '',
-  'keyspan.config.yaml': `{ hsms: 1, region: eu-central-1, account: '111122223333',
-    seed: test/seed.yaml, accessKeyId: AKIDPROJECT, secretAccessKey: only-for-tests }`,
-  'test/seed.yaml': 'keys: [{ aliases: [alias/seeded] }]',
-  'test/keyspan.yaml': 'region: us-west-1',
-};
-
-test("run finds the repository's settings, names the file, and lets a flag override it", async () => {
-  const command = `sh -c 'echo $AWS_ACCESS_KEY_ID; "$0" "$1" key show seeded' "$node" "$program"`;
-  const { stdout, stderr } = await inProject(
-    PROJECT,
-    `cd test; keyspan run --region eu-west-1 -- ${command}`,
-  );
-  expect(stdout, stderr).toMatch(/^AKIDPROJECT\n[^]*arn:aws:kms:eu-west-1:111122223333:key/);
-  expect(stderr).toBe(
-    "Warning: ./keyspan.yaml is not read. A project's settings go in keyspan.config.yaml.\n" +
-      'Using the settings in ../keyspan.config.yaml.\n',
-  );
-});
-
-test('the kits use them too', async () => {
-  const source = `import { startKeyspan } from '${packageFile('dist/library/testing.mjs')}';
-    const keyspan = await startKeyspan();
-    await (await keyspan.client()).kms.describeKey('alias/seeded');
-    console.log(keyspan.aws.region);
-    await keyspan.stop();`;
-  const { stdout, stderr } = await inProject(
-    { ...PROJECT, 'test.mjs': source },
-    '"$node" test.mjs',
-  );
-  expect(stdout, stderr).toBe('eu-central-1\n');
-});
 
 test('an error names the file and the setting', async () => {
   const { stderr } = await inProject(

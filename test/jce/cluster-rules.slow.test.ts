@@ -1,3 +1,4 @@
+// @module-tag jdk
 import { writeFileSync } from 'node:fs';
 import { test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';

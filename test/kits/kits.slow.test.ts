@@ -1,5 +1,9 @@
 // Installs each built kit outside the checkout, as docs/guides/test-kits.md says, and runs the
 // scenarios.
+// @module-tag jdk
+// @module-tag maven
+// @module-tag python
+// @module-tag release
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,

@@ -1,4 +1,6 @@
 // What the registries and licence scanners read.
+// @module-tag python
+// @module-tag release
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
 // Adopts each kit in a project with the manual's own lines, and uses it as a team would.
+// @module-tag jdk
+// @module-tag maven
+// @module-tag release
 import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';

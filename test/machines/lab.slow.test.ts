@@ -1,4 +1,7 @@
-// needs: etcdctl ip nft haproxy faketime
+// @module-tag etcd
+// @module-tag faketime
+// @module-tag haproxy
+// @module-tag network
 import { describe, expect, test } from 'vitest';
 import { runScenario } from '../../scripts/lab/sandbox.mjs';
 

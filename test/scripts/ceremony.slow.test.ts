@@ -1,5 +1,5 @@
+// @module-tag python
 // @module-tag aws-cli
-// needs: curl
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag jq
 // @module-tag aws-cli
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parsePolicy } from '../../src/auth/policies/policy-document.js';

@@ -1,4 +1,6 @@
-// needs: curl
+// @module-tag etcd
+// @module-tag python
+// @module-tag release
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag jq
 // @module-tag aws-cli
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

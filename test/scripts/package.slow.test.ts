@@ -1,3 +1,5 @@
+// @module-tag bwrap
+// @module-tag release
 import { execFile } from 'node:child_process';
 import {
   cpSync,
@@ -11,7 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { launchChromium } from '../../scripts/chromium.mjs';
 import { ARTIFACTS } from '../../src/native-files/artifacts.js';
 import { currentPlatform } from '../../src/native-files/platform.js';
@@ -53,7 +55,7 @@ interface Outcome {
 }
 
 function run(command: string, args: string[], cwd: string): Promise<Outcome> {
-  const NODE_EXTRA_CA_CERTS = process.env['TESTS_CA_CERTS'];
+  const NODE_EXTRA_CA_CERTS = inject('caCertificates');
   const env: NodeJS.ProcessEnv = { ...process.env, KEYSPAN_HOME: home, NODE_EXTRA_CA_CERTS };
   // the variables that an outer npm sets for its scripts must not reach the npm that is started
   // here

@@ -1,3 +1,4 @@
+// @module-tag release
 import {
   appendFileSync,
   cpSync,
@@ -8,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
@@ -57,7 +58,7 @@ test(
     }
     // otherwise the sources would look newer than the build
     lutimesSync(join(checkout, 'src'), 0, 0);
-    const env = { NODE_EXTRA_CA_CERTS: process.env['TESTS_CA_CERTS'] };
+    const env = { NODE_EXTRA_CA_CERTS: inject('caCertificates') };
     const release = (...words: string[]) => outputIn(checkout, ['scripts/release', ...words], env);
     const [own, other] = [currentPlatform(), 'darwin-other'];
 

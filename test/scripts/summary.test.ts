@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const FILES = {
   'vitest.config.mjs': `
-    import { Summary } from ${JSON.stringify(packageFile('test/support/runner/summary.ts'))};
+    import Summary from ${JSON.stringify(packageFile('test/support/runner/summary.ts'))};
     const tags = [{ name: 'moon', description: 'it needs the moon', skip: true }];
     export default { test: { globals: true, isolate: false, tags, reporters: [new Summary()] } };`,
   'skips.test.js': `
@@ -23,9 +23,13 @@ test('a run counts skips with their reasons, and remembers failed files until th
   const read = (name: string): string => readFileSync(join(cwd, name), 'utf8');
   const listFailed = () => read('node_modules/.cache/keyspan/failed').match(/.+/g)?.toSorted();
   const run = (...filters: string[]): string => {
-    const args = [packageFile('node_modules/vitest/vitest.mjs'), 'run', ...filters];
-    const env = { ...process.env, TESTS_COUNTS: 'counts' };
-    return spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8' }).stdout;
+    const args = [
+      packageFile('node_modules/vitest/vitest.mjs'),
+      'run',
+      '--outputFile.counts=counts',
+      ...filters,
+    ];
+    return spawnSync(process.execPath, args, { cwd, encoding: 'utf8' }).stdout;
   };
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text);
 

@@ -1,4 +1,5 @@
-// needs: xxd
+// @module-tag jq
+// @module-tag xxd
 import { readdirSync } from 'node:fs';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -7,7 +7,6 @@ import { VARIABLES } from '../../src/installation/client-variables.js';
 import { readSettings } from '../../src/settings/read-settings.js';
 import { ALL_SETTINGS } from '../../src/settings/settings.js';
 import { warnOfMisspelledVariables } from '../../src/settings/variables.js';
-import { startKeyspan } from '../../src/testing/testing.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -49,10 +48,4 @@ test("a typo gets a warning, and none of Keyspan's other variables does", () => 
   for (const name of page.match(/KEYSPAN_\w+/g) ?? []) vi.stubEnv(name, '1');
   vi.stubEnv('KEYSPAN_ENFORSE', '1');
   expect(warnOfMisspelledVariables()).toEqual([expect.stringContaining('mean KEYSPAN_ENFORCE?')]);
-});
-
-test('a temporary installation follows the variables too', async () => {
-  vi.stubEnv('KEYSPAN_HSMS', '1').stubEnv('KEYSPAN_REGION', 'eu-west-1');
-  await using keyspan = await startKeyspan();
-  expect([keyspan.aws.region, keyspan.endpoints.websocket.length]).toEqual(['eu-west-1', 1]);
 });

@@ -1,3 +1,5 @@
+// @module-tag etcd
+// @module-tag disk
 import { cpSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cleanup } from '../../src/core/tasks/cleanup.js';

@@ -1,3 +1,4 @@
+// @module-tag disk
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';

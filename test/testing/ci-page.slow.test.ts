@@ -1,3 +1,4 @@
+// @module-tag release
 import { mkdirSync, symlinkSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

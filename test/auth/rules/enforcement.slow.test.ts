@@ -1,197 +1,411 @@
-import * as fc from 'fast-check';
-import { expect, test } from 'vitest';
-import { REGION } from '../../support/aws/cloudhsm-account.js';
-import { Actor, prepare, RuleScene, settle, type Story } from '../../support/aws/rule-scene.js';
-import { ACCOUNT, allow, policy } from '../../support/aws/s3-scene.js';
-import { fuzzSeed } from '../../support/faults/mutation.js';
-import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
-import { readCheck, startCheck } from '../../support/daemon/records.js';
+// Sends the same requests to two installations, of which one enforces AWS's rules.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { AwsRuleId } from '../../../src/protocol/aws/rules.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import {
+  prepare,
+  RuleScene,
+  settle,
+  type Actor,
+  type Story,
+} from '../../support/aws/rule-scene.js';
+import { allow, policy } from '../../support/aws/s3-scene.js';
+import { keyspan } from '../../support/daemon/command.js';
 
-test('the rules about key stores and HSM users', async () => {
-  await using scene = await KeyStoreScene.open();
-  const root = new Actor(scene.account, ACCOUNT, {});
-  const UserName = 'deployer';
-  const permit = (...actions: string[]): Promise<unknown> =>
-    root.iam('PutUserPolicy', {
-      UserName,
-      PolicyName: 'own',
-      PolicyDocument: policy(allow(actions)),
-    });
-  await root.iam('CreateUser', { UserName });
-  await permit('kms:*');
-  const key = await root.iam('CreateAccessKey', { UserName });
-  const deployer = new Actor(scene.account, ACCOUNT, {
-    region: REGION,
-    accessKeyId: key.one('AccessKeyId'),
-    secretAccessKey: key.one('SecretAccessKey'),
-  });
-  const create = (): Promise<unknown> =>
-    deployer.kms('CreateCustomKeyStore', {
-      CustomKeyStoreName: 'ours',
-      CloudHsmClusterId: scene.cluster,
-      TrustAnchorCertificate: scene.trustAnchor,
-      KeyStorePassword: 'top-secret!',
-    });
-
-  await startCheck(scene.account.daemon.home);
-  await create();
-  await scene.loginAsKmsUser();
-  await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
-  const report = await readCheck(scene.account.daemon.home);
-  expect(report).toMatchObject({
-    findings: [{ rule: 'key-store-permission' }],
-    notes: [{ rule: 'kmsuser-password' }, { rule: 'logged-in-user' }],
-  });
-  expect(report.findings[0]?.subject).toMatch(/DescribeClusters, iam:CreateServiceLinkedRole$/);
-  expect(JSON.stringify(report)).not.toContain('top-secret');
-
-  await scene.restart({ enforce: true });
-  expect(await settle(create())).toMatch(/^AccessDeniedException: .* cloudhsm:DescribeClusters /);
-  // the service-linked role exists by now
-  await permit('kms:*', 'cloudhsm:DescribeClusters');
-  await create();
-});
-
-test('a home keeps its partition and its ids, which only enforcement shows', async () => {
-  await using scene = new RuleScene();
-  await scene.start();
-  const { root, KeyId, share, app, id } = await prepare(scene);
-  await Promise.all([share(app), root.shareBucket(app), root.createRole('next', app)]);
-  await root.grant(KeyId, app);
-  await root.recreate('app');
-  const read = async (): Promise<unknown[]> => [
-    (await root.kms('GetKeyPolicy', { KeyId }))['Policy'],
-    JSON.stringify(await root.kms('ListGrants', { KeyId })),
-    await root.s3('GET', 'policy'),
-    JSON.stringify(
-      (await root.iam('GetRole', { RoleName: 'next' })).document('AssumeRolePolicyDocument'),
-    ),
-  ];
-  for (const text of await read()) expect(text).toContain(`"${app}"`);
-  await scene.daemon.down();
-  await scene.start({ checkPrincipals: true, region: undefined });
-  for (const text of await read()) expect(text).toContain(`"${id}"`);
-});
-
-test('an existing home does not move to another partition', async () => {
-  await using scene = new RuleScene();
-  await scene.start({ region: 'us-east-1' });
-  await scene.daemon.down();
-  await scene.start();
-  expect(await (await scene.begin()).createKey()).toMatch(/^arn:aws:kms:us-gov-west-1:/);
-});
-
-test('a seed that says arn:aws works in GovCloud, and its grants are bound', async () => {
-  await using scene = new RuleScene();
-  const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));
-  const attached = ['arn:aws:iam::aws:policy/IAMReadOnlyAccess'];
-  const grants = [{ grantee: `arn:aws:iam::${ACCOUNT}:role/app`, operations: ['Encrypt'] }];
-  const seed = scene.daemon.writeSeed({
-    accounts: {
-      [ACCOUNT]: {
-        roles: [
-          { name: 'app', trust },
-          { name: 'reader', trust, attached },
-        ],
-      },
-    },
-    keys: [{ aliases: ['alias/app'], grants }],
-  });
-  await scene.start({ seed, enforce: true });
-  const root = new Actor(scene, ACCOUNT, {});
-  await (await root.assume('reader')).iam('ListRoles', {});
-  await (await root.assume('app')).encrypt('alias/app');
-  expect(await settle((await root.recreate('app')).encrypt('alias/app'))).toMatch(/^AccessDenied/);
-});
-
-interface Choice {
-  readonly role: string;
-  readonly partition: string;
-}
-const name = (root: Actor, { role, partition }: Choice): string =>
-  root.arn(`role/${role}`, partition);
-
-const STEPS = {
-  create:
-    ({ role }) =>
-    ({ root, app }) =>
-      root.createRole(role, app),
-  delete:
-    ({ role }) =>
-    ({ root }) =>
-      root.iam('DeleteRole', { RoleName: role }),
-  recreate:
-    ({ role }) =>
-    ({ root }) =>
-      root.recreate(role),
-  permit:
-    ({ role, partition }) =>
-    ({ root }) =>
-      root.permit(
-        role,
-        allow('kms:CreateKey'),
-        allow('kms:*', { Resource: `arn:${partition}:kms:*` }),
-      ),
-  shareKey:
-    (choice) =>
-    ({ root, share }) =>
-      share(name(root, choice)),
-  shareBucket:
-    (choice) =>
-    ({ root }) =>
-      root.shareBucket(name(root, choice)),
-  grant:
-    (choice) =>
-    ({ root, KeyId }) =>
-      root.grant(KeyId, name(root, choice), { Name: 'own' }),
-  encrypt:
-    ({ role }) =>
-    async ({ root, KeyId }) =>
-      (await root.assume(role)).encrypt(KeyId),
-  list:
-    ({ role }) =>
-    async ({ root }) =>
-      (await root.assume(role)).s3('GET'),
-  chain:
-    () =>
-    async ({ root }) =>
-      (await root.assume('app')).assume('next'),
-  createKey:
-    ({ role }) =>
-    async ({ root }) =>
-      (await root.assume(role)).createKey({ MultiRegion: true }),
-} satisfies Record<string, (choice: Choice) => Story>;
-
-const mostly = (usual: string, rare: string, weight: number): fc.Arbitrary<string> =>
-  fc.oneof({ arbitrary: fc.constant(usual), weight }, fc.constant(rare));
-
-test('random requests have their first finding exactly where --enforce refuses one', async () => {
-  await using lenient = new RuleScene();
-  await using strict = new RuleScene();
+let lenient: RuleScene;
+let strict: RuleScene;
+beforeAll(async () => {
+  [lenient, strict] = [new RuleScene(), new RuleScene()];
   await Promise.all([lenient.start(), strict.start({ enforce: true })]);
-  const step = fc.record({
-    kind: fc.constantFrom(...(Object.keys(STEPS) as (keyof typeof STEPS)[]), 'recreate', 'encrypt'),
-    role: mostly('app', 'next', 5),
-    partition: mostly('aws-us-gov', 'aws', 15),
+});
+afterAll(() => Promise.all([lenient, strict].map((one) => one[Symbol.asyncDispose]())));
+
+async function appWith(root: Actor, ...statements: object[]): Promise<Actor> {
+  await root.permit('app', ...statements);
+  return await root.assume('app');
+}
+
+const createCluster = (actor: Actor): Promise<unknown> =>
+  actor.json('cloudhsm', 'CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: 'FIPS',
+    SubnetIds: ['subnet-0123456a'],
   });
-  const endings = new Set<string>();
-  const property = fc.asyncProperty(
-    fc.array(step, { minLength: 12, maxLength: 16 }),
-    async (steps) => {
-      const accounts = await Promise.all([prepare(lenient), prepare(strict)]);
-      for (const { kind, ...choice } of steps) {
-        const story: Story = STEPS[kind](choice);
-        const [here, enforced] = await Promise.all(accounts.map((one) => settle(story(one))));
-        const [finding] = (await lenient.report()).findings;
-        expect(enforced === 'ok', enforced).toBe(here === 'ok' && !finding);
-        if (!finding) continue;
-        expect(here).toBe('ok');
-        // from here on, the two installations differ
-        return void endings.add(finding.rule);
-      }
-      endings.add('no finding');
+const toStandard = (arn: string): string => arn.replace('aws-us-gov', 'aws');
+const when = (key: string, value: string): object => ({
+  Resource: '*',
+  Condition: { StringEquals: { [key]: value } },
+});
+const READ_ONLY = 'arn:aws:iam::aws:policy/IAMReadOnlyAccess';
+const INVALID = /^MalformedPolicyDocumentException: .* one or more invalid principals\.$/;
+
+const LOCKOUT = /^MalformedPolicyDocumentException: The new key policy will not allow you/;
+
+const BREACHES: [AwsRuleId, RegExp, Story][] = [
+  ['key-policy-principal', INVALID, ({ share, absent }) => share(absent)],
+  [
+    'key-policy-principal',
+    INVALID,
+    async ({ root, absent }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      await root.kms('ReplicateKey', {
+        KeyId,
+        ReplicaRegion: 'us-gov-east-1',
+        Policy: root.keyPolicy(absent),
+      });
     },
-  );
-  await fc.assert(property, { seed: fuzzSeed(), numRuns: 50 });
-  expect([...endings]).toEqual(expect.arrayContaining(['no finding', 'recreated-principal']));
-}, 300_000);
+  ],
+  [
+    'grant-principal',
+    /^InvalidArnException: ARN does not refer to a valid principal: .*absent$/,
+    ({ root, KeyId, app, absent }) => root.grant(KeyId, app, { RetiringPrincipal: absent }),
+  ],
+  [
+    'trust-policy-principal',
+    /^MalformedPolicyDocument: Invalid principal in policy: "AWS":".*absent"$/,
+    ({ root, absent }) => root.createRole('next', absent),
+  ],
+  [
+    'bucket-policy-principal',
+    /^MalformedPolicy: Invalid principal in policy$/,
+    ({ root, absent }) => root.shareBucket(absent),
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:Encrypt /,
+    async ({ root, app }) => {
+      const key = await root.createKey({ Policy: root.keyPolicy(app) });
+      await (await root.recreate('app')).encrypt(key);
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:Encrypt /,
+    async ({ root, KeyId, app }) => {
+      await root.grant(KeyId, app);
+      await (await root.recreate('app')).encrypt(KeyId);
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:RetireGrant /,
+    async ({ root, KeyId, app }) => {
+      const { GrantId } = await root.grant(KeyId, app, { RetiringPrincipal: app });
+      await (await root.recreate('app')).kms('RetireGrant', { KeyId, GrantId });
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDenied: .* s3:ListBucket /,
+    async ({ root, app }) => {
+      await root.shareBucket(app);
+      await (await root.recreate('app')).s3('GET');
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDenied: .* sts:AssumeRole /,
+    async ({ root, app }) => {
+      await root.createRole('next', app);
+      await (await root.recreate('app')).assume('next');
+    },
+  ],
+  [
+    'deleted-principal',
+    INVALID,
+    async ({ root, KeyId, share, app }) => {
+      await share(app);
+      await root.iam('DeleteRole', { RoleName: 'app' });
+      await root.kms('PutKeyPolicy', { KeyId, ...(await root.kms('GetKeyPolicy', { KeyId })) });
+    },
+  ],
+  [
+    'principal-partition',
+    INVALID,
+    async ({ root, KeyId, share, app }) => {
+      await share(toStandard(app));
+      await (await root.assume('app')).encrypt(KeyId);
+    },
+  ],
+  [
+    'resource-partition',
+    /^MalformedPolicyDocument: Partition "aws" is not valid for resource "arn:aws:kms:/,
+    async ({ root, KeyId }) =>
+      (await appWith(root, allow('kms:*', { Resource: toStandard(KeyId) }))).encrypt(KeyId),
+  ],
+  [
+    'resource-partition',
+    /^MalformedPolicy: Policy has invalid resource$/,
+    ({ root, app }) => root.shareBucket(app, 'aws'),
+  ],
+  [
+    'parameter-partition',
+    /^NotFoundException/,
+    ({ root, KeyId }) => root.encrypt(toStandard(KeyId)),
+  ],
+  [
+    'parameter-partition',
+    /^NoSuchEntity/,
+    ({ root }) => root.iam('AttachRolePolicy', { RoleName: 'app', PolicyArn: READ_ONLY }),
+  ],
+  [
+    'multi-region-permission',
+    /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
+    async ({ root }) => {
+      await root.createKey({ MultiRegion: true });
+      await (await appWith(root, allow('kms:*'))).createKey({ MultiRegion: true });
+    },
+  ],
+  [
+    'cluster-permission',
+    /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
+    async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'), allow('ec2:*'))),
+  ],
+  [
+    'network-permission',
+    /^CloudHsmAccessDeniedException: .* ec2:CreateSecurityGroup /,
+    async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'), allow('iam:*'))),
+  ],
+  [
+    'key-policy-permission',
+    LOCKOUT,
+    async ({ root }) =>
+      (await appWith(root, allow('kms:CreateKey'))).createKey({ Policy: root.keyPolicy() }),
+  ],
+  [
+    'key-policy-permission',
+    LOCKOUT,
+    async ({ root }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      const app = await appWith(root, allow('kms:CreateKey'), allow('kms:ReplicateKey'));
+      const Policy = root.keyPolicy();
+      await app.kms('ReplicateKey', { KeyId, ReplicaRegion: 'us-gov-east-1', Policy });
+    },
+  ],
+  [
+    'key-policy-permission',
+    LOCKOUT,
+    async ({ root, KeyId, share, app }) => {
+      await share(app);
+      await (await root.assume('app')).kms('PutKeyPolicy', { KeyId, Policy: root.keyPolicy() });
+    },
+  ],
+  [
+    'template-placeholder',
+    /^MalformedPolicyDocument: The policy failed legacy parsing$/,
+    ({ root }) => root.permit('app', allow('kms:*', { Resource: 'arn:*:kms:${region}:*:key/*' })),
+  ],
+];
+
+test.each(BREACHES)('%s is reported, or refused with %s (%#)', async (rule, error, story) => {
+  await story(await prepare(lenient));
+  expect((await lenient.report()).findings).toMatchObject([{ rule, outcome: 'refused', count: 1 }]);
+  expect(await settle(story(await prepare(strict)))).toMatch(error);
+  expect((await strict.report()).findings).toEqual([]);
+});
+
+const UNCERTAINTIES: [AwsRuleId, Story][] = [
+  ['other-account', ({ share }) => share('arn:aws-us-gov:iam::999999999999:role/partner')],
+  [
+    'service-principal',
+    ({ root }) => {
+      const Service = ['logs.us-gov-west-1.amazonaws.com', 'lamda.amazonaws.com'];
+      const Principal = { AWS: root.account, Service };
+      return root.createKey({ Policy: policy(allow('kms:*', { Principal, Resource: '*' })) });
+    },
+  ],
+  [
+    'ec2-permission',
+    async ({ root }) => {
+      await root.iam('CreateServiceLinkedRole', { AWSServiceName: 'cloudhsm.amazonaws.com' });
+      await createCluster(await appWith(root, allow('cloudhsm:*'), allow('ec2:Create*')));
+    },
+  ],
+  [
+    'permission-condition',
+    async ({ root }) => {
+      const ofTeam = allow('kms:PutKeyPolicy', when('aws:ResourceTag/team', 'post'));
+      const app = await appWith(root, allow('kms:CreateKey'), ofTeam);
+      await app.createKey({ Policy: root.keyPolicy() });
+    },
+  ],
+  [
+    'unknown-variable',
+    ({ root }) => root.permit('app', allow('kms:*', when('kms:RequestAlias', 'alias/${name}'))),
+  ],
+  ...['us-esat-1', 'af-south-1'].map((region): [AwsRuleId, Story] => [
+    'service-region',
+    ({ root }) => {
+      const Principal = { AWS: root.account, Service: `logs.${region}.amazonaws.com` };
+      return root.createKey({ Policy: policy(allow('kms:*', { Principal, Resource: '*' })) });
+    },
+  ]),
+  [
+    'via-service-suffix',
+    ({ root }) =>
+      root.permit('app', allow('kms:*', when('kms:ViaService', 's3.cn-north-1.amazonaws.com.cn'))),
+  ],
+  [
+    'condition-partition',
+    ({ root, app }) =>
+      root.permit('app', allow('kms:*', when('aws:PrincipalArn', toStandard(app)))),
+  ],
+  [
+    'replica-region',
+    async ({ root }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      await root.kms('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
+    },
+  ],
+  ['region-partition', ({ root }) => root.in('cn-north-1').kms('ListKeys', {})],
+  ['unknown-region', ({ root }) => root.in('us-gov-north-9').kms('ListKeys', {})],
+];
+
+test.each(UNCERTAINTIES)('%s is only mentioned, even with --enforce', async (rule, story) => {
+  await story(await prepare(strict));
+  const notes = [{ rule, outcome: 'uncertain' }];
+  expect(await strict.report()).toMatchObject({ findings: [], notes });
+});
+
+const CORRECT: Record<string, Story> = {
+  'creating a key without kms:PutKeyPolicy, in each way that AWS allows': async ({ root, app }) => {
+    const creator = await appWith(root, allow('kms:CreateKey'));
+    await creator.createKey();
+    await creator.createKey({ Policy: root.keyPolicy(app) });
+    await creator.createKey({ Policy: root.keyPolicy(), BypassPolicyLockoutSafetyCheck: true });
+  },
+  "IAM's own variables, also in the account of an ARN": ({ root }) => {
+    const Resource = ['arn:*:kms:*:${aws:PrincipalAccount}:key/*', 'arn:*:s3:::${aws:userid}${*}'];
+    return root.permit('app', allow('kms:*', { Resource }));
+  },
+  'attaching any managed policy': ({ root }) => {
+    const PolicyArn = 'arn:aws-us-gov:iam::aws:policy/AWSXRayDaemonWriteAccess';
+    return root.iam('AttachRolePolicy', { RoleName: 'app', PolicyArn });
+  },
+  "naming a service-linked role that AWS's managed policies name": async ({ root, share }) => {
+    const AWSServiceName = 'events.amazonaws.com';
+    await root.iam('CreateServiceLinkedRole', { AWSServiceName });
+    await share(
+      root.arn(`role/aws-service-role/${AWSServiceName}/AWSServiceRoleForCloudWatchEvents`),
+    );
+  },
+  'saving the same policy for a recreated role': async ({ root, KeyId, share, app }) => {
+    await share(app);
+    const again = await root.recreate('app');
+    await share(app);
+    await again.encrypt(KeyId);
+  },
+  'repeating a named grant for a recreated role': async ({ root, KeyId, share, app }) => {
+    await share(app);
+    await root.grant(KeyId, app, { Name: 'own' });
+    const again = await root.recreate('app');
+    await root.grant(KeyId, app, { Name: 'own' });
+    await again.encrypt(KeyId);
+  },
+  'a recreated role that has a policy of its own': async ({ root, KeyId, share, app }) => {
+    await share(app);
+    await root.recreate('app');
+    await (await appWith(root, allow('kms:*', { Resource: 'arn:*:kms:*:*:key/*' }))).encrypt(KeyId);
+  },
+  'a renamed user whom policies name': async ({ root, KeyId, share }) => {
+    const [user, arn] = [await root.createUser('old'), root.arn('user/old')];
+    await Promise.all([share(arn), root.shareBucket(arn), root.createRole('next', arn)]);
+    await root.iam('UpdateUser', { UserName: 'old', NewUserName: 'new', NewPath: '/team/' });
+    await Promise.all([user.encrypt(KeyId), user.s3('GET'), user.assume('next')]);
+    const { Policy } = await root.kms('GetKeyPolicy', { KeyId });
+    expect(Policy).toContain(root.arn('user/team/new'));
+    await root.kms('PutKeyPolicy', { KeyId, Policy });
+  },
+  "creating Security Lake's role": ({ root }) =>
+    root.iam('CreateServiceLinkedRole', { AWSServiceName: 'securitylake.amazonaws.com' }),
+  'naming a service-linked role': async ({ root, share }) => {
+    const AWSServiceName = 'autoscaling.amazonaws.com';
+    await root.iam('CreateServiceLinkedRole', { AWSServiceName, CustomSuffix: 'a' });
+    await share(root.arn(`role/aws-service-role/${AWSServiceName}/AWSServiceRoleForAutoScaling_a`));
+  },
+  'a multi-Region key, with the narrowest permission': async ({ root }) => {
+    const onlyKms = when('iam:AWSServiceName', 'mrk.kms.amazonaws.com');
+    const app = await appWith(root, allow('kms:*'), allow('iam:CreateServiceLinkedRole', onlyKms));
+    await app.createKey({ MultiRegion: true });
+  },
+  'a request that fails for another reason': async ({ root, absent }) => {
+    expect(await settle(root.createRole('app', absent))).not.toBe('ok');
+  },
+};
+
+test.each(Object.entries(CORRECT))('%s has no finding', async (_, story) => {
+  for (const scene of [lenient, strict]) {
+    await story(await prepare(scene));
+    expect(await scene.report()).toMatchObject({ findings: [], notes: [] });
+  }
+});
+
+test('a user does not escape a Deny by being renamed', async () => {
+  const root = await lenient.begin();
+  const user = await root.createUser('old');
+  const all = allow('kms:*', { Principal: '*', Resource: '*' });
+  const denial = { ...all, Effect: 'Deny', Principal: { AWS: root.arn('user/old') } };
+  const KeyId = await root.createKey({ Policy: policy(all, denial) });
+  await root.iam('UpdateUser', { UserName: 'old', NewUserName: 'new' });
+  expect(await settle(user.encrypt(KeyId))).toMatch(/explicit deny/);
+});
+
+test('the check mentions reading a policy in which AWS would show an id', async () => {
+  const { root, KeyId, share, app } = await prepare(lenient);
+  await Promise.all([share(app), root.shareBucket(app)]);
+  await root.recreate('app');
+  await Promise.all([root.kms('GetKeyPolicy', { KeyId }), root.s3('GET', 'policy')]);
+  const notes = [{ rule: 'orphaned-policy', count: 2 }];
+  expect(await lenient.report()).toMatchObject({ findings: [], notes });
+});
+
+test('in GovCloud, a condition with arn:aws matches only without --enforce', async () => {
+  const story: Story = async ({ root, KeyId, app }) =>
+    (await appWith(root, allow('kms:*', when('aws:PrincipalArn', toStandard(app))))).encrypt(KeyId);
+  await story(await prepare(lenient));
+  expect(await settle(story(await prepare(strict)))).toMatch(/^AccessDeniedException/);
+});
+
+test("with --enforce, a recreated role cannot list its predecessor's grants", async () => {
+  const { root, KeyId, app } = await prepare(strict);
+  const retiring = { RetiringPrincipal: app };
+  await root.grant(KeyId, app, retiring);
+  await root.recreate('app');
+  const { GrantId } = await root.grant(KeyId, app, retiring);
+  expect(await root.kms('ListRetirableGrants', retiring)).toMatchObject({ Grants: [{ GrantId }] });
+});
+
+test.each(['role/team/app', 'role/APP'])('the advice for %s gives the right ARN', async (name) => {
+  const { root, share, app } = await prepare(lenient);
+  await share(root.arn(name));
+  expect((await lenient.report()).findings[0]?.advice).toContain(app);
+});
+
+test('a role that is created after the policy matches by name', async () => {
+  const { root, KeyId, share, absent } = await prepare(lenient);
+  await share(absent);
+  await root.createRole('absent');
+  await (await root.recreate('absent')).encrypt(KeyId);
+  expect((await lenient.report()).findings).toMatchObject([{ rule: 'key-policy-principal' }]);
+});
+
+test("keyspan key create writes its policy in the installation's partition", async () => {
+  const words = ['key', 'create', '--user', '444455556666'];
+  expect(await keyspan(words, { home: strict.daemon.home.root })).toMatchObject({ code: 0 });
+});
+
+test('a finding names its caller, and the test that owns the account', async () => {
+  const { root, share, absent } = await prepare(lenient);
+  const { home } = lenient.daemon;
+  for (const [name, account] of [
+    ['guilty', root.account],
+    ['innocent', '999999999999'],
+  ] as const) {
+    const begun = { name, pid: process.pid, owner: process.pid, isGroup: false };
+    const { id } = (await callOperator(home, 'TestBegin', begun)) as { id: number };
+    await callOperator(home, 'TestAccount', { id, account });
+  }
+  await share(absent);
+  const firstCall = { function: 'kms:PutKeyPolicy', caller: root.arn('root'), test: 'guilty' };
+  expect((await lenient.report()).findings).toMatchObject([{ firstCall }]);
+});

@@ -1,3 +1,4 @@
+// @module-tag python
 // @module-tag aws-cli
 import { expect, test } from 'vitest';
 import { judgeCertificate } from '../../../src/cli/clusters/certificate-findings.js';

@@ -1,3 +1,5 @@
+// @module-tag man
+// @module-tag shells
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

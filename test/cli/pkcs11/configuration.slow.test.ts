@@ -1,4 +1,8 @@
-// needs: p11tool
+// @module-tag gnutls
+// @module-tag jdk
+// @module-tag nss
+// @module-tag openssl-pkcs11
+// @module-tag ssh
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

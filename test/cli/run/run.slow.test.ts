@@ -1,3 +1,4 @@
+// @module-tag python
 import { once } from 'node:events';
 import {
   existsSync,

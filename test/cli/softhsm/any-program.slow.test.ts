@@ -1,5 +1,8 @@
 // Watching must not change how a program starts, whatever it was built with.
-// needs: ld-linux.so.2
+// @module-tag 32-bit
+// @module-tag gnutls
+// @module-tag musl
+// @module-tag p11-kit
 // @module-tag debian
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdtempSync, readFileSync } from 'node:fs';

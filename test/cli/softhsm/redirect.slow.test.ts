@@ -1,3 +1,8 @@
+// @module-tag gnutls
+// @module-tag jdk
+// @module-tag p11-kit
+// @module-tag python
+// @module-tag valgrind
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -17,11 +22,8 @@ import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { keyspan as cli } from '../../support/daemon/command.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { listCallers, prepareToken } from '../../support/pkcs11/softhsm-programs.js';
-import {
-  condaPackages,
-  INSTALL_TIMEOUT_MS,
-  installOnce,
-} from '../../support/programs/installed-programs.js';
+import { goProgram } from '../../support/programs/go.js';
+import { INSTALL_TIMEOUT_MS, installOnce } from '../../support/programs/installed-programs.js';
 import { javaOptions } from '../../support/programs/java.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -118,15 +120,11 @@ function buildWithStaticTls(bytes: number): string {
 
 function buildGo(): string {
   const built = installOnce(`go-loader-${digest(GO).slice(0, 12)}`, (folder) => {
-    const env = { CGO_ENABLED: '1', CC: 'cc', GOCACHE: temporaryDirectory(), GOTOOLCHAIN: 'local' };
-    execFileSync(
-      join(condaPackages('go-nocgo'), 'bin/go'),
-      ['build', write('load.go', GO, folder)],
-      {
-        cwd: folder,
-        env: { ...process.env, ...env, HOME: temporaryDirectory() },
-      },
-    );
+    const env = { CGO_ENABLED: '1', CC: 'cc', GOTOOLCHAIN: 'local' };
+    execFileSync(goProgram(), ['build', write('load.go', GO, folder)], {
+      cwd: folder,
+      env: { ...process.env, ...env, HOME: temporaryDirectory() },
+    });
   });
   return join(built, 'load');
 }

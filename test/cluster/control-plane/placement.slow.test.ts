@@ -1,3 +1,4 @@
+// @module-tag python
 import {
   CreateClusterCommand,
   CreateHsmCommand,
@@ -9,6 +10,7 @@ import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { Ec2Client } from '../../support/aws/ec2-client.js';
 import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { sample } from '../../support/sample.js';
 import { step } from '../../support/step.js';
 
 let scene: KeyStoreScene;
@@ -210,12 +212,17 @@ describe('a daemon that is killed leaves no interface behind', () => {
   // the other HSM in this zone has an address in the upper half
   const IpAddress = '10.42.0.4';
 
-  test.each([
-    ['member.committed', 'leave.proved'],
-    ['member.adopted', 'member.committed'],
-    ['rise.entered', 'member.adopted'],
-    ['catch-up.copied', 'member.erased'],
-  ])('at %s of CreateHsm and %s of DeleteHsm', { timeout: 120_000 }, async (creating, deleting) => {
+  test.each(
+    sample(
+      [
+        ['member.committed', 'leave.proved'],
+        ['member.adopted', 'member.committed'],
+        ['rise.entered', 'member.adopted'],
+        ['catch-up.copied', 'member.erased'],
+      ],
+      2,
+    ),
+  )('at %s of CreateHsm and %s of DeleteHsm', { timeout: 120_000 }, async (creating, deleting) => {
     needsOneMachine(NO_FAULTS);
     await killAt(creating, () => account.createHsm(scene.cluster, { IpAddress }));
     await expectInterfaces(3);

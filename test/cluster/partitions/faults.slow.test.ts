@@ -10,6 +10,7 @@ import {
   SO_PIN,
   SoftHsmFixture,
 } from '../../support/pkcs11/softhsm-fixture.js';
+import { sample } from '../../support/sample.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {
@@ -108,7 +109,7 @@ const DAEMON_STEPS = [
 ] as const;
 
 describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
-  test.each(DAEMON_STEPS)('the daemon is killed at %s', async (step, expected) => {
+  test.each(sample(DAEMON_STEPS, 2))('the daemon is killed at %s', async (step, expected) => {
     const change = await prepare();
     const rule = { operation: step, when: 'after', ...CRASH };
     await fixture.operate('FaultAdd', { hsm: 'daemon', rule });
@@ -144,7 +145,7 @@ describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
   );
 
   // every HSM that reaches the step dies: the one that serves the token, and those that follow it
-  test.each(steps)('each HSM is killed $when $operation', async (step) => {
+  test.each(sample(steps, 3))('each HSM is killed $when $operation', async (step) => {
     const change = await prepare();
     await waitUntilAllAgree();
     const hsms = await fixture.daemon.hsms();

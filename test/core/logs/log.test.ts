@@ -1,3 +1,4 @@
+// @module-tag disk
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag disk
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';

@@ -1,3 +1,4 @@
+// @module-tag disk
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { readPasswordCost } from '../../../src/core/system/password-cost.js';

@@ -1,3 +1,4 @@
+// @module-tag disk
 import { execFileSync } from 'node:child_process';
 import { utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag disk
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { startThread } from '../../../src/core/system/thread.js';

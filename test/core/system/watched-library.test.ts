@@ -1,3 +1,4 @@
+// @module-tag disk
 // @module-tag linux
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
 // Features of a single machine, used through a follower.
+// @module-tag etcd
+// @module-tag python
 import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -1,3 +1,4 @@
+// @module-tag etcd
 import * as kms from '@aws-sdk/client-kms';
 import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../support/daemon/daemon-fixture.js';

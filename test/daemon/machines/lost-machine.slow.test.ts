@@ -1,4 +1,5 @@
 // The first of two machines, which has most of the HSMs, is lost for good.
+// @module-tag etcd
 import * as cloudhsm from '@aws-sdk/client-cloudhsm-v2';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 // Three daemons over one etcd.
+// @module-tag etcd
 import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';

@@ -1,4 +1,5 @@
 // What clients keep open on a follower: `softhsm` sessions, HSM users' logins and the console.
+// @module-tag etcd
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';

@@ -1,4 +1,5 @@
 // Two machines in the `softhsm` profile, which begin with one HSM, over a small etcd.
+// @module-tag etcd
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';

@@ -1,3 +1,4 @@
+// @module-tag bwrap
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {

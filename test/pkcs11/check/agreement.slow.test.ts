@@ -23,11 +23,12 @@ import {
   type Step,
 } from '../../support/pkcs11/random-programs.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
+import { sampleSize } from '../../support/sample.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 59);
-const PROGRAMS = Number(process.env['FUZZ_PROGRAMS'] ?? 100);
+const PROGRAMS = Number(process.env['FUZZ_PROGRAMS'] ?? sampleSize(50, 100));
 const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
 
 interface Outcome {

@@ -1,3 +1,4 @@
+import { writeSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { data, mechanism, number } from './comparison/arguments.js';
 import { Comparison } from './comparison/comparison.js';
@@ -7,9 +8,11 @@ import { useOwnKeys } from './comparison/operations.js';
 import { Random } from './comparison/random.js';
 import { Script } from './comparison/script.js';
 import { begin } from './comparison/tokens.js';
+import { sampleSize } from '../../support/sample.js';
 
 /** `CALLS[:SEED]`; see CONTRIBUTING.md */
-const [count = '10000', SEED = 'keyspan'] = process.env['TESTS_COMPARISON']?.split(':') ?? [];
+const [count = sampleSize(5_000, 10_000), SEED = 'keyspan'] =
+  process.env['TESTS_COMPARISON']?.split(':') ?? [];
 const CALLS = Number(count);
 /** An HSM is killed three times in a short run, and less often in a long one. */
 const CALLS_PER_KILL = Math.min(CALLS / 3, 40_000);
@@ -32,7 +35,7 @@ test(
       const seed = `${SEED}/${i}`;
       await comparison.run(seed, writeEpisode(seed, { calls: isDurable ? 400 : 1_500, isDurable }));
     }
-    if (process.env['TESTS_COMPARISON']) process.stdout.write(`${JSON.stringify(counts)}\n`);
+    if (process.env['TESTS_COMPARISON']) writeSync(1, `${JSON.stringify(counts)}\n`);
     expect(differences.splice(0).join('\n\n')).toBe('');
     expect(counts.kills).toBeGreaterThan(0);
     expect(counts.successes).toBeGreaterThanOrEqual(counts.calls / 2);

@@ -1,4 +1,4 @@
-// needs: musl-gcc
+// @module-tag musl
 import { execFileSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';

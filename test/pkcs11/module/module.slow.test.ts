@@ -1,3 +1,4 @@
+// @module-tag valgrind
 import { createHash, createPublicKey, verify, type JsonWebKey } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';

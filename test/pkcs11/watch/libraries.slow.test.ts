@@ -1,4 +1,7 @@
 // `--module`, with libraries other than the installed SoftHSM2.
+// @module-tag nss
+// @module-tag opencryptoki
+// @module-tag p11-kit
 // @module-tag debian
 import { execFile, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,3 +1,6 @@
+// @module-tag jq
+// @module-tag python
+// @module-tag valgrind
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, copyFileSync, writeFileSync } from 'node:fs';

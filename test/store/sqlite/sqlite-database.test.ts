@@ -1,3 +1,4 @@
+// @module-tag disk
 import { expect, onTestFinished, test } from 'vitest';
 import { SqliteDatabase } from '../../../src/store/sqlite/sqlite-database.js';
 import { putOp } from '../../support/machines/store-calls.js';

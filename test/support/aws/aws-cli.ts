@@ -1,24 +1,16 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { listOnPath, readVersion } from '../../../scripts/programs.mjs';
+import { inject } from 'vitest';
+import { DEBIAN_AWS, isDebianAwsCli, listOnPath } from '../../../scripts/programs.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
-
-const DEBIAN_AWS = '/usr/bin/aws';
-
-/** The path of version 2 of the AWS CLI. Debian's comes first, because it can be preloaded. */
-export const findAwsCli = (): string | undefined =>
-  [DEBIAN_AWS, ...listOnPath('aws')].find((path) => readVersion(path).startsWith('aws-cli/2.'));
-
-export const isDebianAwsCli = (path: string | undefined): boolean =>
-  path === DEBIAN_AWS && existsSync('/usr/lib/python3/dist-packages/awscli');
 
 /** The path of the AWS CLI itself, for tests that have the tag `aws-cli`. */
 export function awsProgram(): string {
-  const path = process.env['TESTS_AWS_CLI'];
+  const path = inject('awsCli');
   if (!path || listOnPath('aws').length === 0)
     throw new Error('there is no AWS CLI, so this test needs the tag aws-cli');
   return path;

@@ -6,8 +6,8 @@ import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { ckrName } from '../../../src/core/pkcs11.js';
 
-/** Debian's Python, which has boto3. */
-export const PYTHON = '/usr/bin/python3';
+/** For a test with the tag `python`, this is the system's, which has boto3. */
+export const PYTHON = 'python3';
 export const APPLICATION = packageFile('test/support/faults/application.py');
 
 /** A PKCS #11 application in its own process, which a test drives call by call. */

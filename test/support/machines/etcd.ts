@@ -12,7 +12,10 @@ import { freePort } from '../free-port.js';
 /** Set TESTS_ETCD to test another version of etcd. */
 export const ETCD = process.env['TESTS_ETCD'] ?? 'etcd';
 export const ETCD_ENV = {
-  PATH: process.env['PATH'],
+  // each test file has a PATH of its own
+  get PATH() {
+    return process.env['PATH'];
+  },
   ETCDCTL_API: '3',
   ...(process.arch === 'arm64' && { ETCD_UNSUPPORTED_ARCH: 'arm64' }),
 };

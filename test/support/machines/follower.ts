@@ -1,7 +1,7 @@
-import { TestRunner } from 'vitest';
+import { inject, TestRunner } from 'vitest';
 
 /** Whether the daemons of `DaemonFixture` are followers, as in `scripts/test --follower`. */
-export const THROUGH_FOLLOWER = Boolean(process.env['TESTS_FOLLOWER']);
+export const THROUGH_FOLLOWER = inject('isThroughFollower');
 
 /** Differences from one machine (docs/guides/several-machines.md) that many tests meet. */
 export const NO_SNAPSHOTS = 'snapshots are refused with etcd';

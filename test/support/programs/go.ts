@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { delimiter, join } from 'node:path';
+import { inject } from 'vitest';
 import { condaPackages } from './installed-programs.js';
 
 /** AWS's SDK needs Go 1.25, which is newer than Debian 12's and Ubuntu 24.04's. */
@@ -12,7 +13,7 @@ function isNewEnough(program: string): boolean {
 
 /** The path of a `go` that can build AWS's SDK: the machine's own, or else conda-forge's. */
 export const goProgram = (): string =>
-  (process.env['TESTS_MACHINE_PATH'] ?? '')
+  inject('machinePath')
     .split(delimiter)
     .map((folder) => join(folder, 'go'))
     .find(isNewEnough) ?? join(condaPackages('go-nocgo'), 'bin', 'go');

@@ -47,7 +47,7 @@ export const condaPackages = (...packages: readonly string[]): string =>
     throw new Error(`micromamba could not install ${packages.join(', ')}: ${cause}`);
   });
 
-function micromamba(): string {
+export function micromamba(): string {
   if (spawnSync('micromamba', ['--version']).status === 0) return 'micromamba';
   return join(installOnce('micromamba', downloadMicromamba), 'micromamba');
 }

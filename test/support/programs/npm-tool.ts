@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { inject } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
 
@@ -19,7 +20,7 @@ export async function installTool(spec: string, command: string): Promise<string
   const unfinished = mkdtempSync(`${place}-`);
   try {
     writeFileSync(join(unfinished, 'package.json'), '{"private": true}');
-    const NODE_EXTRA_CA_CERTS = process.env['TESTS_CA_CERTS'];
+    const NODE_EXTRA_CA_CERTS = inject('caCertificates');
     await outputIn(unfinished, [...INSTALL, '--no-fund', spec], { NODE_EXTRA_CA_CERTS });
     renameSync(unfinished, place);
   } finally {

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { TOOL_LINES } from '../../../scripts/test-tools.mjs';
+import { TOOL_LINES } from '../../../scripts/test-files.mjs';
 import { currentPlatform } from '../../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
@@ -71,7 +71,10 @@ export interface ReleaseFiles {
   readonly archive: string;
 }
 
-/** Packs the files, unless another test has done so since the sources last changed. */
+/**
+ * Packs the files, unless another test has done so since the sources last changed. The test needs
+ * the tag `release`.
+ */
 export async function packRelease(): Promise<ReleaseFiles> {
   const context = listBuildContext();
   const key = hashSources(context);
@@ -79,7 +82,6 @@ export async function packRelease(): Promise<ReleaseFiles> {
   mkdirSync(CACHE, { recursive: true });
   const pack = ['flock', `${CACHE}.lock`, 'bash', '-ec', PACK, 'pack', CACHE, key, ...context];
   // packing needs more programs than the test that the archive then serves
-  // needs: javac musl-gcc mvn python3
   const env = { PATH: linkPrograms(TOOL_LINES) };
   if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   const name = join(folder, `keyspan-${readVersion()}`);

@@ -3,27 +3,26 @@
 import { createHash } from 'node:crypto';
 import { chmodSync, existsSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
+import { inject } from 'vitest';
 import { installOnce } from '../programs/installed-programs.js';
 
 /** The system's programs come first, because a version manager's shims need the whole PATH. */
 function locate(name: string): string | undefined {
+  if (name === 'aws') return inject('awsCli');
   const folders = [
     ...(['node', 'npm', 'npx'].includes(name) ? [dirname(process.execPath)] : []),
     ...(process.platform === 'linux' ? ['/usr/bin'] : []),
-    ...(process.env['TESTS_MACHINE_PATH'] ?? '').split(delimiter),
+    ...inject('machinePath').split(delimiter),
     '/usr/sbin',
     '/sbin',
   ];
   return folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
 }
 
-/**
- * Links the programs of these lines into a folder, which can be a test's whole PATH.
- * @param aws the path of version 2 of the AWS CLI
- */
-export function linkPrograms(lines: readonly { programs: string[] }[], aws?: string): string {
+/** Links the programs of these lines into a folder, which can be a test's whole PATH. */
+export function linkPrograms(lines: readonly { programs: string[] }[]): string {
   const names = [...new Set(lines.flatMap(({ programs }) => programs))];
-  const links = names.map((name) => [name, name === 'aws' ? aws : locate(name)] as const);
+  const links = names.map((name) => [name, locate(name)] as const);
   const hash = createHash('sha256').update(links.join()).digest('hex').slice(0, 12);
   return installOnce(`test-tools-${hash}`, (folder) => {
     // some tests run programs as another user

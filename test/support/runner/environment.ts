@@ -16,9 +16,6 @@ const KEPT = [
  * `keyspan env` and many others would change what the programs under test do.
  */
 export function resetEnvironment(env: NodeJS.ProcessEnv): void {
-  // Node.js reads these certificates whenever it starts, which triples the CPU time of that. Only
-  // npm needs them, behind a proxy with a CA of its own.
-  if (env['NODE_EXTRA_CA_CERTS']) env['TESTS_CA_CERTS'] = env['NODE_EXTRA_CA_CERTS'];
   for (const name of Object.keys(env)) if (!KEPT.some((kept) => kept.test(name))) delete env[name];
   env['LANG'] = 'C.UTF-8';
   // at level 0, a bash whose input is a socket would read the user's .bashrc

@@ -1,16 +1,39 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Reporter, TestCase, TestModule } from 'vitest/node';
+import type { Reporter, TestCase, TestModule, TestSpecification, Vitest } from 'vitest/node';
 
 /** The files whose last run failed, one on each line. `scripts/test --failed` reads it. */
 const FAILED = 'node_modules/.cache/keyspan/failed';
+const PROGRESS_INTERVAL_MS = 30_000;
+const SLOWEST_SHOWN = 5;
 
-/** Where scripts/test wants the counts. */
-const COUNTS = process.env['TESTS_COUNTS'];
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-/** Lists skipped tests with their reasons, and records the counts and failures for scripts/test. */
-export class Summary implements Reporter {
+/** Prints progress, skips and the slowest files. `--outputFile.counts` is for scripts/test. */
+export default class Summary implements Reporter {
+  #counts: string | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #ended: string[] = [];
+
+  onInit({ config }: Vitest): void {
+    this.#counts = config.outputFile?.['counts'];
+  }
+
+  onTestRunStart({ length }: readonly TestSpecification[]): void {
+    this.#ended = [];
+    this.#timer = setInterval(() => {
+      const failed = this.#ended.filter((state) => state === 'failed').length;
+      const failures = failed > 0 ? `, of which ${failed} failed` : '';
+      print(`keyspan: ran ${this.#ended.length} of ${length} test files${failures}`);
+    }, PROGRESS_INTERVAL_MS).unref();
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    this.#ended.push(module.state());
+  }
+
   onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[]): void {
+    clearInterval(this.#timer);
     const list = (state: 'passed' | 'failed' | 'skipped', some = modules): TestCase[] =>
       some.flatMap(({ children }) => [...children.allTests(state)]);
     const failedModules = modules.filter((module) => module.state() === 'failed');
@@ -18,9 +41,10 @@ export class Summary implements Reporter {
     const failures = failedModules.map((module) => list('failed', [module]).length || 1);
     const failed = failures.reduce((sum, count) => sum + count, errors.length);
     const skips = list('skipped').flatMap(describeSkip);
-    process.stdout.write(skips.toSorted().join(''));
-    if (!COUNTS) return;
-    writeFileSync(COUNTS, `${list('passed').length} ${failed} ${skips.length}\n`);
+    for (const skip of skips.toSorted()) print(skip);
+    if (modules.length > SLOWEST_SHOWN) printSlowest(modules);
+    if (!this.#counts) return;
+    writeFileSync(this.#counts, `${list('passed').length} ${failed} ${skips.length}\n`);
     recordFailures(modules, failedModules);
   }
 }
@@ -30,9 +54,15 @@ function describeSkip(test: TestCase): string[] {
   const result = test.result();
   const unmet = test.project.config.tags.find(({ name, skip }) => skip && test.tags.includes(name));
   const reason = (result.state === 'skipped' && result.note) || unmet?.description;
-  return reason
-    ? [`skipped (${reason}): ${test.module.relativeModuleId} > ${test.fullName}\n`]
-    : [];
+  return reason ? [`skipped (${reason}): ${test.module.relativeModuleId} > ${test.fullName}`] : [];
+}
+
+function printSlowest(modules: readonly TestModule[]): void {
+  const seconds = (module: TestModule): number => module.diagnostic().duration / 1_000;
+  print('keyspan: the slowest files:');
+  for (const one of modules.toSorted((a, b) => seconds(b) - seconds(a)).slice(0, SLOWEST_SHOWN)) {
+    print(`${seconds(one).toFixed(0).padStart(6)} s  ${one.relativeModuleId}`);
+  }
 }
 
 /** A file stays on the list until it has passed. */

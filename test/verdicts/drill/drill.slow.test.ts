@@ -1,3 +1,5 @@
+// @module-tag jdk
+// @module-tag python
 import { execFile, execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

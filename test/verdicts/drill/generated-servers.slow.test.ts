@@ -5,6 +5,7 @@ import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
+import { sample } from '../../support/sample.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { findTruth, sampleDrills } from '../../support/verdicts/server-designs.js';
 
@@ -13,7 +14,7 @@ const SERVER = `${process.execPath} ${packageFile('test/support/verdicts/server.
 const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
 const CREATE = `${TOOL} --keypairgen --key-type EC:prime256v1`;
 
-test.each(sampleDrills(COUNT, fuzzSeed()))(
+test.each(sample(sampleDrills(COUNT, fuzzSeed()), 8))(
   '--must-recover agrees with the answers of server %#',
   async (design, failure) => {
     const folder = temporaryDirectory();

@@ -1,4 +1,8 @@
+// @module-tag python
 import { expect, test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
+import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { readDrillBaseline } from '../../../src/verdicts/drill/baseline.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { PYTHON } from '../../support/faults/python-application.js';
@@ -40,4 +44,83 @@ test('a command that ends during the outage says nothing, which only --strict fa
   const { code, stdout } = await drill(options, script);
   expect([code, stdout]).toEqual([0, expect.stringContaining('1 passed, 1 inconclusive.')]);
   expect((await drill(`${options} --strict`, script)).code).toBe(1);
+});
+
+const SERVER = `${PYTHON} -B ${packageFile('test/support/faults/pool-server.py')}`;
+const WATCHED = `MODULE=${findModuleLibrary()} KEYSPAN_P11_PIN=1234 ${SERVER}`;
+const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
+test.each([
+  ["Keyspan's module", SERVER],
+  ['SoftHSM2', WATCHED],
+])('with %s, --must-recover fails only a server that stays broken', async (_, server) => {
+  const options = '--must-recover --only session-lost,library-stuck';
+  const { code, stdout } = await drill(options, `${server} reconnect`);
+  expect(code).toBe(1);
+  expect(stdout).toMatch(/session is lost +python.* passed.*, recovered after 1 failed call\n/);
+  expect(stdout).toMatch(/library is stuck .* FAILED.*, never recovered\n/);
+  expect(stdout).toContain('call C_Finalize and C_Initialize');
+  expect(stdout).not.toContain('Discard the session');
+  expect(stdout).toContain('  ERROR in C_Sign\n');
+  const careful = await drill(options, `${server} reinitialize`);
+  expect(careful.code, careful.stdout).toBe(0);
+});
+
+test('a pool that keeps a dead session has not recovered, although it still signs', async () => {
+  const { code, stdout, report } = await drill('--only session-lost', `${WATCHED} nothing`);
+  expect(code).toBe(0);
+  expect(report.rows[0]?.recovery).toMatchObject({
+    recovered: false,
+    failedCalls: 5,
+    keepsDeadSession: true,
+  });
+  expect(stdout).toContain('Remove a session from the pool');
+});
+
+test('with --must-recover, a baseline does not accept a row that used to recover', async () => {
+  const { file, report } = await drill('--only session-lost --strict', `${WATCHED} reconnect`);
+  const recovery = { recovered: false, failedCalls: 9 };
+  const rows = report.rows.flatMap((row) => [row, { ...row, recovery }]);
+  expect(rows.map(readDrillBaseline(file))).toEqual([true, true]);
+  expect(rows.map(readDrillBaseline(file, { mustRecover: true }))).toEqual([true, false]);
+});
+
+test('--program keeps the failures away from other programs', async () => {
+  const script = `${TOOL} -k --key-type EC:prime256v1 && ${RANDOM} && ${WATCHED} reconnect`;
+  const { report, stdout } = await drill(`--program ${PYTHON} --only response-lost`, script);
+  const injected = { program: expect.stringMatching(/^python/), call: 'C_GenerateKeyPair', of: 1 };
+  expect(report.rows).toMatchObject([{ result: 'passed', injected }]);
+  expect(stdout).toContain('--program left out pkcs11-tool, curl.');
+  const misspelled = await drill('--program curl --program pyton', script);
+  expect(misspelled.code).toBe(1);
+  expect(misspelled.stdout).toContain('No program named pyton made a call.');
+});
+
+test('a drill names the failures that need --severe', async () => {
+  const { stdout } = await drill('--program curl', RANDOM);
+  expect(stdout).toContain('Left out: kms-hangs, kms-away. keyspan drill --severe');
+});
+
+test('--severe fails a client without a time limit, even if it exits with 0', async () => {
+  const script = `until ${RANDOM}; do sleep 0.1; done`;
+  const { code, report } = await drill('--severe --duration 1', script);
+  expect(code).toBe(1);
+  expect(report.rows.slice(-2)).toMatchObject([
+    { failure: 'kms-hangs', result: 'hung', run: { code: 0 } },
+    { failure: 'kms-away', result: 'passed', recovery: { recovered: true, restarted: true } },
+  ]);
+});
+
+test.each([
+  ["Keyspan's module", SERVER],
+  ['SoftHSM2', WATCHED],
+])('with %s, an operation that began before the failure is no recovery', async (_, server) => {
+  const busy = server.replace('pool-server', 'busy-server');
+  const { report } = await drill('--must-recover --only login-lost', busy);
+  expect(report.rows).toMatchObject([{ result: 'failed', recovery: { recovered: false } }]);
+});
+
+test('a drill stops if the library of --module gets no call, although KMS does', async () => {
+  const script = `${RANDOM} || true`;
+  const { code, report } = await drill(`--module ${findModuleLibrary()}`, script);
+  expect([code, report.stopped]).toEqual([1, expect.stringContaining('loads a file other than')]);
 });

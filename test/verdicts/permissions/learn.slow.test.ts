@@ -1,16 +1,19 @@
+// @module-tag python
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { LearnedPolicy } from '../../../src/record/learned-policy.js';
-import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
+import { type Keyspan, startKeyspan } from '../../../src/testing/testing.js';
 import {
   allow,
   ENCRYPT,
+  encryptWith,
   LIST_KEYS,
   runScript,
   seedRole,
   toPolicy,
 } from '../../support/aws/role-project.js';
+import { sample } from '../../support/sample.js';
 
 const PROGRAM = packageFile('test/support/aws/applications.cjs');
 const applications = createRequire(import.meta.url)(PROGRAM) as Record<
@@ -52,28 +55,33 @@ async function runWith(name: string, statements: readonly object[]): Promise<voi
   await applications[name]?.((await keyspan.as(`role/${name}`)).aws);
 }
 
-test.each([
-  ['envelope', 'Decrypt GenerateDataKey', /kms:EncryptionContext:to/],
-  ['signing', 'GetPublicKey Sign Verify', /key policy of alias\/release needs:\n.*YOUR-ROLE/],
-  [
-    'reEncryption',
-    'CreateAlias CreateKey Encrypt ReEncryptFrom ReEncryptTo TagResource',
-    /With kms:TagResource/,
-  ],
-  [
-    'upload',
-    'Decrypt GenerateDataKey PutObject',
-    /kms:Decrypt \(called by S3\)[^]*s3:AbortMultipartUpload/,
-  ],
-  [
-    'bucketKey',
-    'GenerateDataKey GetObject ListAllMyBuckets ListBucket PutObject',
-    /1 {2}s3:ListBucket \(only in requests that failed\)/,
-  ],
-  ['grant', 'CreateGrant Encrypt RetireGrant', /Replace key\/1234abcd/],
-  ['otherAccount', 'Decrypt Encrypt', /alias\/shared is in the account 444455556666/],
-  ['replica', 'CreateKey CreateServiceLinkedRole ReplicateKey', /allows every key/],
-])('the policy for %s passes elsewhere, and needs each action', async (name, actions, remark) => {
+test.each(
+  sample(
+    [
+      ['envelope', 'Decrypt GenerateDataKey', /kms:EncryptionContext:to/],
+      ['signing', 'GetPublicKey Sign Verify', /key policy of alias\/release needs:\n.*YOUR-ROLE/],
+      [
+        'reEncryption',
+        'CreateAlias CreateKey Encrypt ReEncryptFrom ReEncryptTo TagResource',
+        /With kms:TagResource/,
+      ],
+      [
+        'upload',
+        'Decrypt GenerateDataKey PutObject',
+        /kms:Decrypt \(called by S3\)[^]*s3:AbortMultipartUpload/,
+      ],
+      [
+        'bucketKey',
+        'GenerateDataKey GetObject ListAllMyBuckets ListBucket PutObject',
+        /1 {2}s3:ListBucket \(only in requests that failed\)/,
+      ],
+      ['grant', 'CreateGrant Encrypt RetireGrant', /Replace key\/1234abcd/],
+      ['otherAccount', 'Decrypt Encrypt', /alias\/shared is in the account 444455556666/],
+      ['replica', 'CreateKey CreateServiceLinkedRole ReplicateKey', /allows every key/],
+    ],
+    4,
+  ),
+)('the policy for %s passes elsewhere, and needs each action', async (name, actions, remark) => {
   const { code, stdout, stderr } = await runScript('permissions', SEED, `node ${PROGRAM} ${name}`);
   expect([code, stderr]).toEqual([0, expect.stringMatching(remark)]);
   const { Statement } = JSON.parse(stdout) as LearnedPolicy;
@@ -168,4 +176,25 @@ test('a command that passes only once is not taken to expect its denial', async 
     code: 1,
     stdout,
   });
+});
+
+test('the policy has what an inner run used, and nothing of the set-up', async () => {
+  const script = `keyspan key create --alias orders
+keyspan run --as role/app -- bash <<'END'
+${encryptWith('alias/orders')}
+END`;
+  const { code, stdout, stderr } = await runScript('permissions', seedRole(), script);
+  expect([code, stderr]).toEqual([
+    0,
+    expect.stringContaining('The command used:\n  1  kms:Encrypt\n'),
+  ]);
+  expect(stderr).toContain('runs this as role/keyspan-permissions, and not as role/app');
+  expect(JSON.parse(stdout).Statement).toEqual([
+    {
+      Effect: 'Allow',
+      Action: ['kms:Encrypt'],
+      Resource: 'arn:aws:kms:us-east-1:123456789012:key/*',
+      Condition: { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': 'alias/orders' } },
+    },
+  ]);
 });

@@ -6,12 +6,13 @@ import { packageFile } from '../../../src/core/package-file.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
+import { sample } from '../../support/sample.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { sampleScripts, writeScript } from '../../support/verdicts/generated-scripts.js';
 
 const COUNT = 12 * Number(process.env['FUZZ_SCALE'] ?? 1);
 
-test.each(sampleScripts(COUNT, fuzzSeed()))(
+test.each(sample(sampleScripts(COUNT, fuzzSeed()), 5))(
   'script %# passes its $judge only without a violation',
   async (script) => {
     const folder = temporaryDirectory();

@@ -1,4 +1,6 @@
 // What `run`, `check` and `drill` pass on to their command, and what they say when things go wrong.
+// @module-tag jq
+// @module-tag make
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,0 +1,46 @@
+// Runs before each test file. Most files share their process with earlier ones.
+import { relative } from 'node:path';
+import { takeCoverage } from 'node:v8';
+import * as fc from 'fast-check';
+import { afterAll, expect, inject } from 'vitest';
+import { findTier, listToolLines, readTags } from '../../../scripts/test-files.mjs';
+import { packageFile } from '../../../src/core/package-file.js';
+import { fuzzSeed } from '../faults/mutation.js';
+import { linkPrograms } from './declared-programs.js';
+
+const { env } = process;
+const before = { ...env };
+afterAll(() => {
+  for (const name of Object.keys(env)) if (!(name in before)) delete env[name];
+  Object.assign(env, before);
+  // Node.js writes a process's coverage when it exits, but vitest ends its workers with a signal
+  if (env['NODE_V8_COVERAGE']) takeCoverage();
+});
+
+const path = relative(packageFile('.'), expect.getState().testPath ?? '');
+const tags = [...readTags(path), ...(inject('isThroughFollower') ? ['etcd'] : [])];
+env['PATH'] = linkPrograms(listToolLines(tags));
+// SoftHSM rewrites a file for each attribute, which is much slower on a disk
+if (inject('memoryFolder') && !tags.includes('disk')) env['TMPDIR'] = inject('memoryFolder');
+if (findTier(path) === 'default' && !path.startsWith('test/tour/')) {
+  env['NODE_OPTIONS'] = `--require "${packageFile('test/support/runner/no-daemon.cjs')}"`;
+}
+
+// vitest shows what was written to the console only if a test fails
+for (const stream of [process.stdout, process.stderr]) {
+  stream.write = (text: unknown, ...rest: unknown[]): boolean => {
+    globalThis.console.log(String(text).trimEnd());
+    for (const done of rest) if (typeof done === 'function') process.nextTick(done);
+    return true;
+  };
+}
+
+// fast-check would otherwise take a new seed in each run, and the same commit could pass and fail
+fc.configureGlobal({ seed: fuzzSeed() });
+
+/** `toEqual` would treat each byte as a property of an object, and take seconds for 200 KB. */
+function haveSameBytes(one: unknown, other: unknown): boolean | undefined {
+  if (!(one instanceof Uint8Array && other instanceof Uint8Array)) return undefined;
+  return one.constructor === other.constructor ? Buffer.compare(one, other) === 0 : undefined;
+}
+globalThis[Symbol.for('keyspan.bytes')] ??= [expect.addEqualityTesters([haveSameBytes])];

@@ -1,0 +1,158 @@
+import { execFile } from 'node:child_process';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import { expect, test } from 'vitest';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { readRecordFile } from '../../../src/record/record-file.js';
+import { allow, seedRole } from '../../support/aws/role-project.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { DaemonFixture, type FixtureOptions } from '../../support/daemon/daemon-fixture.js';
+import { MANY_STEPS, step } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const Plaintext = Buffer.from('only-for-the-hsm');
+const MISSING = 'arn:aws:iam::123456789012:role/nobody';
+
+async function start(options: FixtureOptions = {}) {
+  const seed = join(temporaryDirectory(), 'seed.json');
+  writeFileSync(seed, JSON.stringify(seedRole(allow('kms:Encrypt'))));
+  const daemon = await DaemonFixture.start({ hsms: 1, port: 0, auth: 'any', seed, ...options });
+  const { aws: endpoint } = (await daemon.status()).endpoints;
+  const credentials = { accessKeyId: 'made', secretAccessKey: 'up' };
+  const config = { endpoint, region: 'us-east-1', credentials, forcePathStyle: true };
+  const kms = new KMS(config);
+  const grant = async (GranteePrincipal = MISSING) => {
+    const { KeyId } = (await kms.createKey()).KeyMetadata;
+    await kms.createGrant({ KeyId, GranteePrincipal, Operations: ['Decrypt'] });
+  };
+  return { daemon, config, kms, grant, [Symbol.asyncDispose]: () => daemon[Symbol.asyncDispose]() };
+}
+
+async function report(words: readonly string[], daemon?: DaemonFixture) {
+  const { code, stdout, stderr } = await keyspan(['report', ...words], { home: daemon?.home.root });
+  return { code, stdout: stdout.toString(), stderr };
+}
+
+const listActions = ({ stdout }: { stdout: string }): string[] =>
+  JSON.parse(stdout)
+    .Statement.flatMap(({ Action }) => Action)
+    .sort();
+
+test('a running installation is judged by all that it has seen', MANY_STEPS, async () => {
+  await using scene = await start();
+  const { daemon, config, kms } = scene;
+  const ask = (...words: string[]) => report(words, daemon);
+
+  await step('seeds and set-up commands are no evidence, and need no permission', async () => {
+    await keyspan(['key', 'create'], { home: daemon.home.root });
+    // nor is a stray request, which looks like one for a bucket
+    await (await fetch(`${config.endpoint}/healthz`)).text();
+    expect([(await ask()).code, (await ask('--policy')).code]).toEqual([1, 1]);
+  });
+
+  await step('a correct request passes, with the gap of PKCS #11', async () => {
+    await kms.encrypt({ KeyId: 'alias/app', Plaintext });
+    expect(await ask()).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('--record-calls'),
+    });
+  });
+
+  await step('each caller has its own findings and policy', async () => {
+    const credentials = await callOperator(daemon.home, 'RoleKey', { principal: 'role/app' });
+    const asRole = new KMS({ ...config, credentials });
+    await asRole.encrypt({ KeyId: 'alias/app', Plaintext });
+    await expect(asRole.listKeys()).rejects.toThrow('not authorized');
+    await scene.grant();
+    expect(await ask()).toMatchObject({ code: 1, stdout: expect.stringContaining('role/nobody') });
+    const ofRole = await ask('--as', 'role/app');
+    expect(ofRole).toMatchObject({ code: 0, stdout: expect.stringContaining('kms:ListKeys for') });
+    expect((await ask('--as', 'role/other')).code).toBe(1);
+    const policy = await ask('--policy');
+    expect(listActions(policy)).toEqual(['kms:CreateGrant', 'kms:CreateKey', 'kms:Encrypt']);
+    expect(policy.stderr).toMatch(/role\/team\/app[^]*not proved by a replay/);
+    expect(listActions(await ask('--policy', '--as', 'role/app'))).toEqual(['kms:Encrypt']);
+  });
+
+  await step('a baseline accepts the finding, and a reset forgets it', async () => {
+    const [json, junit] = [join(temporaryDirectory(), 'json'), join(temporaryDirectory(), 'xml')];
+    await ask('--report', json, '--junit', junit);
+    expect(readFileSync(junit, 'utf8')).toContain('name="grant-principal"');
+    expect((await ask('--baseline', json)).code).toBe(0);
+    expect((await ask('--reset')).code).toBe(0);
+    await kms.listAliases();
+    expect([(await ask()).code, listActions(await ask('--policy'))]).toEqual([
+      0,
+      ['kms:ListAliases'],
+    ]);
+  });
+});
+
+test('with --record-calls, it has the findings about PKCS #11 calls', async () => {
+  await using scene = await start({ recordCalls: true, pkcs11Profile: 'softhsm' });
+  const home = scene.daemon.home.root;
+  await keyspan(['token', 'create', 'app', '--pin', '1234'], { home });
+  const env = {
+    ...process.env,
+    ...JSON.parse((await keyspan(['env', '--json'], { home })).stdout),
+  };
+  const words = `--module ${env.KEYSPAN_PKCS11_MODULE} --pin 1234 -k --key-type rsa:1024`;
+  await promisify(execFile)('pkcs11-tool', words.split(' '), { env });
+  const { code, stdout } = await report([], scene.daemon);
+  expect([code, stdout]).toEqual([1, expect.stringContaining('CKA_MODULUS_BITS is 1024')]);
+  expect(stdout).not.toContain('--record-calls');
+  expect(readFileSync(scene.daemon.home.daemonLog, 'utf8')).toContain('[key-size]');
+});
+
+test('a folder of records outlives the installations', MANY_STEPS, async () => {
+  const reports = temporaryDirectory();
+  expect((await report([reports])).stderr).toContain('has no record');
+  await using first = await start({ reports });
+  const [path = ''] = readdirSync(reports).map((name) => join(reports, name));
+
+  await step('a permission or a finding is in the file once it is answered', async () => {
+    const used = () => readRecordFile(path).permissions.uses.map(({ action }) => action);
+    await first.kms.encrypt({ KeyId: 'alias/app', Plaintext });
+    expect(used()).toEqual(['kms:Encrypt']);
+    rmSync(path);
+    const s3 = new S3(first.config);
+    await s3.createBucket({ Bucket: 'files' });
+    await s3.putObject({ Bucket: 'files', Key: 'a', Body: Plaintext });
+    const { Body } = await s3.getObject({ Bucket: 'files', Key: 'a' });
+    expect(used()).toEqual(expect.arrayContaining(['kms:Encrypt', 's3:PutObject', 's3:GetObject']));
+    await Body?.transformToString();
+    await first.daemon.kill();
+    expect((await report([reports])).code).toBe(0);
+    expect(readFileSync(path, 'utf8')).not.toMatch(/only-for|b25seS1mb3I/);
+  });
+
+  await step('all records are judged together', async () => {
+    await using second = await start({ reports: join(reports, 'other-job') });
+    await second.grant();
+    await second.daemon.kill();
+    const { code, stdout } = await report([reports]);
+    expect([code, stdout]).toEqual([1, expect.stringContaining('role/nobody')]);
+    const actions = listActions(await report([reports, '--policy']));
+    expect(actions).toEqual(expect.arrayContaining(['kms:Encrypt', 'kms:CreateGrant']));
+  });
+
+  await step('damage is an error', async () => {
+    const whole = readFileSync(path, 'utf8');
+    writeFileSync(path, whole.slice(0, -1));
+    expect((await report([path])).stderr).toContain('cut short');
+    writeFileSync(path, whole.replace('kms:Encrypt', 'kms:Decrypt'));
+    expect(await report([path])).toMatchObject({
+      stdout: '',
+      stderr: expect.stringMatching(/damaged/),
+    });
+    writeFileSync(path, '');
+    expect((await report([path])).stderr).toContain('incomplete');
+  });
+});
+
+test('a folder for reports that cannot be written fails the start', async () => {
+  await expect(start({ reports: '/dev/null/reports' })).rejects.toThrow('cannot be written');
+});
