@@ -16,7 +16,7 @@ import { isMetricsRequest, serveMetrics } from './metrics.js';
 
 type Params<A extends OperatorAction> = Infer<(typeof OPERATOR_ACTIONS)[A]['request']>;
 
-/** A function that implements some of these returns an object that `satisfies` a part of them. */
+/** The operator's actions. Each part of the daemon supplies some of them. */
 export type OperatorHandlers = {
   readonly [A in OperatorAction]: (params: Params<A>) => Promise<OperatorResults[A]>;
 };

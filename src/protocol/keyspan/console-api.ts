@@ -15,7 +15,7 @@ import { USER_VIEWS } from './user-views.js';
 const cluster = text({ max: 64 });
 const pem = text({ max: LIMITS.trust_anchor_max_bytes });
 
-/** The actions that only the console has. A view that is not a button's reads. */
+/** The actions that only the console has. Its pages may call all of them. */
 export const CONSOLE_VIEWS = {
   ...APPLICATION_VIEWS,
   ...OBJECT_VIEWS,
