@@ -24,7 +24,7 @@ import {
   type SourceFile,
   type ImportRule,
   type ImportRulesByProcess,
-} from './support/runner/tidy.js';
+} from './support/tidy.js';
 
 const root = packageFile('.').replace(/\/$/, '');
 const typescript = ({ path }: SourceFile): boolean => path.endsWith('.ts');

@@ -7,7 +7,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
-import { readFiles } from '../support/runner/tidy.js';
+import { readFiles } from '../support/tidy.js';
 
 const daemon = DaemonFixture.prepare();
 const { root } = daemon.home;

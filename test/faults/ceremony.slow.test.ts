@@ -7,7 +7,7 @@ import { pause } from '../../src/core/deadline.js';
 import type { ClusterStatus } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
 import { eventually, signal } from '../support/daemon/daemon-fixture.js';
-import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../support/hsm/password-cost.js';
 import { killDice } from '../support/faults/kill-moments.js';
 import { sample } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';

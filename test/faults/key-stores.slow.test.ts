@@ -6,7 +6,7 @@ import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
 import type { OperatorAction } from '../../src/protocol/keyspan/operator.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { KeyStoreScene } from '../support/kms/key-store-scene.js';
-import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../support/hsm/password-cost.js';
 import { sample } from '../support/sample.js';
 
 useDefaultPasswordCost();

@@ -9,7 +9,7 @@ import { Service } from '../../src/hsm/service.js';
 import { encodeFrame } from '../support/hsm/hsm-frame.js';
 import { FrameClient, soon } from '../support/hsm/hsm-host.js';
 import { InProcessHsm } from '../support/hsm/in-process-hsm.js';
-import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../support/hsm/password-cost.js';
 
 useDefaultPasswordCost();
 

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CA_OPTIONS } from '../../src/steps/next-step.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { readFiles } from '../support/runner/tidy.js';
+import { readFiles } from '../support/tidy.js';
 
 const files = [
   ...readFiles(packageFile('.').replace(/\/$/, ''), ['docs', 'examples', 'container']),

@@ -25,7 +25,7 @@ import { installTool } from '../support/programs/npm-tool.js';
 import { otherNode } from '../support/programs/other-node.js';
 import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
-import { readFiles } from '../support/runner/tidy.js';
+import { readFiles } from '../support/tidy.js';
 
 const INSTALL_MS = 600_000;
 const NEWEST_NODE = 26;

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { VARIABLES } from '../../src/installation/client-variables.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { ALL_SETTINGS } from '../../src/settings/settings.js';
-import { anchorsIn, readFiles } from '../support/runner/tidy.js';
+import { anchorsIn, readFiles } from '../support/tidy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');

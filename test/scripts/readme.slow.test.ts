@@ -8,7 +8,7 @@ import { findHome } from '../../src/core/system/home.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { Installation } from '../support/daemon/installation.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
-import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../support/hsm/password-cost.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

@@ -11,7 +11,7 @@ import {
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { resetEnvironment } from '../support/runner/environment.js';
-import { readFiles, withoutComments } from '../support/runner/tidy.js';
+import { readFiles, withoutComments } from '../support/tidy.js';
 
 const tests: string[] = listTests();
 const TOOL_TAGS = TOOL_LINES.map(({ tag }) => tag).filter((tag) => !/^(given|always)$/.test(tag));

@@ -13,7 +13,7 @@ import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { eventually, signal } from '../../support/daemon/daemon-fixture.js';
 import { expectCode } from '../../support/machines/store-calls.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
-import { useDefaultPasswordCost } from '../../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../../support/hsm/password-cost.js';
 
 useDefaultPasswordCost();
 

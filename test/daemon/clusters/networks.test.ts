@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { ImportGraph } from '../../support/runner/import-graph.js';
-import { readFiles } from '../../support/runner/tidy.js';
+import { ImportGraph } from '../../support/import-graph.js';
+import { readFiles } from '../../support/tidy.js';
 
 test("a daemon starts without loading EC2's code", () => {
   const files = readFiles(packageFile('.').replace(/\/$/, ''), ['src']);

@@ -7,7 +7,7 @@ import { TokenSigner } from '../../support/hsm/token-signer.js';
 import type { SignedToken } from '../../../src/protocol/hsm/user-schemas.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
-import { useDefaultPasswordCost } from '../../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../../support/hsm/password-cost.js';
 
 // a non-default cost would change the record version
 useDefaultPasswordCost();

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { LIMITS } from '../../../../src/core/limits.js';
 import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { refused } from '../../../support/refusal.js';
-import { useDefaultPasswordCost } from '../../../support/runner/password-cost.js';
+import { useDefaultPasswordCost } from '../../../support/hsm/password-cost.js';
 
 useDefaultPasswordCost();
 
