@@ -73,6 +73,8 @@ const SETUP = 'test/support/runner/setup.ts';
 const COMMON = {
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: [SETUP],
+  // `test.only` would leave out the file's other tests without a word
+  allowOnly: false,
   // for HSM processes; tests in which the time of a hash matters set the default again
   env: { KEYSPAN_PASSWORD_COST: '4' },
   experimental: { fsModuleCache: true },

@@ -17,7 +17,7 @@ export const findTier = (test) => /\.(slow|containers)\.test\.ts$/.exec(test)?.[
 
 /** The tags of a file and of its tests. */
 export const readTags = (test) =>
-  read(test).match(/(?<=^\/\/ @module-tag |\btags: ')[\w-]+/gm) ?? [];
+  read(test).match(/(?<=^(?:\/\/|\/\*\*| \*) @module-tag |\btags: ')[\w-]+/gm) ?? [];
 
 export const TOOL_LINES = read('scripts/test-tools.txt')
   .match(/^\w.+/gm)

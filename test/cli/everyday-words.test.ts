@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { readVersion } from '../../src/core/package-file.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
-import { keyspan } from '../support/daemon/command.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const home = join('/nonexistent', 'home');

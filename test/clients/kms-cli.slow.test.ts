@@ -1,3 +1,4 @@
+// @module-tag aws-cli
 // @module-tag debian-aws-cli
 import * as sdk from '@aws-sdk/client-kms';
 import { execFile } from 'node:child_process';

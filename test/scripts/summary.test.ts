@@ -14,7 +14,13 @@ const FILES = {
     test('passes', () => {});
     test('orbits', { tags: 'moon' }, () => {});
     test('gives up', ({ skip }) => skip('it is late'));`,
-  'fails.test.js': `test('fails', () => expect(1).toBe(2));`,
+  'fails.test.js': `test('fails', () => expect(1).toBe(2)); test('passes', () => {});`,
+  'rejects.test.js': `
+    test('leaves a rejection', () => new Promise((done) => {
+      Promise.reject(new Error('unhandled'));
+      setTimeout(done, 50);
+    }));`,
+  'dies.test.js': `test('kills its worker', () => process.kill(process.pid, 'SIGKILL'));`,
   'broken.test.js': `throw new Error('does not load');`,
 };
 
@@ -33,15 +39,20 @@ test('a run counts skips with their reasons, and remembers failed files until th
   };
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text);
 
-  expect(run().match(/^skipped.+/gm)).toEqual([
+  expect(run('skips', 'fails', 'broken').match(/^skipped.+/gm)).toEqual([
     'skipped (it is late): skips.test.js > gives up',
     'skipped (it needs the moon): skips.test.js > orbits',
   ]);
-  expect(read('counts')).toBe('1 2 2\n');
+  expect(read('counts')).toBe('2 2 2\n');
   expect(listFailed()).toEqual(['broken.test.js', 'fails.test.js']);
+  run('fails', '-t', 'passes');
+  expect(listFailed()).toContain('fails.test.js');
 
   writeFileSync(join(cwd, 'fails.test.js'), `test('is fixed', () => {});`);
   run('fails');
   expect(read('counts')).toBe('1 0 0\n');
   expect(listFailed()).toEqual(['broken.test.js']);
+
+  run('rejects', 'dies');
+  expect(listFailed()).toEqual(['broken.test.js', 'dies.test.js', 'rejects.test.js']);
 });

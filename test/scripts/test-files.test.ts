@@ -1,4 +1,6 @@
 import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import {
   findTier,
@@ -11,6 +13,7 @@ import {
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { resetEnvironment } from '../support/runner/environment.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 import { readFiles, withoutComments } from '../support/tidy.js';
 
 const tests: string[] = listTests();
@@ -29,8 +32,11 @@ describe('a test of the default tier', () => {
     expect(names.filter(isFound)).toEqual(['openssl', 'curl']);
   });
 
-  test('cannot start a daemon', () =>
-    expect(DaemonFixture.start()).rejects.toThrow('belongs in a file named *.slow.test.ts'));
+  test('cannot start a daemon, and leaves a mark that fails its file', async () => {
+    const TESTS_DAEMON_MARK = join(temporaryDirectory(), 'mark');
+    await expect(DaemonFixture.start({ env: { TESTS_DAEMON_MARK } })).rejects.toThrow('exited');
+    expect(existsSync(TESTS_DAEMON_MARK)).toBe(true);
+  });
 });
 
 test.each([
@@ -43,6 +49,16 @@ test.each([
   const large = ['aws', 'chromium', 'jdk', 'nginx'];
   expect(large.filter((tool) => tools.includes(tool))).toEqual(expected);
   expect(tools).toContain('softhsm2-util');
+});
+
+test.each([
+  ['test/core/arn.test.ts test/core/arnn.test.ts', 'no test file matches test/core/arnn.test.ts'],
+  ['--slow core/arn.test', 'no test file that --slow runs matches core/arn.test'],
+  ['core/arn.test --slwo', 'Unknown option `--slwo`'],
+  ['--slow --all', '--slow and --all cannot be combined'],
+])('scripts/test %s fails, and says why', (words, reason) => {
+  const run = spawnSync(packageFile('scripts/test'), words.split(' '), { encoding: 'utf8' });
+  expect([run.status, run.stderr]).toEqual([1, expect.stringContaining(reason)]);
 });
 
 test('each tool is needed by some test', () => {

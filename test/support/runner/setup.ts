@@ -1,8 +1,11 @@
 // Runs before each test file. Most files share their process with earlier ones.
-import { relative } from 'node:path';
+import { randomUUID } from 'node:crypto';
+import { existsSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
 import { takeCoverage } from 'node:v8';
 import * as fc from 'fast-check';
-import { afterAll, expect, inject } from 'vitest';
+import { afterAll, beforeEach, expect, inject } from 'vitest';
 import { findTier, listToolLines, readTags } from '../../../scripts/test-files.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
 import { fuzzSeed } from '../faults/mutation.js';
@@ -19,12 +22,25 @@ afterAll(() => {
 
 const path = relative(packageFile('.'), expect.getState().testPath ?? '');
 const tags = [...readTags(path), ...(inject('isThroughFollower') ? ['etcd'] : [])];
-env['PATH'] = linkPrograms(listToolLines(tags));
+const lines = listToolLines(tags);
+env['PATH'] = linkPrograms(lines);
 // SoftHSM rewrites a file for each attribute, which is much slower on a disk
 if (inject('memoryFolder') && !tags.includes('disk')) env['TMPDIR'] = inject('memoryFolder');
 if (findTier(path) === 'default' && !path.startsWith('test/tour/')) {
+  const mark = join(tmpdir(), `keyspan-daemon-mark-${randomUUID()}`);
+  env['TESTS_DAEMON_MARK'] = mark;
   env['NODE_OPTIONS'] = `--require "${packageFile('test/support/runner/no-daemon.cjs')}"`;
+  afterAll(() => {
+    if (!existsSync(mark)) return;
+    rmSync(mark);
+    throw new Error('This file starts a daemon, so name it *.slow.test.ts.');
+  });
 }
+// tools are installed before any file is loaded, so their tags are read from its text
+beforeEach(({ task }) => {
+  const unread = listToolLines(task.tags ?? []).find((line) => !lines.includes(line));
+  if (unread) throw new Error(`Write the tag as { tags: '${unread.tag}' }, or as a module tag.`);
+});
 
 // vitest shows what was written to the console only if a test fails
 for (const stream of [process.stdout, process.stderr]) {

@@ -11,12 +11,12 @@ const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 /** Prints progress, skips and the slowest files. `--outputFile.counts` is for scripts/test. */
 export default class Summary implements Reporter {
-  #counts: string | undefined;
+  #config!: Vitest['config'];
   #timer: NodeJS.Timeout | undefined;
   #ended: string[] = [];
 
   onInit({ config }: Vitest): void {
-    this.#counts = config.outputFile?.['counts'];
+    this.#config = config;
   }
 
   onTestRunStart({ length }: readonly TestSpecification[]): void {
@@ -32,7 +32,7 @@ export default class Summary implements Reporter {
     this.#ended.push(module.state());
   }
 
-  onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[]): void {
+  onTestRunEnd(modules: readonly TestModule[], errors: readonly object[]): void {
     clearInterval(this.#timer);
     const list = (state: 'passed' | 'failed' | 'skipped', some = modules): TestCase[] =>
       some.flatMap(({ children }) => [...children.allTests(state)]);
@@ -43,9 +43,15 @@ export default class Summary implements Reporter {
     const skips = list('skipped').flatMap(describeSkip);
     for (const skip of skips.toSorted()) print(skip);
     if (modules.length > SLOWEST_SHOWN) printSlowest(modules);
-    if (!this.#counts) return;
-    writeFileSync(this.#counts, `${list('passed').length} ${failed} ${skips.length}\n`);
-    recordFailures(modules, failedModules);
+    const counts = this.#config.outputFile?.['counts'];
+    if (!counts) return;
+    writeFileSync(counts, `${list('passed').length} ${failed} ${skips.length}\n`);
+    // an unhandled error names its file, but a worker that dies only leaves its file unfinished
+    const isBlamed = (module: TestModule): boolean =>
+      errors.some((error) => error['VITEST_TEST_PATH'] === module.moduleId) ||
+      (errors.length > 0 && /pending|queued/.test(module.state()));
+    const wholeFiles = this.#config.testNamePattern ? [] : modules;
+    recordFailures(wholeFiles, [...failedModules, ...modules.filter(isBlamed)]);
   }
 }
 
@@ -65,7 +71,7 @@ function printSlowest(modules: readonly TestModule[]): void {
   }
 }
 
-/** A file stays on the list until it has passed. */
+/** A file stays on the list until all its tests have passed. */
 function recordFailures(run: readonly TestModule[], failed: readonly TestModule[]): void {
   const paths = new Set(existsSync(FAILED) ? readFileSync(FAILED, 'utf8').match(/.+/g) : []);
   for (const module of run) if (module.state() === 'passed') paths.delete(module.relativeModuleId);
