@@ -8,11 +8,9 @@ import { useOwnKeys } from './comparison/operations.js';
 import { Random } from './comparison/random.js';
 import { Script } from './comparison/script.js';
 import { begin } from './comparison/tokens.js';
-import { sampleSize } from '../../support/sample.js';
 
 /** `CALLS[:SEED]`; see CONTRIBUTING.md */
-const [count = sampleSize(5_000, 10_000), SEED = 'keyspan'] =
-  process.env['TESTS_COMPARISON']?.split(':') ?? [];
+const [count = '10000', SEED = 'keyspan'] = process.env['TESTS_COMPARISON']?.split(':') ?? [];
 const CALLS = Number(count);
 /** An HSM is killed three times in a short run, and less often in a long one. */
 const CALLS_PER_KILL = Math.min(CALLS / 3, 40_000);

@@ -1,4 +1,3 @@
-// @module-tag etcd
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKO } from '../../../src/core/pkcs11.js';
@@ -18,35 +17,38 @@ const open = () => fixture.open({ offer: P11_DIALECT, pin: fixture.pin });
 const onToken = (label: string) => ({ [CKA.TOKEN]: true, [CKA.LABEL]: label });
 
 test.each([
-  ['session', 'p11-derive'],
-  ['token', 'p11-derive'],
-  // the key is created again, with another id
-  ['token', 'insert'],
-])('a %s key matches its ciphertext if HSMs die after %s', async (place, operation) => {
-  needsOneMachine('etcd has no faults in HSMs');
-  const { home } = fixture.daemon;
-  const kem = kemClient(await open());
-  const { publicKey, privateKey } = await kem.generate(onToken('open'), onToken('secret'));
-  // each HSM does the work once and dies before it answers
-  const rule = {
-    operation,
-    when: 'after',
-    nth: 1,
-    times: 1,
-    action: { do: 'crash' },
-  } as const;
-  for (const { id } of await fixture.daemon.allActive()) {
-    await callOperator(home, 'FaultAdd', { hsm: id, rule });
-  }
-  const { ciphertext, secret } = await kem.encapsulate(publicKey, {
-    ...READABLE,
-    [CKA.TOKEN]: place === 'token',
-  });
-  expect(await kem.read(await kem.decapsulate(privateKey, ciphertext))).toEqual(
-    await kem.read(secret),
-  );
-  expect((await callOperator(home, 'FaultList')).faults).toEqual([]);
-});
+  ['session', 2, 'p11-derive'],
+  ['token', 2, 'p11-derive'],
+  // the key is created again with another id, but only once, so the other HSM must stay
+  ['token', 1, 'insert'],
+])(
+  'a %s key matches its ciphertext if %i of two HSMs die after %s',
+  async (place, count, operation) => {
+    needsOneMachine('etcd has no faults in HSMs');
+    const { home } = fixture.daemon;
+    const kem = kemClient(await open());
+    const { publicKey, privateKey } = await kem.generate(onToken('open'), onToken('secret'));
+    // each of them does the work once and dies before it answers
+    const rule = {
+      operation,
+      when: 'after',
+      nth: 1,
+      times: 1,
+      action: { do: 'crash' },
+    } as const;
+    for (const { id } of (await fixture.daemon.allActive()).slice(0, count)) {
+      await callOperator(home, 'FaultAdd', { hsm: id, rule });
+    }
+    const { ciphertext, secret } = await kem.encapsulate(publicKey, {
+      ...READABLE,
+      [CKA.TOKEN]: place === 'token',
+    });
+    expect(await kem.read(await kem.decapsulate(privateKey, ciphertext))).toEqual(
+      await kem.read(secret),
+    );
+    expect((await callOperator(home, 'FaultList')).faults).toEqual([]);
+  },
+);
 
 test('a key and its CKA_UNIQUE_ID survive a snapshot, and the replacement of every HSM', async () => {
   needsOneMachine('etcd has no snapshots');

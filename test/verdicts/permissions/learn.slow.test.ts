@@ -13,7 +13,6 @@ import {
   seedRole,
   toPolicy,
 } from '../../support/aws/role-project.js';
-import { sample } from '../../support/sample.js';
 
 const PROGRAM = packageFile('test/support/aws/applications.cjs');
 const applications = createRequire(import.meta.url)(PROGRAM) as Record<
@@ -55,33 +54,28 @@ async function runWith(name: string, statements: readonly object[]): Promise<voi
   await applications[name]?.((await keyspan.as(`role/${name}`)).aws);
 }
 
-test.each(
-  sample(
-    [
-      ['envelope', 'Decrypt GenerateDataKey', /kms:EncryptionContext:to/],
-      ['signing', 'GetPublicKey Sign Verify', /key policy of alias\/release needs:\n.*YOUR-ROLE/],
-      [
-        'reEncryption',
-        'CreateAlias CreateKey Encrypt ReEncryptFrom ReEncryptTo TagResource',
-        /With kms:TagResource/,
-      ],
-      [
-        'upload',
-        'Decrypt GenerateDataKey PutObject',
-        /kms:Decrypt \(called by S3\)[^]*s3:AbortMultipartUpload/,
-      ],
-      [
-        'bucketKey',
-        'GenerateDataKey GetObject ListAllMyBuckets ListBucket PutObject',
-        /1 {2}s3:ListBucket \(only in requests that failed\)/,
-      ],
-      ['grant', 'CreateGrant Encrypt RetireGrant', /Replace key\/1234abcd/],
-      ['otherAccount', 'Decrypt Encrypt', /alias\/shared is in the account 444455556666/],
-      ['replica', 'CreateKey CreateServiceLinkedRole ReplicateKey', /allows every key/],
-    ],
-    4,
-  ),
-)('the policy for %s passes elsewhere, and needs each action', async (name, actions, remark) => {
+test.each([
+  ['envelope', 'Decrypt GenerateDataKey', /kms:EncryptionContext:to/],
+  ['signing', 'GetPublicKey Sign Verify', /key policy of alias\/release needs:\n.*YOUR-ROLE/],
+  [
+    'reEncryption',
+    'CreateAlias CreateKey Encrypt ReEncryptFrom ReEncryptTo TagResource',
+    /With kms:TagResource/,
+  ],
+  [
+    'upload',
+    'Decrypt GenerateDataKey PutObject',
+    /kms:Decrypt \(called by S3\)[^]*s3:AbortMultipartUpload/,
+  ],
+  [
+    'bucketKey',
+    'GenerateDataKey GetObject ListAllMyBuckets ListBucket PutObject',
+    /1 {2}s3:ListBucket \(only in requests that failed\)/,
+  ],
+  ['grant', 'CreateGrant Encrypt RetireGrant', /Replace key\/1234abcd/],
+  ['otherAccount', 'Decrypt Encrypt', /alias\/shared is in the account 444455556666/],
+  ['replica', 'CreateKey CreateServiceLinkedRole ReplicateKey', /allows every key/],
+])('the policy for %s passes elsewhere, and needs each action', async (name, actions, remark) => {
   const { code, stdout, stderr } = await runScript('permissions', SEED, `node ${PROGRAM} ${name}`);
   expect([code, stderr]).toEqual([0, expect.stringMatching(remark)]);
   const { Statement } = JSON.parse(stdout) as LearnedPolicy;
