@@ -107,7 +107,7 @@ export default defineConfig(({ mode }) => {
   });
   const hasMocks = (test: string): boolean => /\bvi\.(?:mock|doMock)\(/.test(read(test));
   const isRepeated = (tag: string) => (test: string) =>
-    ['slow', 'all'].includes(mode) && readTags(test).includes(tag);
+    ['slow', 'all', 'exhaustive'].includes(mode) && readTags(test).includes(tag);
   return {
     test: {
       tags: listTags(awsCli, chrome),
@@ -122,7 +122,7 @@ export default defineConfig(({ mode }) => {
         project('through-follower', isRepeated('follower-sample'), {
           provide: { ...provide, isThroughFollower: true },
         }),
-        project('with-archive', isRepeated('archive-sample'), {
+        project('with-archive', isRepeated(provide.isExhaustive ? 'archive' : 'archive-sample'), {
           setupFiles: [SETUP, 'test/support/runner/own-archive.ts'],
         }),
       ],

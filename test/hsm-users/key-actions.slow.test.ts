@@ -266,6 +266,25 @@ describe('attributes', () => {
     await expect(set('label', 'x', admin)).rejects.toEqual(refused('HsmRoleRefused'));
   });
 
+  test('a wrap template admits only the keys that match it', async () => {
+    const wrapping = await secret('choosy', { wrap: true, 'wrap-template': '{"sign": false}' });
+    const wrap = async (label: string, sign: boolean) => {
+      const payload = await secret(label, { sign });
+      return await ask('KeyWrap', {
+        session: alice,
+        payload,
+        wrapping,
+        mechanism: { name: 'aes-gcm' },
+      });
+    };
+    expect(await wrap('matches', false)).toHaveProperty('data');
+    await expect(wrap('differs', true)).rejects.toEqual(refused('HsmUsageRefused'));
+    for (const template of ['{"sign": 1}', '{"colour": true}', '[]', 'sign']) {
+      const creating = secret('malformed', { 'wrap-template': template });
+      await expect(creating).rejects.toEqual(refused('HsmAttributeRefused'));
+    }
+  });
+
   test('determine which key can wrap which', async () => {
     const payload = await secret('payload', { 'wrap-with-trusted': true });
     const wrapping = await secret('wrapping', { wrap: true, unwrap: true });
