@@ -39,7 +39,13 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     ['debian', existsSync('/usr/bin/apt-get'), 'it needs Debian or Ubuntu'],
     ['libsql', !hasBuiltInSqlite(), 'it compares libsql, which only Node.js 20 uses'],
   ] as const;
-  const names = [...TOOL_LINES.map(({ tag }) => tag), 'disk', 'archive', 'archive-sample', 'follower-sample'];
+  const names = [
+    ...TOOL_LINES.map(({ tag }) => tag),
+    'disk',
+    'archive',
+    'archive-sample',
+    'follower-sample',
+  ];
   const tags = new Map<string, object>(names.map((name) => [name, { name }]));
   for (const [name, isMet, description] of needs) {
     tags.set(name, { name, description, ...(!isMet && { skip: true }) });
@@ -51,7 +57,9 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
 function findMemoryFolder(folder = '/dev/shm'): string | undefined {
   const { bavail, bsize } = statfsSync(folder);
   accessSync(folder, constants.W_OK);
-  const isExecutable = !new RegExp(` ${folder} .*noexec`).test(readFileSync('/proc/mounts', 'utf8'));
+  const isExecutable = !new RegExp(` ${folder} .*noexec`).test(
+    readFileSync('/proc/mounts', 'utf8'),
+  );
   return isExecutable && bavail * bsize >= 512 << 20 ? folder : undefined;
 }
 

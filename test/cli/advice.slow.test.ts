@@ -14,7 +14,7 @@ const { root } = daemon.home;
 /** KEYSPAN_HOME names another home, so advice that forgets --home fails. */
 const run = (line: string) =>
   // the AWS CLI would write to the standard output of this process
-  (line.startsWith('aws ') ? keyspan : quickKeyspan)(line.split(' '), {
+  (line.split(' ').includes('aws') ? keyspan : quickKeyspan)(line.split(' '), {
     home: '/nonexistent/home',
   });
 
