@@ -45,7 +45,11 @@ test('a drill fails a program that does not repeat a throttled request', async (
 test('permissions prints what a program needs, and fails a role that lacks it', async () => {
   const { code, stdout } = await runScript('permissions', seedRole(), ENCRYPT);
   expect([code, JSON.parse(stdout).Statement]).toMatchObject([0, [{ Action: ['kms:Encrypt'] }]]);
-  expect(await judge('permissions --as role/app', ENCRYPT)).toEqual(saying(1, 'kms:Encrypt'));
+  const compared = await runScript('permissions --as role/app', seedRole(), ENCRYPT);
+  expect(compared).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/lacks:\n.*kms:Encrypt/),
+  });
 });
 
 test('a report judges what an installation has seen so far', async () => {
