@@ -40,3 +40,11 @@ test.each([
   const now = Date.now() + day * DAY_MS;
   expect(isValidClientCertificate(ca, new X509Certificate(certificate), now)).toBe(isAccepted);
 });
+
+test('a certificate that names the CA and its key, but has a wrong signature, is refused', () => {
+  const { certificate } = certifyClient({ authority: clients, principal, days: 2 });
+  const forged = Buffer.from(new X509Certificate(certificate).raw);
+  forged[forged.length - 1] ^= 1;
+  const ca = new X509Certificate(clients.certificate);
+  expect(isValidClientCertificate(ca, new X509Certificate(forged), Date.now())).toBe(false);
+});
