@@ -54,7 +54,9 @@ class Supervised implements AsyncDisposable {
   }
 
   async until(state: HsmState): Promise<void> {
-    await expect.poll(() => this.supervisor.state, POLLING).toBe(state);
+    // the message of a failure has the states that it has passed through
+    const describeStates = () => ({ state: this.supervisor.state, history: this.states.join() });
+    await expect.poll(describeStates, POLLING).toEqual({ state, history: expect.any(String) });
   }
 
   async up(): Promise<this> {

@@ -7,15 +7,18 @@ import { takeCoverage } from 'node:v8';
 import * as fc from 'fast-check';
 import { afterAll, beforeEach, expect, inject } from 'vitest';
 import { findTier, listToolLines, readTags } from '../../../scripts/test-files.mjs';
+import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { fuzzSeed } from '../faults/mutation.js';
 import { linkPrograms } from './declared-programs.js';
 
 const { env } = process;
-const before = { ...env };
+const [before, limits] = [{ ...env }, { ...LIMITS }];
+// a file may change its variables and lower limits, but the next one must not inherit that
 afterAll(() => {
   for (const name of Object.keys(env)) if (!(name in before)) delete env[name];
   Object.assign(env, before);
+  Object.assign(LIMITS, limits);
   // Node.js writes a process's coverage when it exits, but vitest ends its workers with a signal
   if (env['NODE_V8_COVERAGE']) takeCoverage();
 });
