@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { currentPlatform } from '../../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
-import { packRelease } from './release-files.js';
+import { linkPackingTools, packRelease } from './release-files.js';
 
 export interface Kits {
   readonly wheel: string;
@@ -40,7 +40,7 @@ export async function provideKits(): Promise<Kits> {
     ({ archive } = release);
     folder = `${release.folder}-kits-${hashSources()}`;
     const pack = ['flock', `${folder}.lock`, 'bash', '-ec', PACK, folder, archive];
-    const env = { GITHUB_REPOSITORY: 'owner/keyspan' };
+    const env = { GITHUB_REPOSITORY: 'owner/keyspan', PATH: linkPackingTools() };
     if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   }
   const wheel = readdirSync(folder).find((file) => file.endsWith('.whl')) ?? '';

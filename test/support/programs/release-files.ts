@@ -65,6 +65,9 @@ function hashSources(context: readonly string[]): string {
   return hash.digest('hex').slice(0, 16);
 }
 
+/** The PATH for packing, which needs more programs than the test that happens to come first. */
+export const linkPackingTools = (): string => linkPrograms(TOOL_LINES);
+
 export interface ReleaseFiles {
   readonly folder: string;
   readonly tarball: string;
@@ -81,8 +84,7 @@ export async function packRelease(): Promise<ReleaseFiles> {
   const folder = join(CACHE, key);
   mkdirSync(CACHE, { recursive: true });
   const pack = ['flock', `${CACHE}.lock`, 'bash', '-ec', PACK, 'pack', CACHE, key, ...context];
-  // packing needs more programs than the test that the archive then serves
-  const env = { PATH: linkPrograms(TOOL_LINES) };
+  const env = { PATH: linkPackingTools() };
   if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   const name = join(folder, `keyspan-${readVersion()}`);
   return { folder, tarball: `${name}.tgz`, archive: `${name}-${currentPlatform()}.tar.gz` };

@@ -21,10 +21,12 @@ export default class Summary implements Reporter {
 
   onTestRunStart({ length }: readonly TestSpecification[]): void {
     this.#ended = [];
+    // the list is that of all shards
+    const total = this.#config.shard ? '' : ` of ${length}`;
     this.#timer = setInterval(() => {
       const failed = this.#ended.filter((state) => state === 'failed').length;
       const failures = failed > 0 ? `, of which ${failed} failed` : '';
-      print(`keyspan: ran ${this.#ended.length} of ${length} test files${failures}`);
+      print(`keyspan: ran ${this.#ended.length}${total} test files${failures}`);
     }, PROGRESS_INTERVAL_MS).unref();
   }
 
