@@ -6,6 +6,7 @@ import { newHome, type Home } from '../core/system/home.js';
 import { readPasswordCost } from '../core/system/password-cost.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
 import { areValidQuotas } from '../aws/kms/requests/request-quotas.js';
+import { requireWatchSupport } from '../native-files/watch-support.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
 import { readSettings, type Source } from '../settings/read-settings.js';
@@ -28,6 +29,10 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly pkcs11ProfileGiven: boolean;
   /** the access key of the account's root; if undefined, the existing key is kept */
   readonly accessKey?: AccessKeyPair | undefined;
+  /** the settings that a variable has given */
+  readonly fromVariables: readonly string[];
+  /** about the variables that were ignored */
+  readonly warnings: readonly string[];
   /** for `keyspan restart` */
   readonly startedWith: StartSettings;
 }
@@ -43,7 +48,10 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
       [name, type.kind === 'switch' ? !unset : values[long]] as const,
   );
   const config = (values['settings'] as string | undefined) ?? home.config;
-  const { settings, sources } = await readSettings({ ...home, config }, Object.fromEntries(flags));
+  const { settings, sources, warnings } = await readSettings(
+    { ...home, config },
+    Object.fromEntries(flags),
+  );
   const { accessKeyId, secretAccessKey, ...others } = settings;
   const { requestQuotas } = settings.kms;
   if (typeof requestQuotas === 'object' && !areValidQuotas(requestQuotas)) {
@@ -55,7 +63,11 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
   const startedWith = { ...listOrigins(settings, sources), isDetached: 'detached' in values };
   const softhsm = settings.softhsm || settings.module !== undefined;
-  const given = { softhsm, hsmsGiven, pkcs11ProfileGiven };
+  if (softhsm) requireWatchSupport(settings.module);
+  const fromVariables = Object.entries(sources).flatMap(([name, source]) =>
+    source === 'variable' ? name : [],
+  );
+  const given = { softhsm, hsmsGiven, pkcs11ProfileGiven, fromVariables, warnings };
   return { ...others, ...splitAccount(settings), ...given, home, accessKey, startedWith };
 }
 

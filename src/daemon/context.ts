@@ -54,6 +54,8 @@ export interface DaemonContext extends SimulatedTime {
   readonly permissions: PermissionLog;
   /** writes a line to the log, and to the terminal or container that the daemon runs in */
   readonly announce: (text: string) => void;
+  /** a service adds here what the command that starts the daemon should print */
+  readonly warnings: string[];
   /** absent if the closing line is switched off */
   readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */

@@ -83,6 +83,7 @@ export async function startDaemon(
         log.warn(text);
         tellOwner?.(text);
       },
+      warnings: [...warnOfMisspelledVariables(), ...config.warnings],
       leniencies,
       faults: new CallFaults({
         events,
@@ -103,7 +104,7 @@ export async function startDaemon(
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const warnings = [...warnOfMisspelledVariables(), ...(seedWarning ? [seedWarning] : [])];
+    const warnings = [...context.warnings, ...(seedWarning ? [seedWarning] : [])];
     return { warnings, leniencies, status, stop };
   } catch (error) {
     await stop();

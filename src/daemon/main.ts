@@ -31,7 +31,7 @@ function guessHsms(): number {
   } catch {
     return argv.includes('--no-cluster')
       ? 0
-      : Number(getOption('--hsms') ?? process.env['KEYSPAN_HSMS'] ?? 3);
+      : Number(getOption('--hsms') ?? process.env['KEYSPAN_HSMS']) || 3;
   }
 }
 

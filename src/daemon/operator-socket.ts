@@ -19,6 +19,7 @@ import type { MACHINE_ACTIONS } from '../protocol/keyspan/machines.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
+import { listenOnConfiguredPort } from './configured-port.js';
 import type { DaemonContext } from './context.js';
 import type { Recorder } from '../recorder/recorder.js';
 import { copyHome } from './home/home-copy.js';
@@ -113,7 +114,7 @@ export const daemonHandlers = (
   }) satisfies Partial<OperatorHandlers>;
 
 export async function listenForOperator(
-  { config, events: { metrics }, log, cleanup, endpoints }: DaemonContext,
+  { config, events: { metrics }, log, cleanup, endpoints, warnings }: DaemonContext,
   operator: OperatorServer,
   clusters: ServedClusters['clusters'],
 ): Promise<void> {
@@ -124,7 +125,10 @@ export async function listenForOperator(
   cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);
-    endpoints.push({ urls: { metrics: await server.listen(config.metricsPort) } });
+    const url = await listenOnConfiguredPort({ config, warnings }, 'metricsPort', (port) =>
+      server.listen(port),
+    );
+    endpoints.push({ urls: { metrics: url } });
     cleanup.use(server);
   }
 }

@@ -9,6 +9,7 @@ import { LIMITS } from '../core/limits.js';
 import { findRunning, readIdentity, signalUnlessGone } from '../core/system/process-identity.js';
 import { removeWatchFolder } from '../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
 import {
@@ -85,7 +86,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { cloudhsmClient, projectSettings, origin, ...given }: EphemeralOptions,
+    { cloudhsmClient, projectSettings, fromVariables = {}, origin, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -94,6 +95,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     const options = {
       port: 0,
       ...given,
+      ...leavePortsToVariables(given, fromVariables),
       ...(await selectProfile(tokens, this.home, given)),
       ...(seed && { seed: seed.path }),
       ...(cloudhsmClient && { cloudhsm: true }),
@@ -183,6 +185,14 @@ export class EphemeralInstallation implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
   }
+}
+
+/** A flag insists on its port. The daemon takes another one if only a variable asks for it. */
+function leavePortsToVariables(given: DaemonOptions, variables: DaemonOptions): DaemonOptions {
+  const left = PORT_FLAGS.filter(
+    ({ option }) => given[option] && given[option] === variables[option],
+  );
+  return Object.fromEntries(left.map(({ option }) => [option, undefined]));
 }
 
 /**

@@ -4,9 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { readVariable } from '../core/system/environment.js';
 import { findHome, type Home } from '../core/system/home.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
-import { FLAGS } from '../settings/flags.js';
+import { FLAGS, PORT_FLAGS } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
-import { port } from '../settings/setting-types.js';
 import { note } from '../terminal/output.js';
 import type { EphemeralOptions } from './ephemeral-installation.js';
 import { listOuterCommands } from '../home/record-folder.js';
@@ -24,7 +23,6 @@ const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
 /** Names the keyspan.config.yaml that this run has applied. */
 const OUTER_PROJECT = 'KEYSPAN_OUTER_PROJECT';
 
-const PORTS = FLAGS.filter(({ type }) => type === port);
 /** The flags that an existing home cannot follow. */
 const NEED_NEW_HOME = ['--region', '--account', '--fips', '--no-cluster', '--home'];
 
@@ -69,7 +67,7 @@ export async function planNesting(
   }
   const { settings = {}, clusters } = outer.status;
   const canCopy = clusters.length === 0 && settings['s3Directory'] === undefined;
-  const hasFixedPort = PORTS.some(({ name }) => settings[name]);
+  const hasFixedPort = PORT_FLAGS.some(({ name }) => settings[name]);
   if (isMet && (kind === 'kit' || !canCopy || hasFixedPort)) return { options: own, joins: outer };
   const isCopied = canCopy && !unmet.some((flag) => NEED_NEW_HOME.includes(flag));
   const { seed, tokens: token } = withRole ?? commands.at(-1) ?? {};
@@ -80,7 +78,7 @@ export async function planNesting(
 
 /** A port from a variable or from the project's file may also be that of an outer command. */
 async function avoidOuterPorts(options: EphemeralOptions): Promise<EphemeralOptions> {
-  const fixed = PORTS.filter(({ option }) => options[option]);
+  const fixed = PORT_FLAGS.filter(({ option }) => options[option]);
   const homes = fixed.length > 0 ? listOuterCommands().map(({ home }) => findHome(home)) : [];
   const statuses = await Promise.all(homes.map((home) => findStatus(home)));
   const taken = statuses.flatMap((status) => (status ? Object.values(findPorts(status)) : []));
@@ -118,7 +116,7 @@ function inheritSettings(own: EphemeralOptions, { status, started }: Outer): Eph
   const hasOwnLibrary = own.softhsm !== undefined || own.module !== undefined;
   const given = new Set(listGivenFlags(own).map(({ name }) => name));
   const values: Record<string, unknown> = { ...started.flags };
-  for (const { name } of PORTS) if (status.settings?.[name] !== undefined) values[name] = 0;
+  for (const { name } of PORT_FLAGS) if (status.settings?.[name] !== undefined) values[name] = 0;
   if (status.tokens) values['pkcs11Profile'] = 'softhsm';
   for (const name of ['seed', ...(hasOwnLibrary ? ['softhsm', 'module'] : [])]) delete values[name];
   const inherited = FLAGS.filter(({ name }) => name in values && !given.has(name));

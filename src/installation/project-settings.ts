@@ -6,7 +6,7 @@ import { tryOr } from '../core/fallback.js';
 import { newHome, type Home } from '../core/system/home.js';
 import { line } from '../core/text/printable-text.js';
 import { FLAGS, type DaemonOptions } from '../settings/flags.js';
-import { readSettingVariable } from '../settings/variables.js';
+import { readSettingVariables } from '../settings/variables.js';
 import { DaemonFile } from './daemon-file.js';
 import { note } from '../terminal/output.js';
 
@@ -26,6 +26,11 @@ export interface ProjectOptions {
    * @internal
    */
   readonly projectSettings?: Readonly<Record<string, unknown>>;
+  /**
+   * the options that no flag has given, but a variable
+   * @internal
+   */
+  readonly fromVariables?: DaemonOptions;
 }
 
 export const findProjectFile = (): string | undefined =>
@@ -62,12 +67,18 @@ export const listGivenFlags = (options: DaemonOptions): typeof FLAGS =>
     return value !== undefined && !(type.kind === 'switch' && value === standard);
   });
 
+/** The options that the variables give, unless a flag overrides them. */
+export function readVariableOptions(options: DaemonOptions): DaemonOptions {
+  const flags = listGivenFlags(options).map(({ name, option }) => [name, options[option]]);
+  const { values } = readSettingVariables(Object.fromEntries(flags) as object);
+  const given = FLAGS.filter(({ name, help }) => help !== undefined && name in values);
+  return Object.fromEntries(given.map(({ name, option }) => [option, values[name]]));
+}
+
 /** The daemon reads the variables too, but a run must know what they ask for. */
-export function addVariables<T extends DaemonOptions>(options: T): T {
-  const given = listGivenFlags(options);
-  const open = FLAGS.filter((flag) => flag.help !== undefined && !given.includes(flag));
-  const entries = open.map((flag) => [flag.option, readSettingVariable(flag)] as const);
-  return { ...options, ...Object.fromEntries(entries.filter(([, value]) => value !== undefined)) };
+export function addVariables<T extends DaemonOptions>(options: T): T & ProjectOptions {
+  const added = readVariableOptions({ ...options, ephemeral: true });
+  return { ...options, ...added, fromVariables: added };
 }
 
 /**
@@ -86,7 +97,7 @@ export async function addProjectSettings<T extends DaemonOptions>(
   if (path === undefined) return options;
   const projectSettings = await readProjectFile(path);
   note(line`Using the settings in ${relative('.', path)}.`);
-  const merged: Record<string, unknown> = { ...options };
+  const merged = { ...options } as Record<string, unknown>;
   for (const { name, option, help } of FLAGS) {
     if (help === undefined || !(name in projectSettings)) continue;
     merged[option] ??= projectSettings[name];

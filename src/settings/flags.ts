@@ -1,3 +1,4 @@
+import { port } from './setting-types.js';
 import { ALL_SETTINGS, type SETTINGS, type SettingName, type SettingValue } from './settings.js';
 
 type CamelCase<S> = S extends `${infer A}-${infer B}` ? `${A}${Capitalize<CamelCase<B>>}` : S;
@@ -19,6 +20,8 @@ export const FLAGS = ALL_SETTINGS.flatMap(({ flag, ...setting }) => {
   const option = long.replace(/^no-/, '').replaceAll(/-./g, (dash) => dash.slice(1).toUpperCase());
   return [{ ...setting, flag, long, option: option as keyof DaemonOptions }];
 });
+
+export const PORT_FLAGS = FLAGS.filter(({ type }) => type === port);
 
 type Flag = (typeof FLAGS)[number];
 

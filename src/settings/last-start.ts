@@ -3,7 +3,7 @@ import { isAccount } from '../core/arn.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/system/home.js';
 import type { InstallationStatus, StartSettings } from '../protocol/keyspan/operator.js';
-import { FLAGS, type DaemonOptions } from './flags.js';
+import { FLAGS, PORT_FLAGS, type DaemonOptions } from './flags.js';
 
 const VERSION = 1;
 /** These flags create something once, and are not settings of the running daemon. */
@@ -41,7 +41,18 @@ export function describeStart(
   // the tokens of a seed select the profile too
   const isSeeded = status.tokens && 'seed' in flags && !('pkcs11Profile' in file);
   const options = { ...(isSeeded && { pkcs11Profile: 'softhsm' }), ...Object.fromEntries(kept) };
-  return { options, variables, secretVariables };
+  const pinned = PORT_FLAGS.filter(
+    ({ name, variable = '' }) => variable in variables && ports[name],
+  ).map(({ name, variable }) => [variable, String(ports[name])]);
+  return { options, variables: { ...variables, ...Object.fromEntries(pinned) }, secretVariables };
+}
+
+/** The ports that a flag or a variable gave the last start. */
+export function listLastPorts(home: Home): number[] {
+  const { options = {}, variables = {} } = readLastStart(home) ?? {};
+  return PORT_FLAGS.map(({ option, variable = '' }) =>
+    Number(options[option] ?? variables[variable]),
+  );
 }
 
 /** Ignores errors, because a daemon must start even on a full disk. */

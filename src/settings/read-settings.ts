@@ -10,9 +10,7 @@ import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { FLAGS } from './flags.js';
 import { ALL_SETTINGS, type Setting, type SettingName, type Settings } from './settings.js';
-import { readSettingVariable } from './variables.js';
-
-type Values = Partial<Record<SettingName, unknown>>;
+import { readSettingVariables, type SettingValues } from './variables.js';
 
 /** Where a value came from. */
 export type Source = 'flag' | 'variable' | 'file' | 'default';
@@ -24,21 +22,26 @@ export type Source = 'flag' | 'variable' | 'file' | 'default';
  */
 export async function readSettings(
   home: Home,
-  flags: Values,
-): Promise<{ settings: Settings; sources: Partial<Record<SettingName, Source>> }> {
+  flags: SettingValues,
+): Promise<{
+  settings: Settings;
+  sources: Partial<Record<SettingName, Source>>;
+  warnings: string[];
+}> {
   if (readTimeoutFactor() === undefined) throw invalid(`${TIMEOUT_FACTOR_RULE}.`);
-  const file: Values = await readSettingsFile(home.config);
+  const file: SettingValues = await readSettingsFile(home.config);
   const unknown = Object.keys(file).filter(
     (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),
   );
   if (unknown.length > 0) throw invalid(unknown.map(describeUnknown).join(' '));
-  const settings: Values = {};
+  const { values: variables, warnings } = readSettingVariables(flags, file);
+  const settings: SettingValues = {};
   const sources: Partial<Record<SettingName, Source>> = {};
   for (const setting of ALL_SETTINGS) {
     const { name } = setting;
     const candidates = [
       ['flag', flags[name]],
-      ['variable', readSettingVariable(setting)],
+      ['variable', variables[name]],
       ['file', file[name]],
       ['default', setting.default],
     ] as const;
@@ -51,7 +54,7 @@ export async function readSettings(
     if (pairedWith === undefined || name in settings === pairedWith in settings) continue;
     throw invalid(`The settings ${name} and ${pairedWith} are only valid together.`);
   }
-  return { settings: settings as Settings, sources };
+  return { settings: settings as Settings, sources, warnings };
 }
 
 const invalid = (message: string, cause?: unknown): KeyspanError =>

@@ -400,13 +400,13 @@ export const SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
-    help: 'for programs that load SoftHSM2: watch their calls',
+    help: 'for programs that load SoftHSM2: watch their calls (Linux)',
   },
   /** Keyspan then [watches that library](docs/guides/watch-any-library.md) instead of SoftHSM2. */
   module: {
     type: types.path,
     flag: '--module <path>',
-    help: 'for programs that load this PKCS #11 library: watch their calls',
+    help: 'for programs that load this PKCS #11 library: watch their calls (Linux)',
   },
   /** Installs [it](docs/guides/cloudhsm-client.md). */
   cloudhsm: {
@@ -460,11 +460,11 @@ export type Settings = { readonly [N in WithDefault]: SettingValue<N> } & {
 export const nameVariable = (name: SettingName): string =>
   `KEYSPAN_${name.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}`;
 
+export type NamedSetting = Setting & { readonly name: SettingName };
+
 /** The table as a list. */
-export const ALL_SETTINGS = Object.entries(SETTINGS).map(
-  ([name, setting]): Setting & { readonly name: SettingName } => ({
-    ...(!('flagOnly' in setting) && { variable: nameVariable(name as SettingName) }),
-    ...setting,
-    name: name as SettingName,
-  }),
-);
+export const ALL_SETTINGS = Object.entries(SETTINGS).map(([name, setting]): NamedSetting => ({
+  ...(!('flagOnly' in setting) && { variable: nameVariable(name as SettingName) }),
+  ...setting,
+  name: name as SettingName,
+}));

@@ -1,14 +1,92 @@
 // The settings that environment variables give.
+import { existsSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { KeyspanError } from '../core/errors.js';
+import { isAccount, isRegion } from '../core/arn.js';
+import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/system/environment.js';
 import { expandTilde } from '../core/system/home.js';
+import { isOwnModule } from '../core/system/watched-library.js';
 import { line } from '../core/text/printable-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { port } from './setting-types.js';
-import { ALL_SETTINGS, type Setting } from './settings.js';
+import { ALL_SETTINGS, type NamedSetting, type Setting, type SettingName } from './settings.js';
+
+export type SettingValues = Partial<Record<SettingName, unknown>>;
+
+/** Without these, a test could pass that should fail, or anyone could use the installation. */
+const GUARDS: readonly SettingName[] = [
+  'enforce',
+  'checkPrincipals',
+  's3RequireTls',
+  'fips',
+  'timeScale',
+  'pkcs11Profile',
+  'recordCalls',
+  'accessKeyId',
+  'secretAccessKey',
+  'pkcs11Secret',
+  'xksClientName',
+];
+/** Their defaults are safe, but the value in `keyspan.yaml` may not be. */
+const ACCESS: readonly SettingName[] = ['auth', 'bind', 'keyStoreAddresses', 'trustServiceHeader'];
+
+type Objection = (value: string, all: SettingValues) => string | false;
+/** Why a value of the right type cannot be used even so. */
+const OBJECTIONS: Partial<Record<SettingName, Objection>> = {
+  seed: (path) => !existsSync(path) && 'names no file',
+  module: (path) => isOwnModule(path) && "names Keyspan's own module, which needs no watching",
+  account: (id, { seed }) => !isAccount(id) && seed === undefined && 'must be 12 digits',
+  bind: (host) => isIP(host) === 0 && !/^[\w.-]+$/.test(host) && 'must be a name or an address',
+  store: (_, { ephemeral }) => ephemeral === true && 'does not apply to a temporary installation',
+};
+
+/**
+ * Reads the variables that no flag overrides. A script may use such a name for something else, so
+ * a value that cannot be used gets only a warning, wherever it is safe to ignore.
+ * @param file the settings that apply in place of a variable
+ * @throws KeyspanError KeyspanConfig with a message that names the variable
+ */
+export function readSettingVariables(
+  flags: SettingValues,
+  file: SettingValues = {},
+): { values: SettingValues; warnings: string[] } {
+  const values: SettingValues = {};
+  const warnings: string[] = [];
+  const ignore = ({ name, default: standard }: NamedSetting, problem: string): void => {
+    const wouldOpen = ACCESS.includes(name) && (file[name] ?? standard) !== standard;
+    if (GUARDS.includes(name) || wouldOpen) throw new KeyspanError('KeyspanConfig', problem);
+    warnings.push(`Warning: ${problem.replace('The', 'the')} It is ignored.`);
+    delete values[name];
+  };
+  const open = ALL_SETTINGS.filter(({ name }) => flags[name] === undefined);
+  for (const setting of open) {
+    try {
+      const value = readSettingVariable(setting);
+      if (value !== undefined) values[setting.name] = value;
+    } catch (error) {
+      if (!isKeyspanError(error)) throw error;
+      ignore(setting, error.message);
+    }
+  }
+  const all = (): SettingValues =>
+    Object.fromEntries(
+      ALL_SETTINGS.map(({ name }) => [name, flags[name] ?? values[name] ?? file[name]]),
+    );
+  // the account depends on the seed, which comes later in the table
+  for (const setting of open.filter(({ name }) => name in values).toReversed()) {
+    const problem = OBJECTIONS[setting.name]?.(String(values[setting.name]), all());
+    if (problem) ignore(setting, `The variable ${setting.variable} ${problem}.`);
+  }
+  const region = 'zone' in values && !flags.region && findRegion(readVariable(ZONE));
+  return { values: { ...(region && { region }), ...values }, warnings };
+}
+
+const ZONE = 'KEYSPAN_ZONE';
+/** As with `--zone`, a zone's full name also gives the region. */
+const findRegion = (zone = ''): string | false => isRegion(zone.slice(0, -1)) && zone.slice(0, -1);
 
 /**
  * A list is separated by commas, a map is JSON, and a path is relative to the current folder.
@@ -21,11 +99,14 @@ export function readSettingVariable({ variable = '', type }: Setting): unknown {
   if (text === undefined || (type === port && text.startsWith('tcp://'))) return undefined;
   if (type.kind === 'path') return resolve(expandTilde(text));
   try {
+    if (variable === ZONE && findRegion(text)) return type.schema(text.at(-1));
     if (type.kind === 'list') return type.schema(text.split(',').map((item) => item.trim()));
     if (type.kind === 'switch') return type.schema(SWITCHES[text.toLowerCase()] ?? text);
     const isMap = type.kind === 'map';
     return type.schema(isMap ? tryOr(() => JSON.parse(text) as unknown, text) : text);
   } catch (error) {
+    if (isKeyspanError(error))
+      error.message = `The variable ${variable} is invalid. ${error.message}`;
     if (!(error instanceof SchemaError)) throw error;
     const problem = error.within(variable).message.replace(/(?<!\?)$/, '.');
     throw new KeyspanError('KeyspanConfig', `The variable ${problem}`);

@@ -1,9 +1,10 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { newHome } from '../../src/core/system/home.js';
 import { VARIABLES } from '../../src/installation/client-variables.js';
+import { provideArtifact } from '../../src/native-files/lookup.js';
 import { readSettings } from '../../src/settings/read-settings.js';
 import { ALL_SETTINGS } from '../../src/settings/settings.js';
 import { warnOfMisspelledVariables } from '../../src/settings/variables.js';
@@ -20,7 +21,8 @@ test.each([
   ['KEYSPAN_S3_REQUIRE_TLS', 'True', { s3RequireTls: true }],
   ['KEYSPAN_NAMES', 'a.test, b.test', { names: ['a.test', 'b.test'] }],
   ['KEYSPAN_KMS', '{"newKeyDelayMs": 5}', { kms: { newKeyDelayMs: 5 } }],
-  ['KEYSPAN_SEED', 'seed.yaml', { seed: resolve('seed.yaml') }],
+  ['KEYSPAN_SEED', 'package.json', { seed: resolve('package.json') }],
+  ['KEYSPAN_ZONE', 'eu-west-1b', { zone: 'b', region: 'eu-west-1' }],
   ['KEYSPAN_ACCOUNT', '000000000000', { account: '000000000000' }],
 ])('%s=%s is a setting', async (name, value, settings) => {
   vi.stubEnv(name, value);
@@ -33,9 +35,56 @@ test("a flag overrides a variable, and Kubernetes' own variable is no port", asy
   expect([hsms, port]).toEqual([2, undefined]);
 });
 
-test('an error names the variable', async () => {
-  vi.stubEnv('KEYSPAN_AUTH', 'none');
-  await expect(read()).rejects.toThrow(/^The variable KEYSPAN_AUTH /);
+async function readWithFile(text: string) {
+  const home = newHome(temporaryDirectory());
+  writeFileSync(home.config, text);
+  return await readSettings(home, {});
+}
+
+test.each([
+  ['KEYSPAN_PORT', 'localhost:4599'],
+  ['KEYSPAN_KMS', 'http://localhost:4599'],
+  ['KEYSPAN_SOFTHSM', '/usr/lib/softhsm/libsofthsm2.so'],
+  ['KEYSPAN_STORE', 'cks-1234567890abcdef0'],
+  ['KEYSPAN_SEED', '42'],
+  ['KEYSPAN_ACCOUNT', 'dev'],
+  ['KEYSPAN_BIND', '0.0.0.0:8080'],
+  ['KEYSPAN_AUTH', 'Bearer abc'],
+  ['KEYSPAN_MODULE', packageFile('dist/pkcs11-module/libkeyspan_pkcs11.so')],
+])("a script's own %s=%s changes nothing, and gets a warning", async (name, value) => {
+  await provideArtifact('module');
+  const before = await readWithFile('');
+  vi.stubEnv(name, value);
+  const { settings, warnings } = await readWithFile('');
+  expect({ ...settings, attestationRoots: '' }).toEqual({
+    ...before.settings,
+    attestationRoots: '',
+  });
+  expect(warnings).toEqual([expect.stringMatching(`^Warning: the variable ${name} .* ignored.$`)]);
+  expect(warnings.join()).not.toContain('abc');
+});
+
+test.each([
+  ['KEYSPAN_ENFORCE', 'ture', ''],
+  ['KEYSPAN_PKCS11_PROFILE', 'cloudhms', ''],
+  ['KEYSPAN_AUTH', 'verfiy', 'auth: any'],
+  ['KEYSPAN_BIND', '127.0.0.1:80', 'bind: 0.0.0.0'],
+])('%s=%s is an error, because ignoring it is not safe', async (name, value, file) => {
+  vi.stubEnv(name, value);
+  await expect(readWithFile(file)).rejects.toThrow(`The variable ${name} `);
+});
+
+test('a variable that a flag overrides is not read', async () => {
+  vi.stubEnv('KEYSPAN_ENFORCE', 'ture');
+  expect(await read({ enforce: true })).toMatchObject({ enforce: true });
+});
+
+test('a temporary installation leaves out the etcd of another', async () => {
+  vi.stubEnv('KEYSPAN_STORE', 'etcd://127.0.0.1:2379');
+  expect([(await read()).store, (await read({ ephemeral: true })).store]).toEqual([
+    expect.any(String),
+    undefined,
+  ]);
 });
 
 test('no setting has a variable that Keyspan exports to commands', () => {

@@ -5,9 +5,11 @@ import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../../settings/flags.js';
 import { findPorts } from '../../settings/last-start.js';
 import { port } from '../../settings/setting-types.js';
-import { ALL_SETTINGS } from '../../settings/settings.js';
+import { ALL_SETTINGS, type NamedSetting } from '../../settings/settings.js';
 
-type Setting = (typeof ALL_SETTINGS)[number];
+/** A new start cannot change these in an existing home. */
+const FIXED = ['region', 'account', 'eniMode', 'fips'];
+
 /** The value in use for each setting: null if it is unset, undefined if the daemon is too old. */
 type Running = Readonly<Record<string, unknown>>;
 
@@ -43,6 +45,17 @@ export function describeIgnoredFlags(given: DaemonOptions, status: InstallationS
   });
 }
 
+/** The same for the variables of a new start. */
+export function describeIgnoredVariables(
+  given: DaemonOptions,
+  status: InstallationStatus,
+): string[] {
+  const running = findRunningValues(status);
+  return FLAGS.filter(({ name }) => [...FIXED, 'hsms'].includes(name))
+    .filter(({ name, option }) => given[option] && given[option] !== running[name])
+    .map((flag) => warn(flag.variable ?? '', explain(flag, running[flag.name], String)));
+}
+
 /**
  * One warning for each environment variable and each value in `keyspan.yaml` that differs from what
  * a running installation uses, unless a flag overrides it.
@@ -56,10 +69,10 @@ export async function describeIgnoredSettings(
   const { callOperator } = await import('../../installation/operator-client.js');
   const flags = Object.fromEntries(FLAGS.map(({ name, option }) => [name, given[option]]));
   try {
-    const { settings, sources } = await readSettings(home, flags);
+    const { settings, sources, warnings } = await readSettings(home, flags);
     const credentials = settings.accessKeyId ? await callOperator(home, 'Credentials') : undefined;
     const running: Running = { ...findRunningValues(status), ...credentials?.rootAccessKey };
-    return ALL_SETTINGS.flatMap((setting) => {
+    const differences = ALL_SETTINGS.flatMap((setting) => {
       const { name, variable } = setting;
       if (sources[name] !== 'variable' && sources[name] !== 'file') return [];
       if (isSatisfied(setting, settings[name], running[name])) return [];
@@ -67,6 +80,7 @@ export async function describeIgnoredSettings(
       const format = (value: unknown): string => `${name}: ${JSON.stringify(value)}`;
       return [warn(what, explain(setting, running[name], format))];
     });
+    return [...warnings, ...differences];
   } catch (error) {
     if (!isKeyspanError(error)) throw error;
     return [`Warning: the settings cannot be compared with those in use. ${error.message}`];
@@ -76,11 +90,15 @@ export async function describeIgnoredSettings(
 const warn = (what: string, why: string): string => `Warning: ${what} is ignored: ${why}`;
 
 /** Port 0 asks for any port. */
-const isSatisfied = ({ type }: Setting, wanted: unknown, actual: unknown): boolean =>
+const isSatisfied = ({ type }: NamedSetting, wanted: unknown, actual: unknown): boolean =>
   type === port && wanted === 0 ? actual !== null : isDeepStrictEqual(wanted, actual);
 
 /** A restart changes most settings, but not those of the cluster or the home. */
-function explain(setting: Setting, actual: unknown, format: (value: unknown) => string): string {
+function explain(
+  setting: NamedSetting,
+  actual: unknown,
+  format: (value: unknown) => string,
+): string {
   const { name, secret } = setting;
   const older = 'an older version is running, which may differ.';
   if (actual === undefined) return `${older} To change that, run \`keyspan down\` first.`;
@@ -95,7 +113,6 @@ function explain(setting: Setting, actual: unknown, format: (value: unknown) => 
     return `the cluster has ${Number(actual)}. Use \`keyspan hsm add\` or \`keyspan hsm remove\`.`;
   }
   const shown = actual === null ? '' : format(actual);
-  if (['region', 'account', 'eniMode', 'fips'].includes(name))
-    return `the installation has ${shown}.`;
+  if (FIXED.includes(name)) return `the installation has ${shown}.`;
   return `the installation is running ${shown ? `with ${shown}` : 'without it'}. ${restart}`;
 }

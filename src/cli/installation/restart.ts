@@ -6,7 +6,7 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
 import { describeStart, readLastStart, type LastStart } from '../../settings/last-start.js';
 import type { Command } from '../command.js';
 import {
@@ -26,7 +26,7 @@ import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './down.js';
 import { lockRestart } from '../../home/restart-lock.js';
-import { up, type UpOptions } from './up.js';
+import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 
 export function define(program: Command): void {
@@ -37,7 +37,8 @@ export function define(program: Command): void {
   withStartOptions(command, flags).handle(restart);
 }
 
-async function restart(given: UpOptions): Promise<number> {
+async function restart(flags: UpOptions): Promise<number> {
+  const given = addSeedAndMode(flags);
   const before = findHome(given.home);
   requireOwnHome(before);
   using _ = isHome(before) ? await lockRestart(before, startTimeoutMs(given)) : undefined;
@@ -56,6 +57,9 @@ function inherit({ options, variables, secretVariables }: LastStart, given: UpOp
       'Set it again, or use `keyspan down` and `keyspan up` to go without it.';
     throw new KeyspanError('KeyspanRefused', message);
   }
+  // the port that clients now rely on is as good as any
+  for (const { variable = '' } of PORT_FLAGS)
+    if (process.env[variable] === '0' && variable in variables) delete process.env[variable];
   for (const [name, value] of Object.entries(variables)) process.env[name] ||= value;
   // without --no-cluster, `cluster` is true rather than unset
   const cluster = given.cluster !== false && options.cluster !== false;

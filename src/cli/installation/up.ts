@@ -6,8 +6,8 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { FLAGS } from '../../settings/flags.js';
-import { warnOfProjectFiles } from '../../installation/project-settings.js';
+import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import { readVariableOptions, warnOfProjectFiles } from '../../installation/project-settings.js';
 import type { Command } from '../command.js';
 import {
   checkEphemeral,
@@ -34,7 +34,11 @@ import {
   print,
   printJson,
 } from '../../terminal/output.js';
-import { describeIgnoredFlags, describeIgnoredSettings } from './ignored-options.js';
+import {
+  describeIgnoredFlags,
+  describeIgnoredSettings,
+  describeIgnoredVariables,
+} from './ignored-options.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 
 const LOG_LINES = 20;
@@ -66,7 +70,8 @@ export function define(program: Command): void {
  * Starts the installation. If it is already running or another process is starting it, prints its
  * status instead.
  */
-export async function up(given: UpOptions): Promise<number> {
+export async function up(flags: UpOptions): Promise<number> {
+  const given = addSeedAndMode(flags);
   warnOfProjectFiles(findHome(given.home));
   const tokens = parseTokens(given);
   const profile = await selectProfile(tokens, findHome(given.home), given);
@@ -92,6 +97,12 @@ export async function up(given: UpOptions): Promise<number> {
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
+}
+
+/** The daemon reads the variables itself, but these two also concern one that is running. */
+export function addSeedAndMode(given: UpOptions): UpOptions {
+  const { seed, fips } = readVariableOptions(given);
+  return { ...given, ...(seed && { seed }), ...(fips && { fips }) };
 }
 
 /** Applies a seed to a running daemon, which creates what is missing. */
@@ -243,9 +254,11 @@ function announce(
   options: UpOptions & { readonly already?: boolean },
 ): void {
   // a start gives an account that is not in AWS's form to the seed's keys
-  const isForSeed = !options.already && !isAccount(options.account ?? '');
-  const compared = isForSeed ? { ...options, account: undefined } : options;
-  for (const warning of describeIgnoredFlags(compared, status)) note(warning);
+  const omitSeedAccount = (given: DaemonOptions): DaemonOptions =>
+    options.already || isAccount(given.account ?? '') ? given : { ...given, account: undefined };
+  for (const warning of describeIgnoredFlags(omitSeedAccount(options), status)) note(warning);
+  const variables = options.already ? {} : omitSeedAccount(readVariableOptions(options));
+  for (const warning of describeIgnoredVariables(variables, status)) note(warning);
   if (options.json) {
     printJson(status);
     return;

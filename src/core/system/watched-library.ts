@@ -13,6 +13,18 @@ export interface WatchedLibrary extends SoftHsmFiles {
   readonly hasInterfaces: boolean;
 }
 
+const hasOwnNames = (bytes: Buffer): boolean =>
+  ['KEYSPAN_PKCS11_SOCKET', 'KEYSPAN_SOFTHSM_SOCKET'].some((name) => bytes.includes(name));
+
+export const isOwnModule = (path: string): boolean =>
+  tryOr(
+    () =>
+      statSync(path).isFile() &&
+      !locateSoftHsm(path).isInstalled &&
+      hasOwnNames(readFileSync(path)),
+    false,
+  );
+
 /**
  * Looks at the library's file, and runs none of its code.
  * @throws KeyspanError KeyspanConfig if it cannot be watched
@@ -29,9 +41,8 @@ export function examineLibrary(path: string = findModuleLibrary()): WatchedLibra
   if (bytes.toString('latin1', 0, 4) !== '\x7fELF') refuse('it is not a shared library for Linux');
   if (isTruncated(file)) refuse('it is truncated');
   if (!bytes.includes('C_GetFunctionList\0')) refuse('it has no function C_GetFunctionList');
-  if (['KEYSPAN_PKCS11_SOCKET', 'KEYSPAN_SOFTHSM_SOCKET'].some((name) => bytes.includes(name))) {
+  if (hasOwnNames(bytes))
     refuse("it is Keyspan's own module, whose calls are seen without --module");
-  }
   const isSoftHsm = bytes.includes('SOFTHSM2_CONF');
   return { ...files, isSoftHsm, hasInterfaces: bytes.includes('C_GetInterface\0') };
 }

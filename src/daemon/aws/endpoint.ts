@@ -9,6 +9,7 @@ import { int, object, oneOf } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
+import { listenOnConfiguredPort } from '../configured-port.js';
 import { describeEndpoint, type DaemonContext, type Endpoint } from '../context.js';
 import { offerModules } from '../pkcs11/module-downloads.js';
 import { newServerIdentity } from '../server-certificates.js';
@@ -63,8 +64,9 @@ export async function listenForAws(server: AwsServer, options: EndpointOptions):
   }
   const reach = await decideReach(options);
   const listenOn = (wanted: number): Promise<string> => server.listen(wanted, reach.address);
-  const { port } = config;
-  const aws = await (port === undefined ? listenOnAnyPort(listenOn, store, log) : listenOn(port));
+  const aws = await (config.port === undefined
+    ? listenOnAnyPort(listenOn, store, log)
+    : listenOnConfiguredPort(options, 'port', listenOn));
   options.cleanup.use(server);
   options.endpoints.push(describeEndpoint(server, { aws, ...describeRemoteAccess(reach, aws) }));
 }

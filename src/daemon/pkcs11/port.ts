@@ -4,6 +4,7 @@ import { resolveAddress } from '../../core/system/resolve-address.js';
 import { formatAddress, isLoopback, isWildcardAddress } from '../../core/system/server.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { DaemonConfig } from '../config.js';
+import { listenOnConfiguredPort } from '../configured-port.js';
 import type { DaemonContext } from '../context.js';
 
 /**
@@ -39,7 +40,9 @@ export async function openPkcs11Port(context: DaemonContext, endpoint: P11Endpoi
     log,
     admit: (socket) => endpoint.accept(socket, { peer: socket.remoteAddress ?? 'unknown' }),
   });
-  const port = await listener.listen(at);
+  const port = await listenOnConfiguredPort(context, 'pkcs11Port', (wanted) =>
+    listener.listen({ ...at, port: wanted }),
+  );
   context.cleanup.defer(() => listener[Symbol.dispose]());
   const host = isWildcardAddress(at.host) ? hostname() : at.host;
   context.endpoints.push({ urls: { pkcs11Address: formatAddress(host, port) } });

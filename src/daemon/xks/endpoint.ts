@@ -6,6 +6,7 @@ import { xksHandlers } from '../../operator/xks-actions.js';
 import { XksServer } from '../../aws/xks/proxy/server.js';
 import { XksProxy } from '../../aws/xks/proxy/proxy.js';
 import { XksTenants } from '../../aws/xks/tenants/tenants.js';
+import { listenOnConfiguredPort } from '../configured-port.js';
 import { describeEndpoint, type DaemonContext } from '../context.js';
 import { loadXksTls } from './tls.js';
 
@@ -36,8 +37,8 @@ export class XksEndpoint implements AsyncDisposable {
    */
   async listen(): Promise<void> {
     const { config, ...parts } = this.#options;
-    const { xksPort: port, bind: host } = config;
-    if (port === undefined) return;
+    const { xksPort, bind: host } = config;
+    if (xksPort === undefined) return;
     const tls = await loadXksTls(config, parts.secrets);
     const proxy = new XksProxy({
       ...parts,
@@ -46,7 +47,9 @@ export class XksEndpoint implements AsyncDisposable {
       tenants: this.#tenants,
     });
     const server = new XksServer({ proxy, tls, log: parts.log });
-    const xks = await server.listen({ port, host });
+    const xks = await listenOnConfiguredPort(this.#options, 'xksPort', (port) =>
+      server.listen({ port, host }),
+    );
     this.#served = { server, proxy };
     parts.endpoints.push(describeEndpoint(server, { xks }));
     if (!isLoopback(host)) {
