@@ -25,6 +25,8 @@ export const IAM_LIMITS = {
   iam_role_usages_max: 100,
   /** content of a session token, which is sent in a header */
   session_content_max_bytes: 4_096,
+  /** the most that a caller may ask for (STS API, MinimumSessionTokenSize) */
+  session_token_max_bytes: 4_096,
   /** cache size for decrypted session tokens */
   session_cache_max: 1_024,
   /** unknown access keys that were accepted with `--auth any` */
@@ -47,6 +49,12 @@ export const IAM_LIMITS = {
   record_entries_max: 100,
   /** the combinations of an action and a resource that `keyspan permissions` records in one run */
   recorded_permissions_max: 20_000,
+  /** the same as JSON. One with 50 long tags has 20 KiB */
+  recorded_permissions_max_bytes: 16 << 20,
+  /** a name or a reason in a record */
+  record_text_max_chars: 2_048,
+  /** how long a record's file stays empty after an error, before it is written again */
+  record_retry_ms: 5_000,
   /** the different failures of AWS requests that are kept for the report of a failed run */
   aws_failures_kept_max: 100,
   /** how long the end of a run waits for the counts of its closing line */

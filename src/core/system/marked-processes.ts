@@ -1,11 +1,14 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { deadlineIn, hasPassed, pause } from '../deadline.js';
 import { tryOr } from '../fallback.js';
+import { LIMITS } from '../limits.js';
 import { startTime } from './process-identity.js';
 
 /** The processes of another user cannot be stopped, and may go on forking. */
 const KILL_TIMEOUT_MS = 2_000;
 const POLL_MS = 5;
+/** Each search reads all of /proc. */
+const SEARCH_POLL_MS = 25;
 
 const read = (pid: string, name: string): string =>
   tryOr(() => readFileSync(`/proc/${pid}/${name}`, 'latin1'), '');
@@ -21,8 +24,9 @@ function findProcesses(mark: string, leader?: number): Map<number, string> {
     const stat = read(pid, 'stat');
     const end = stat.lastIndexOf(')');
     // after the name: state, parent, group and session
-    const [, parent, , session] = stat.slice(end + 2).split(' ', 4);
-    const isOurs = Number(session) === leader || read(pid, 'environ').includes(mark);
+    const [state, parent, , session] = stat.slice(end + 2).split(' ', 4);
+    const isOurs =
+      state !== 'Z' && (Number(session) === leader || read(pid, 'environ').includes(mark));
     const name = stat.slice(stat.indexOf('(') + 1, end);
     return { pid: Number(pid), parent: Number(parent), name, isOurs };
   });
@@ -37,25 +41,68 @@ function findProcesses(mark: string, leader?: number): Map<number, string> {
 const signal = (pid: number, name: NodeJS.Signals): boolean =>
   tryOr(() => process.kill(pid, name), false);
 
+const readInput = (pid: number): string => tryOr(() => readlinkSync(`/proc/${pid}/fd/0`), '');
+
+/** A filter, such as the `tee` of a script's log, ends by itself after those that write to it. */
+const isFilter = (pid: number): boolean =>
+  readInput(pid).startsWith('pipe:') && readInput(pid) !== readInput(process.pid);
+
+/**
+ * Gives what `findProcesses` finds some time to end by itself.
+ * @returns the names of those that are left
+ */
+export async function waitForProcesses(
+  mark: string,
+  ms: number,
+  leader?: number,
+): Promise<string[]> {
+  for (const deadline = deadlineIn(ms); ; await pause(SEARCH_POLL_MS)) {
+    const names = [...findProcesses(mark, leader).values()];
+    if (names.length === 0 || hasPassed(deadline)) return names;
+  }
+}
+
+/** Asks the processes to end, the filters last, and kills those that do not. */
+export async function endProcesses(mark: string): Promise<void> {
+  const asked = new Set<number>();
+  for (const isSpared of [isFilter, () => false]) {
+    const pids = [...findProcesses(mark).keys()].filter((pid) => !asked.has(pid) && !isSpared(pid));
+    for (const pid of pids) {
+      asked.add(pid);
+      // a paused process would not take the signal
+      if (signal(pid, 'SIGTERM')) signal(pid, 'SIGCONT');
+    }
+    const isNeeded = isSpared === isFilter || pids.length > 0;
+    if (isNeeded && (await waitForProcesses(mark, LIMITS.leftover_stop_ms)).length === 0) return;
+  }
+  await killProcesses(mark);
+}
+
+/** Kills all but the filters at once, and lets these pass on what is in their pipes. */
+export async function drainFilters(mark: string, leader?: number): Promise<void> {
+  const pids = [...findProcesses(mark, leader).keys()];
+  if (!pids.some(isFilter)) return;
+  for (const pid of pids) if (!isFilter(pid)) signal(pid, 'SIGKILL');
+  await waitForProcesses(mark, LIMITS.leftover_stop_ms, leader);
+}
+
 /**
  * Kills what `findProcesses` finds, and the leader's process group. It first stops them all, so
  * that none can fork a child that would be missed.
- * @returns their names
  */
-export async function killProcesses(mark: string, leader?: number): Promise<string[]> {
+export async function killProcesses(mark: string, leader?: number): Promise<void> {
   const deadline = deadlineIn(KILL_TIMEOUT_MS);
-  const stopped = new Map<number, string>();
+  const stopped = new Set<number>();
   for (let before = -1; stopped.size > before && (before < 0 || !hasPassed(deadline));) {
     before = stopped.size;
-    for (const [pid, name] of findProcesses(mark, leader)) {
-      stopped.set(pid, name);
+    for (const pid of findProcesses(mark, leader).keys()) {
+      stopped.add(pid);
       signal(pid, 'SIGSTOP');
     }
   }
   if (leader !== undefined) signal(-leader, 'SIGKILL');
-  const killed = [...stopped.keys()].filter((pid) => signal(pid, 'SIGKILL'));
+  const killed = [...stopped].filter((pid) => signal(pid, 'SIGKILL'));
   // the next run may need their ports and locks
   const isLeft = (): boolean => killed.some((pid) => startTime(pid) !== undefined);
   for (const end = deadlineIn(KILL_TIMEOUT_MS); isLeft() && !hasPassed(end);) await pause(POLL_MS);
-  return [...stopped.values()];
 }

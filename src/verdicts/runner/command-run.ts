@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
-import { killProcesses } from '../../core/system/marked-processes.js';
+import { drainFilters, killProcesses } from '../../core/system/marked-processes.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
 import type { Launch } from './launch.js';
 import { OutputLog } from './output-log.js';
@@ -58,6 +58,8 @@ export async function runCommand(launch: Launch, options: CaptureOptions): Promi
     const isHung = await reachesLimit(AbortSignal.any([signal, abortWhenSettled(exit)]), options);
     const [ms, endedAtMs] = [Math.round(monotonic() - beganMs), Date.now()];
     if (!signal.aborted) await beforeKill();
+    // the calls of a server that shuts down gracefully would count as the command's
+    if (!signal.aborted && !isHung) await drainFilters(mark, child.pid);
     await killProcesses(mark, child.pid);
     const ended = await exit;
     await pause(LAST_OUTPUT_MS, closed);

@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import { shortenArn } from '../../core/arn.js';
+import { LIMITS } from '../../core/limits.js';
 import { packageFile } from '../../core/package-file.js';
 import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
-import { killProcesses } from '../../core/system/marked-processes.js';
+import { endProcesses, waitForProcesses } from '../../core/system/marked-processes.js';
 import { line } from '../../core/text/printable-text.js';
 import { superviseChild, type ExitStatus } from '../../installation/child.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
@@ -95,11 +96,11 @@ export class Runner implements AsyncDisposable {
     this.#installation?.wake();
     if (!recording) return { ended };
     await recording.finishOthers();
+    if (request) await recording.stopOthers();
+    const left = request ? await waitForProcesses(recording.folder, LIMITS.leftover_wait_ms) : [];
     const { record, loss } = await recording.finish();
     this.#adviseOnSilence(record);
-    if (!request) return { ended, record, loss };
-    await recording.stopOthers();
-    const left = await killProcesses(recording.folder);
+    if (left.length > 0) await endProcesses(recording.folder);
     return { ended, loss, record: record && addRunning(record, left) };
   }
 

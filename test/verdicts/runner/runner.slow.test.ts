@@ -97,6 +97,14 @@ test('a check names the programs that are still running', async () => {
   expect(stderr).toMatch(/Not checked: later calls of sleep, which was still running/);
 });
 
+test.for(['check', 'drill --only session-lost'])("%s keeps all of a script's log", async (line) => {
+  const { env, folder } = prepare();
+  const script = `exec > >(sleep 0.5; cat > ${folder}/log); ${RANDOM} || ${RANDOM}; echo done`;
+  const { stderr } = await run(line, `exec bash -c '${script}'`, env);
+  expect(readFileSync(join(folder, 'log'), 'utf8')).toContain('done');
+  expect(stderr).not.toContain('still running');
+});
+
 test('a command that fails before its first call is not blamed on caches', async () => {
   const { folder } = prepare();
   const script = `export SOFTHSM2_CONF=${folder}/own.conf
