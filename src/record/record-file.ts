@@ -3,16 +3,20 @@
 import { createHash, randomUUID } from 'node:crypto';
 import {
   appendFileSync,
+  chmodSync,
   closeSync,
   fstatSync,
   ftruncateSync,
   mkdirSync,
   openSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { deadlineIn, hasPassed, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { readInputBytes } from '../core/text/input-file.js';
 import { line } from '../core/text/printable-text.js';
@@ -20,7 +24,7 @@ import type { OwnRecord, RunRecord } from '../protocol/keyspan/record.js';
 
 export const RECORD_SUFFIX = '.keyspan-record';
 const VERSION = 1;
-/** How much the file may grow, beyond doubling, before it is written anew. */
+/** How much the file may grow, beyond doubling, before it is written again. */
 const GROWTH_BYTES = 1 << 20;
 
 const checksum = (json: string): string =>
@@ -29,6 +33,19 @@ const checksum = (json: string): string =>
 function formatLine(entry: Partial<OwnRecord>): string {
   const json = JSON.stringify({ version: VERSION, ...entry });
   return `${checksum(json)} ${json}\n`;
+}
+
+/**
+ * The reader is often another user, outside the container, so the umask must not apply. Some
+ * mounted folders have no modes.
+ */
+const shareWithEveryone = (path: string, mode: number): void =>
+  tryOr(() => chmodSync(path, mode), undefined);
+
+function createReadableFolder(folder: string): void {
+  const first = mkdirSync(folder, { recursive: true });
+  if (first === undefined) return;
+  for (let at = folder; at.length >= first.length; at = dirname(at)) shareWithEveryone(at, 0o755);
 }
 
 interface RecordSource {
@@ -46,7 +63,8 @@ export class RecordFile {
   #fd = -1;
   #lastRecord = '';
   #roomBytes = 0;
-  #hasFailed = false;
+  /** set while the file is empty after an error */
+  #retryAt: Deadline | undefined;
 
   constructor(folder: string, source: RecordSource) {
     this.#folder = folder;
@@ -65,8 +83,14 @@ export class RecordFile {
 
   update(record: RunRecord): void {
     const text = formatLine({ record });
-    if (text !== this.#lastRecord || this.#hasFailed) this.#append(text);
+    if (text !== this.#lastRecord || this.#retryAt !== undefined) this.#append(text);
     this.#lastRecord = text;
+  }
+
+  /** The last update, which does not wait for the time to try again. */
+  finish(record: RunRecord): void {
+    if (this.#retryAt !== undefined) this.#retryAt = deadlineIn(0);
+    this.update(record);
   }
 
   addPermissions(permissions: OwnRecord['permissions']): void {
@@ -74,15 +98,19 @@ export class RecordFile {
   }
 
   #append(text: string): void {
-    this.#roomBytes -= text.length;
+    const retryAt = this.#retryAt;
+    // writing the whole record for each request would slow every one of them
+    if (retryAt !== undefined && !hasPassed(retryAt)) return;
+    this.#roomBytes -= Buffer.byteLength(text);
     try {
       // someone may have emptied the folder, and the other lines would then be missing
       const isThere = fstatSync(this.#fd).nlink > 0;
-      if (isThere && this.#roomBytes > 0 && !this.#hasFailed) appendFileSync(this.#fd, text);
+      if (isThere && this.#roomBytes > 0 && retryAt === undefined) appendFileSync(this.#fd, text);
       else this.#replace();
     } catch (cause) {
-      if (!this.#hasFailed) this.#source.announce(`Warning: ${this.#explain(cause)}`);
-      this.#hasFailed = true;
+      if (retryAt === undefined) this.#source.announce(`Warning: ${this.#explain(cause)}`);
+      // the first retry has the room that the emptied file has freed
+      this.#retryAt = deadlineIn(retryAt === undefined ? 0 : LIMITS.record_retry_ms);
       this.#invalidate(cause);
     }
   }
@@ -98,15 +126,20 @@ export class RecordFile {
 
   #replace(): void {
     const text = formatLine(this.#source.read());
-    mkdirSync(this.#folder, { recursive: true });
-    // its reader is often another user, outside the container
-    writeFileSync(`${this.#path}.new`, text, { mode: 0o644 });
-    renameSync(`${this.#path}.new`, this.#path);
+    createReadableFolder(this.#folder);
+    const next = `${this.#path}.new`;
+    try {
+      writeFileSync(next, text);
+      shareWithEveryone(next, 0o644);
+      renameSync(next, this.#path);
+    } finally {
+      rmSync(next, { force: true });
+    }
     const fd = openSync(this.#path, 'a');
     if (this.#fd >= 0) closeSync(this.#fd);
     this.#fd = fd;
-    this.#roomBytes = text.length + GROWTH_BYTES;
-    this.#hasFailed = false;
+    this.#roomBytes = Buffer.byteLength(text) + GROWTH_BYTES;
+    this.#retryAt = undefined;
   }
 
   #explain(cause: unknown): string {

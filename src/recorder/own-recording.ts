@@ -91,7 +91,7 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#stops.length === 0) return;
-    if (this.#file) this.#file.update((await this.read()).record);
+    if (this.#file) this.#file.finish((await this.read()).record);
     await this.#stop();
   }
 

@@ -16,6 +16,7 @@ import {
   type UsedPermissions,
 } from '../protocol/keyspan/role-actions.js';
 import { isDenied, isSetUp } from './caller-counts.js';
+import { discloseReason, discloseUse } from './disclosure.js';
 import { HeldPermissions } from './held-permissions.js';
 
 type Use = Omit<PermissionUse, 'hasSucceeded'>;
@@ -44,13 +45,14 @@ type Used = OwnRecord['permissions'];
 export class PermissionLog implements PermissionObserver {
   readonly #role: RecordedRole;
   readonly #held: HeldPermissions;
-  /** by their JSON */
+  /** by their JSON, without the names in the encryption context */
   readonly #uses = new Map<string, PermissionUse>();
   /** those of the requests in progress */
   readonly #pending = new Map<unknown, Use[]>();
   readonly #counts: Record<string, number> = {};
   readonly #missed = new Set<string>();
   readonly #newKeys = new BoundedMap<true>(LIMITS.recorded_permissions_max);
+  #bytes = 0;
   #hasOtherDenials = false;
   #hasUploads = false;
   #isTruncated = false;
@@ -109,6 +111,7 @@ export class PermissionLog implements PermissionObserver {
 
   clear(): void {
     this.#uses.clear();
+    this.#bytes = 0;
     this.#newKeys.clear();
     this.#isTruncated = this.#hasUploads = false;
   }
@@ -139,17 +142,7 @@ export class PermissionLog implements PermissionObserver {
   }
 
   #keep(uses: readonly Use[], { hasSucceeded }: { hasSucceeded: boolean }): PermissionUse[] {
-    const added: PermissionUse[] = [];
-    for (const use of uses) {
-      const id = JSON.stringify(use);
-      const known = this.#uses.get(id);
-      if (!known && this.#uses.size >= LIMITS.recorded_permissions_max) this.#isTruncated = true;
-      else if (!known || (hasSucceeded && !known.hasSucceeded)) {
-        const kept = { ...use, hasSucceeded };
-        this.#uses.set(id, kept);
-        added.push(kept);
-      }
-    }
+    const added = uses.flatMap((use) => this.#add({ ...use, hasSucceeded }) ?? []);
     if (this.#role === NO_ROLE) return added;
     const counted = uses.filter(
       (use) => use.holder === this.#role.arn && !use.isOptional && !use.isUncertain,
@@ -160,27 +153,38 @@ export class PermissionLog implements PermissionObserver {
     return added;
   }
 
-  #describe(asked: ObservedAuthorization, holder: string, source: Source): Use {
-    const { request, resourcePattern, keyTags, requestTags, isOptional, isUncertain } = asked;
-    const context = request.context();
-    return {
-      holder,
-      action: request.action,
-      resource: resourcePattern ?? request.resource,
-      isPattern: resourcePattern !== undefined,
-      isOptional,
-      isUncertain: isUncertain || undefined,
-      key: keyTags && {
-        aliases: context.get('kms:resourcealiases') ?? [],
-        requestAlias: context.get('kms:requestalias')?.[0],
-        tags: keyTags,
-        isNew: this.#newKeys.has(request.resource),
-      },
-      requestTags,
-      viaService: context.get('kms:viaservice')?.[0],
-      contextKeys: context.get('kms:encryptioncontextkeys'),
-      ...source,
+  /** @returns the entry, if it is new or has changed */
+  #add(use: PermissionUse): PermissionUse | undefined {
+    const { hasSucceeded, contextKeys, ...identity } = use;
+    const id = JSON.stringify(identity);
+    const known = this.#uses.get(id);
+    if (!known) {
+      const bytes = this.#bytes + Buffer.byteLength(JSON.stringify(use));
+      const isFull =
+        this.#uses.size >= LIMITS.recorded_permissions_max ||
+        bytes > LIMITS.recorded_permissions_max_bytes;
+      this.#isTruncated ||= isFull;
+      if (isFull) return undefined;
+      this.#bytes = bytes;
+      this.#uses.set(id, use);
+      return use;
+    }
+    // only the names that every request had are of interest
+    const common = known.contextKeys?.filter((name) => contextKeys?.includes(name));
+    const isSame = common?.length === known.contextKeys?.length;
+    if (isSame && (known.hasSucceeded || !hasSucceeded)) return undefined;
+    const kept = {
+      ...known,
+      contextKeys: common,
+      hasSucceeded: known.hasSucceeded || hasSucceeded,
     };
+    this.#uses.set(id, kept);
+    return kept;
+  }
+
+  #describe(asked: ObservedAuthorization, holder: string, source: Source): Use {
+    const isNewKey = this.#newKeys.has(asked.request.resource);
+    return { holder, ...discloseUse(asked, { isNewKey }), ...source };
   }
 
   #findSource(asked: ObservedAuthorization): Source {
@@ -189,7 +193,7 @@ export class PermissionLog implements PermissionObserver {
     if (isAllowedWith(asked, identity)) return { source: 'own' };
     if (identity.length === 0) return { source: 'added' };
     const denial = explainDenial([{ request: asked.request, policies: { identity } }]);
-    if (denial.failsOnCondition) return { source: 'added', unmetCondition: denial.reason };
+    if (denial.failsOnCondition) return { source: 'added', unmetCondition: discloseReason(denial) };
     return { source: 'added', condition: denial.fixes[0]?.statement.Condition };
   }
 }

@@ -17,7 +17,10 @@ export class ProgramFilter {
   }
 
   /** Notes that a program has made a call, and says whether that call counts. */
-  admits(name = 'unknown'): boolean {
+  admits(given: string | undefined): boolean {
+    // only Linux tells who is behind an AWS request, so elsewhere it may be the program under test
+    if (given === undefined && process.platform !== 'linux') return true;
+    const name = given ?? 'unknown';
     // servers give their workers titles such as "nginx: worker process"
     const match = this.#wanted.find((one) => name === one || name.startsWith(`${one}:`));
     if (match !== undefined) this.#silent.delete(match);

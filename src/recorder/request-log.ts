@@ -8,7 +8,6 @@ import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { FindingList } from '../pkcs11/check/finding-list.js';
 import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
-import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 import type { Denial, Gap } from '../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
@@ -24,6 +23,7 @@ import {
   isSetUp,
   nameAction,
 } from './caller-counts.js';
+import { discloseDenial, shortenName } from './disclosure.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
 import { findSocketOwner } from './socket-owner.js';
@@ -118,7 +118,8 @@ export class RequestLog implements CallWatcher {
   }
 
   #list(event: ApiCallEvent): void {
-    const { requestId, resource, breaches = [] } = event;
+    const { requestId, breaches = [] } = event;
+    const resource = shortenName(event.resource);
     const { arn: caller, account } = event.caller.principal;
     const name = nameAction(event);
     if (!INTERNAL.has(event.door)) {
@@ -136,11 +137,14 @@ export class RequestLog implements CallWatcher {
   }
 
   #addDenial(event: ApiCallEvent): void {
-    const { resource, denial, message = '' } = event;
     const [action, caller] = [nameAction(event), event.caller.principal.arn];
     const place = findPlace(this.#denials, `${action} ${caller}`);
-    const reason = (denial as DenialExplanation | undefined)?.reason ?? message;
-    const known = this.#denials.get(place) ?? { action, caller, resource, reason, count: 0 };
+    const known = this.#denials.get(place) ?? {
+      action,
+      caller,
+      ...discloseDenial(event),
+      count: 0,
+    };
     this.#denials.set(place, { ...known, count: known.count + 1 });
   }
 

@@ -11,6 +11,9 @@ import {
   findPolicyHolder,
   getResourcePolicyName,
   RESOURCE,
+  withoutValues,
+  withValues,
+  type Wording,
 } from './denial-reasons.js';
 import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
 import { failsOnCondition, findIntendedCondition } from './intended-conditions.js';
@@ -47,14 +50,20 @@ const hopeless = (reason: string): DenialExplanation => ({ reason: shorten(reaso
  * @param checks the permissions that the request needs; those that are allowed are skipped
  */
 export function explainDenial(checks: readonly Authorization[]): DenialExplanation {
+  const whole = explainWith(checks, withValues);
+  const { reason } = explainWith(checks, withoutValues);
+  return reason === whole.reason ? whole : { ...whole, reasonWithoutValues: reason };
+}
+
+function explainWith(checks: readonly Authorization[], wording: Wording): DenialExplanation {
   const reasons: string[] = [];
   const fixes: PolicyFix[] = [];
   for (const check of checks) {
     const { request, policies, unchangeable } = check;
     const gaps = findGaps(request, policies);
-    if (!gaps) return hopeless(describeDenies(request, policies));
+    if (!gaps) return hopeless(describeDenies(request, policies, wording));
     if (gaps.length === 0) continue;
-    const reason = describeGaps(request, policies, gaps);
+    const reason = describeGaps(request, policies, gaps, wording);
     if (unchangeable && gaps.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
     if (failsOnCondition(request, policies, gaps)) {
       return { ...hopeless(reason), failsOnCondition: true };

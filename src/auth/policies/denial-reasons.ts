@@ -1,8 +1,8 @@
+// Says in plain words why policies deny a request.
 import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/policy-explanation.js';
 import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
 import { explain } from './explain.js';
 
-/** Says in plain words why policies deny a request. Only the operator may read this. */
 export const RESOURCE = 'resource-based policy';
 
 const RESOURCE_POLICIES: Readonly<Record<string, string>> = {
@@ -24,7 +24,11 @@ export function findPolicyHolder({ principal }: AccessRequest, { names }: Polici
 }
 
 /** Names the statements that explicitly deny a request. */
-export function describeDenies(request: AccessRequest, policies: Policies): string {
+export function describeDenies(
+  request: AccessRequest,
+  policies: Policies,
+  describeCondition: Wording,
+): string {
   const denies = listStatements(request, policies)
     .filter(({ effect, applies }) => effect === 'Deny' && applies)
     .slice(0, STATEMENTS_MAX)
@@ -41,6 +45,7 @@ export function describeGaps(
   request: AccessRequest,
   policies: Policies,
   gaps: readonly PolicyType[],
+  describeCondition: Wording,
 ): string {
   const nearMisses = listStatements(request, policies)
     .filter(({ type, effect }) => effect === 'Allow' && (type === RESOURCE || gaps.includes(type)))
@@ -88,13 +93,27 @@ function namePolicy(request: AccessRequest, type: PolicyType, group?: string): s
 export const isCondition = ({ part }: ExplainedPart): boolean =>
   !/^(?:Not)?(?:Principal|Action|Resource)$/.test(part);
 
-function describeCondition({ part, wanted, given }: ExplainedPart): string {
-  const quote = (values: readonly string[]): string =>
-    values.map((value) => JSON.stringify(value)).join(', ');
+/** How a reason describes a condition. */
+export type Wording = (condition: ExplainedPart) => string;
+
+const quote = (values: readonly string[]): string =>
+  values.map((value) => JSON.stringify(value)).join(', ');
+
+/** Only the operator may read this, because a value can be a secret, such as an external id. */
+export const withValues: Wording = ({ part, wanted, given }) => {
   const value = given === null ? 'no value' : quote(given);
   const isPlainHttp = / aws:SecureTransport$/i.test(part) && given?.[0] === 'false';
   const advice = isPlainHttp
     ? ', so add --tls to "keyspan run", or use the HTTPS URL from "keyspan env --tls"'
     : '';
   return `${part} ${quote(wanted)}: the request has ${value}${advice}`;
-}
+};
+
+/** `true` and `false` reveal nothing. */
+export const withoutValues: Wording = (condition) => {
+  const { part, wanted, given, matched } = condition;
+  const isFlag = [...wanted, ...(given ?? [])].every((value) => /^(?:true|false)$/.test(value));
+  if (isFlag) return withValues(condition);
+  const value = matched ? 'a value that meets it' : 'a value that does not meet it';
+  return `${part}: the request has ${given === null ? 'no value' : value}`;
+};

@@ -87,6 +87,8 @@ export interface PolicyFix {
 /** Why a request was denied. Audit records have it in `additionalEventData.denial`. */
 export interface DenialExplanation {
   readonly reason: string;
+  /** present if `reason` quotes the values of conditions, which may be secrets */
+  readonly reasonWithoutValues?: string;
   /** together they allow the request; empty if no statement can */
   readonly fixes: readonly PolicyFix[];
   /** there are no fixes, because any statement would bypass a condition that the request fails */

@@ -100,7 +100,7 @@ export interface PermissionUse {
   /** the tags for a key that is being created */
   readonly requestTags?: Tags | undefined;
   readonly viaService?: string | undefined;
-  /** the names in the encryption context */
+  /** the names that the encryption context had in all these requests */
   readonly contextKeys?: readonly string[] | undefined;
   /** the restrictions of the nearest statement in the holder's own policies */
   readonly condition?: PolicyCondition | undefined;

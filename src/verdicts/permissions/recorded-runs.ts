@@ -22,8 +22,9 @@ export interface RecordedRun
 }
 
 const TRUNCATED =
-  `The command used more than ${LIMITS.recorded_permissions_max} combinations of an action and ` +
-  'a resource, which is more than Keyspan records. Run fewer tests at a time.';
+  `Keyspan records ${LIMITS.recorded_permissions_max} combinations of an action and a resource, ` +
+  `or ${LIMITS.recorded_permissions_max_bytes >> 20} MiB of them, and the command used more. ` +
+  'Run fewer tests at a time.';
 
 /** Runs a command several times from the same state, and records its permissions each time. */
 export class RecordedRuns {
