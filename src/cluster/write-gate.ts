@@ -55,17 +55,24 @@ export class WriteGate {
   }
 
   /**
-   * Refuses new writes, waits for those that were admitted, and runs `work`.
-   * @throws KeyspanError KeyspanRefused if those writes do not end in time
+   * Refuses new writes, waits for those that were admitted, and then prepares and commits a change.
+   * A preparation that has come too late is never committed, because it may miss later writes.
+   * @throws KeyspanError KeyspanRefused if a step does not end in time
    */
-  whileClosed<T>(refusal: () => KeyspanError, work: () => Promise<T>): Promise<T> {
+  whileClosed<T>(
+    refusal: () => KeyspanError,
+    { prepare, commit }: { prepare: () => Promise<T>; commit: (prepared: T) => Promise<unknown> },
+  ): Promise<void> {
+    const inTime = <R>(work: Promise<R>, what: string): Promise<R> =>
+      within(work, deadlineIn(LIMITS.work_timeout_ms), what, 'KeyspanRefused');
     return this.#turns.run(async () => {
       this.#refusal = refusal;
       try {
         const deadline = deadlineIn(2 * LIMITS.request_timeout_ms);
         const what = 'waiting for changes to keys and users';
         await within(Promise.all(this.#writes), deadline, what, 'KeyspanRefused');
-        return await work();
+        const prepared = await inTime(prepare(), 'taking the backup');
+        await inTime(commit(prepared), 'recording the change');
       } finally {
         this.#refusal = undefined;
       }

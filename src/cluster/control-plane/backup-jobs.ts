@@ -21,7 +21,7 @@ import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
-import { takeBackup } from './take-backup.js';
+import { takeBackup, unlessStalled } from './take-backup.js';
 
 export interface BackupJobsOptions extends BackupRequestsOptions {
   readonly store: Store;
@@ -193,16 +193,16 @@ export class BackupJobs implements AsyncDisposable {
     let lost = 0;
     const record = await backups.add(
       of,
-      async (id) => {
-        const path = backups.getPath(id);
-        const sealing = backups.getSealing(id);
-        const { backupKey } = backups;
-        const { signal } = this.#job;
-        const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, signal, log };
-        await cluster.faults?.step('backup.begun');
-        lost = (await takeBackup(what)).length;
-        await cluster.faults?.step('backup.written');
-      },
+      (id) =>
+        unlessStalled(this.#job.signal, async (watch) => {
+          const path = backups.getPath(id);
+          const sealing = backups.getSealing(id);
+          const { backupKey } = backups;
+          const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, log, ...watch };
+          await cluster.faults?.step('backup.begun');
+          lost = (await takeBackup(what)).length;
+          await cluster.faults?.step('backup.written');
+        }),
       dueAt('backup', steady(), timeScale),
     );
     log.info({ cluster: cluster.id, backup: record.id }, 'a backup was taken');

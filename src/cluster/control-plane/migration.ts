@@ -45,10 +45,12 @@ export async function changeHsmType(
   if (members.length >= LIMITS.hsms_per_cluster_max) {
     throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
   }
-  const begin = async (): Promise<void> => {
+  const prepare = async (): Promise<BackupId | undefined> => {
     // nothing can change during a migration, so cancelling it has nothing to restore
-    const prepare = isRollback ? prepareRollback : backUp;
-    const rollbackBackup = isCancelled ? undefined : await prepare(cluster, options);
+    if (isCancelled) return undefined;
+    return await (isRollback ? prepareRollback : backUp)(cluster, options);
+  };
+  const commit = async (rollbackBackup: BackupId | undefined): Promise<void> => {
     const times = schedule(cluster, hsmType, options);
     await cluster.changeRecord((now) => ({
       ...now,
@@ -62,7 +64,7 @@ export async function changeHsmType(
   };
   // the gate limits writes from before the backup until the new state does
   await cluster.gate
-    .whileClosed(() => new KeyspanError('HsmWritesLimited'), begin)
+    .whileClosed(() => new KeyspanError('HsmWritesLimited'), { prepare, commit })
     .catch((error: unknown) => {
       throw isKeyspanError(error, 'KeyspanRefused') ? notChanged(cluster, error) : error;
     });

@@ -1,7 +1,9 @@
+import { addAbortListener } from 'node:events';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import {
@@ -32,7 +34,33 @@ export interface TakeBackupOptions {
   readonly nowMs: number;
   /** cancels the backup */
   readonly signal: AbortSignal;
+  readonly onProgress: () => void;
   readonly log: Logger;
+}
+
+/**
+ * Gives up on a backup that has stopped making progress, as on a shared folder that hangs. A large
+ * one may take as long as it needs.
+ * @throws KeyspanError KeyspanRefused, also as soon as `cancel` aborts
+ */
+export async function unlessStalled<T>(
+  cancel: AbortSignal,
+  work: (watch: Pick<TakeBackupOptions, 'signal' | 'onProgress'>) => Promise<T>,
+): Promise<T> {
+  const ending = new AbortController();
+  const { signal } = ending;
+  const end = (why: string): void => ending.abort(new KeyspanError('KeyspanRefused', why));
+  const stall = describeTimeout('The backup made no progress', LIMITS.backup_stall_ms);
+  const timer = setTimeout(() => end(stall), LIMITS.backup_stall_ms);
+  const ended = new Promise<never>((_, reject) =>
+    addAbortListener(signal, () => reject(signal.reason as Error)),
+  );
+  using _ = addAbortListener(cancel, () => end('The backup was cancelled.'));
+  try {
+    return await Promise.race([work({ signal, onProgress: () => timer.refresh() }), ended]);
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 /**
@@ -53,16 +81,17 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   const ids = live.map(([id]) => id);
   const lost: HsmKeyId[] = [];
   for (let at = 0; at < ids.length; at += LIMITS.backup_batch_keys_max) {
-    if (options.signal.aborted)
-      throw new KeyspanError('KeyspanRefused', 'The backup was cancelled.');
+    options.signal.throwIfAborted();
     const some = ids.slice(at, at + LIMITS.backup_batch_keys_max);
     const given = await readMaskedKeys(sources, some);
     await writer.add(some.flatMap((id) => toBackupEntries(cluster, id, given.get(id))));
+    options.onProgress();
     // ignore keys that were destroyed meanwhile
     const isLost = (id: HsmKeyId): boolean =>
       !given.has(id) && cluster.ledger.get(id)?.state === 'live';
     lost.push(...some.filter(isLost));
   }
+  options.signal.throwIfAborted();
   await writer.finish();
   if (lost.length > 0) {
     log.warn({ cluster: cluster.id, keys: lost.length }, 'a backup is missing some keys');

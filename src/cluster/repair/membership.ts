@@ -140,14 +140,17 @@ export class Membership {
     return this.#turns.run(async () => {
       const member = this.#find(id);
       if (this.#options.members().length > 1) return await this.#leaveGracefully(member);
-      const saveAndLeave = async (): Promise<void> => {
-        const restoreFrom = await save();
+      const prepare = async (): Promise<BackupId> => {
+        const backup = await save();
         await this.#options.step?.('leave.proved');
-        await this.#change({ leave: member, also: (record) => ({ ...record, restoreFrom }) });
+        return backup;
       };
-      await this.#options.gate.whileClosed(
-        () => new KeyspanError('VaultUnavailable', "the cluster's last HSM is being deleted"),
-        () => this.#withoutCreates(member, saveAndLeave),
+      const commit = (restoreFrom: BackupId): Promise<void> =>
+        this.#change({ leave: member, also: (record) => ({ ...record, restoreFrom }) });
+      const refusal = (): KeyspanError =>
+        new KeyspanError('VaultUnavailable', "the cluster's last HSM is being deleted");
+      await this.#withoutCreates(member, () =>
+        this.#options.gate.whileClosed(refusal, { prepare, commit }),
       );
     });
   }

@@ -4,6 +4,7 @@ import { neverRewound } from '../../support/simulated-time.js';
 import { newestFirst, type BackupRecord } from '../../../src/cluster/backups/backup-record.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 
 const DAY_MS = 86_400_000;
@@ -142,4 +143,22 @@ test('a backup that is interrupted by a shutdown leaves nothing behind', async (
   );
   expect(all().length).toBeGreaterThanOrEqual(before);
   expect(all().every(({ readyMs }) => readyMs !== null)).toBe(true);
+});
+
+test('a backup that hangs is given up, and the next one succeeds', async () => {
+  const { own, parts } = fixture;
+  const { backup_stall_ms: usual } = LIMITS;
+  const rule = {
+    operation: 'backup.written',
+    when: 'after',
+    nth: 1,
+    times: 1,
+    action: { do: 'drop' },
+  };
+  await own.faults.add('daemon', rule);
+  Object.assign(LIMITS, { backup_stall_ms: 300 });
+  await expect(parts.jobs.create(own)).rejects.toThrow('no progress');
+  Object.assign(LIMITS, { backup_stall_ms: usual });
+  expect(all().filter(({ readyMs }) => readyMs === null)).toEqual([]);
+  expect((await parts.jobs.create(own)).readyMs).not.toBeNull();
 });
