@@ -129,7 +129,11 @@ have_library() {
 }
 
 # `java` alone may be only a runtime, which can neither generate keys nor compile source files.
-have_jdk() { have java && have javac && have keytool; }
+# macOS has stubs of all three, which only say that there is no JDK.
+have_jdk() {
+  have java && have javac && have keytool &&
+    { [[ $(uname -s) != Darwin ]] || javac -version >/dev/null 2>&1; }
+}
 
 missing_tools() {
   local tool

@@ -283,7 +283,18 @@ static bool is_unpacked_softhsm(const char *path) {
          (find((char *)path, "/libsofthsm2.so") != NULL && read_status(moved, &unused));
 }
 
-EXPORTED unsigned la_version(unsigned version) { return version; }
+EXPORTED unsigned la_version(unsigned version) {
+#ifdef __aarch64__
+  /*
+   * Version 1 is that of glibc before 2.35, which corrupts the calls of any audited program
+   * (src/native-files/watch-support.ts). Keyspan sets no LD_AUDIT there, but a program may bring
+   * an older glibc with it. For 0, the loader leaves this library out.
+   */
+  if (version < 2)
+    return 0;
+#endif
+  return version;
+}
 
 /* The module asks for the real library by this name (src/pkcs11/module/watch/library.c). */
 #define HIDDEN_LIBRARY "/proc/keyspan/softhsm2"

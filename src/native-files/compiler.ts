@@ -43,6 +43,9 @@ const CPP: Language = {
   packages: 'g++ (or clang)',
 };
 
+/** A linker names the cause first, and only the last line of a failed link says "error". */
+const FIRST_ERROR = /\b(?:error: |undefined \w+|multiple definition|cannot find ).*/;
+
 const IS_MACOS = process.platform === 'darwin';
 const LIBRARY = ['-O2', '-fPIC', '-shared', '-pthread', '-fvisibility=hidden'];
 const C_FLAGS = ['-std=c11', '-Wall', '-Wextra', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong'];
@@ -59,7 +62,11 @@ const ADDON_LINKER_FLAGS = IS_MACOS ? ['-undefined', 'dynamic_lookup'] : ['-ldl'
 export const compileC = (job: BuildJob): Promise<void> => compileLibrary(C, job);
 
 /** Like `compileC`, but links against musl on a system that has glibc. */
-export const compileForMusl = (job: BuildJob): Promise<void> => compileLibrary(MUSL_C, job);
+export function compileForMusl(job: BuildJob): Promise<void> {
+  // libgcc's functions for atomics need glibc's __getauxval, which musl does not export
+  const inline = process.arch === 'arm64' ? ['-mno-outline-atomics'] : [];
+  return compileLibrary(MUSL_C, { ...job, flags: [...job.flags, ...inline] });
+}
 
 async function compileLibrary(language: Language, job: BuildJob): Promise<void> {
   const { output, title, sources, flags } = job;
@@ -100,7 +107,7 @@ export async function runTool(
     await promisify(execFile)(program, args, { timeout: LIMITS.work_timeout_ms });
   } catch (cause) {
     const { stderr = '', killed, code } = cause as Record<string, unknown> & { stderr?: string };
-    const reason = code === 'ENOENT' ? 'it is not installed' : /\berror: .*/.exec(stderr)?.[0];
+    const reason = code === 'ENOENT' ? 'it is not installed' : FIRST_ERROR.exec(stderr)?.[0];
     const message = killed
       ? describeTimeout(`${program} did not finish compiling ${title}`, LIMITS.work_timeout_ms)
       : `${program} cannot compile ${title}${reason ? `: ${reason}` : ''}`;

@@ -14,12 +14,12 @@ import {
   provideAuditLibrary,
   provideWatchingModule,
 } from './redirect-libraries.js';
+import { findAuditHazard, INSTALL_ADVICE, requireWatchSupport } from './watch-support.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { WATCH_SECRET_FILE } from '../protocol/p11/watch.js';
 
 /** glibc ignores a longer entry of LD_AUDIT without a word. */
 const AUDIT_PATH_MAX_BYTES = 254;
-const INSTALL = "Put Keyspan in the library's place instead: keyspan softhsm install";
 
 /**
  * With LD_AUDIT, glibc sizes static TLS before it has seen a program's libraries, so they must fit
@@ -55,13 +55,7 @@ export async function redirectVariables(
   home: Home,
   library?: string,
 ): Promise<Record<string, string>> {
-  if (process.platform !== 'linux') {
-    const advice = 'Use --pkcs11-profile softhsm, and load $KEYSPAN_PKCS11_MODULE.';
-    throw new KeyspanError(
-      'KeyspanConfig',
-      `${library ? '--module' : '--softhsm'} needs Linux. ${advice}`,
-    );
-  }
+  requireWatchSupport(library);
   const files = examineLibrary(library);
   const cache = library === undefined && findCacheInUse();
   const [module, audit] = await Promise.all([
@@ -122,10 +116,12 @@ const readList = (name: ListName, env: Environment): string[] =>
 
 async function findUsableAuditLibrary(): Promise<string> {
   if (tryOr(() => readFileSync('/proc/self/maps', 'utf8'), '').includes('/ld-musl-')) {
-    throw new KeyspanError('KeyspanConfig', `musl has no LD_AUDIT. ${INSTALL}`);
+    throw new KeyspanError('KeyspanConfig', `musl has no LD_AUDIT. ${INSTALL_ADVICE}`);
   }
+  const hazard = findAuditHazard();
+  if (hazard) throw new KeyspanError('KeyspanConfig', hazard);
   const path = await provideAuditLibrary();
   if (!path.includes(':') && Buffer.byteLength(path) <= AUDIT_PATH_MAX_BYTES) return path;
   const message = line`LD_AUDIT cannot name ${path}, which is too long or contains a colon.`;
-  throw new KeyspanError('KeyspanConfig', `${message} ${INSTALL}`);
+  throw new KeyspanError('KeyspanConfig', `${message} ${INSTALL_ADVICE}`);
 }

@@ -1,7 +1,12 @@
 import { Help, Option, type Command, type HelpConfiguration } from 'commander';
 
+/** Leaves out the lines that recommend what this system cannot do. */
+const fitToSystem = (text: string): string =>
+  process.platform === 'linux' ? text : text.replaceAll(/^.*--softhsm.*\n/gm, '');
+
 /** It must fit on a screen of 80 by 24, with the prompt. */
-const FIRST_PAGE = `Keyspan emulates AWS CloudHSM and KMS, over AWS's APIs, PKCS #11 and WebSocket.
+const FIRST_PAGE =
+  fitToSystem(`Keyspan emulates AWS CloudHSM and KMS, over AWS's APIs, PKCS #11 and WebSocket.
 
 Usage: keyspan COMMAND [options]
   run          run a command with temporary HSMs: keyspan run -- make test
@@ -24,10 +29,10 @@ What does your program load? Tell run or up:
 
 Also encrypt, sign, policy, fault, cluster, user, backup, clock, aws and more:
 keyspan --help --all lists all commands, and keyspan COMMAND --help shows one.
-`;
+`);
 
 /** Leads each kind of user to a first command, above the list of all commands. */
-const INTRODUCTION = `Test PKCS #11 code, in CI or on a laptop:
+const INTRODUCTION = fitToSystem(`Test PKCS #11 code, in CI or on a laptop:
   keyspan run --softhsm -- make check   run tests written for SoftHSM2 unchanged
   keyspan run --token ci:1234 -- CMD    run a command with a new token and PIN
   keyspan check -- make check           report what AWS would refuse
@@ -42,7 +47,7 @@ Operate the clusters, after keyspan up --detach:
   keyspan user create NAME              create an HSM user
   keyspan backup create                 back up a cluster
   keyspan console                       do all this in the browser
-`;
+`);
 
 /** The list of all commands has only names, which leaves room for the verbs of each group. */
 const LAYOUT: HelpConfiguration = {

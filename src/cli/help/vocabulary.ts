@@ -1,5 +1,8 @@
 // The words that people bring from other tools, and what Keyspan calls the same things.
 
+const FOR_SOFTHSM = process.platform === 'linux' ? '--softhsm' : '--token LABEL:PIN';
+const RUN_SOFTHSM = `run ${FOR_SOFTHSM} -- COMMAND`;
+
 /** Verbs that mean the same. The first one that a group of commands has is suggested. */
 export const SYNONYMS: readonly (readonly string[])[] = [
   'list ls ps find search tail',
@@ -50,8 +53,8 @@ export const PHRASES: readonly (readonly [typed: string, ...meant: string[]])[] 
   ['login|whoami|creds|password|pin', 'credentials'],
   ['errors', 'audit tail --errors'],
   ['seed', 'up --seed FILE'],
-  ['softhsm2|softhsm2-util|init-token', 'token create', 'run --softhsm -- COMMAND'],
-  ['softhsm run|softhsm start|softhsm enable', 'run --softhsm -- COMMAND'],
+  ['softhsm2|softhsm2-util|init-token', 'token create', RUN_SOFTHSM],
+  ['softhsm run|softhsm start|softhsm enable', RUN_SOFTHSM],
   ['objects|list-objects|token objects', 'token show'],
   ['grant|grants|key grant|key grants', 'key show', 'call CreateGrant'],
   ['policy show|policy get|policy set|policy put', 'key policy'],

@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
+import { warnOnce } from '../../terminal/warn-once.js';
 
 /** `--program` of a check or drill. Programs are known by their names, so a folder is dropped. */
 export const programOption = (help: string): Option =>
@@ -8,5 +9,8 @@ export const programOption = (help: string): Option =>
 function addName(text: string, earlier: readonly string[] = []): readonly string[] {
   const name = basename(text);
   if (name === '') throw new InvalidArgumentError('It must be the name of a program.');
+  if (process.platform !== 'linux') {
+    warnOnce("Warning: outside Linux, --program cannot leave out other programs' AWS requests.");
+  }
   return [...earlier, name];
 }

@@ -1,5 +1,13 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { CKF, CKR, ckrName } from '../../core/pkcs11.js';
 import { clearOpensslErrors } from '../ckr.js';
@@ -11,6 +19,7 @@ type NativeLibrary = ReturnType<typeof koffi.load>;
 type NativeFunction = ReturnType<NativeLibrary['func']>;
 
 const MFD_CLOEXEC = 1;
+const RELATIVE_PATH = /(?:@loader_path|\$ORIGIN)\/([\w.+/-]+)/g;
 let copies = 0;
 
 /**
@@ -22,9 +31,30 @@ function writeCopy(library: string, directory: string): string {
   const fd = process.platform === 'linux' ? createMemoryFile() : -1;
   copies += 1;
   // the descriptor stays open, so that no later copy gets the same path
-  const path = fd >= 0 ? `/proc/self/fd/${fd}` : join(directory, `library-${copies}`);
+  const path =
+    fd >= 0
+      ? `/proc/self/fd/${fd}`
+      : placeCopy(library, bytes, join(directory, `library-${copies}`));
   writeFileSync(fd >= 0 ? fd : path, bytes, { mode: 0o700 });
   return path;
+}
+
+/**
+ * A library may name others relative to its own folder, as the archive's does. Links give the copy
+ * the same neighbors.
+ * @returns the path for the copy, inside `root`
+ */
+function placeCopy(library: string, bytes: Buffer, root: string): string {
+  const original = realpathSync(library);
+  const place = (relative: string): string => join(root, resolve(dirname(original), relative));
+  rmSync(root, { recursive: true, force: true });
+  mkdirSync(place('.'), { recursive: true });
+  for (const [, relative = ''] of bytes.toString('latin1').matchAll(RELATIVE_PATH)) {
+    if (existsSync(place(relative))) continue;
+    mkdirSync(dirname(place(relative)), { recursive: true });
+    symlinkSync(resolve(dirname(original), relative), place(relative));
+  }
+  return place(`copy-of-${basename(original)}`);
 }
 
 function createMemoryFile(): number {
@@ -74,9 +104,9 @@ export class LibraryCopy {
 
   /** Like `call`, but runs in another thread so that the main thread is not blocked. */
   callInThread(name: string, args: readonly number[]): Promise<number> {
-    return new Promise((resolve, reject) => {
+    return new Promise((fulfill, reject) => {
       this.#find(name, args.length).async(...args, (error: Error | null, rv: number) =>
-        error ? reject(error) : resolve(rv),
+        error ? reject(error) : fulfill(rv),
       );
     });
   }

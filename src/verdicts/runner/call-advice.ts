@@ -9,6 +9,7 @@ import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
+import { CAN_WATCH } from '../../native-files/watch-support.js';
 import { formatCall, formatCaller, formatOutcome } from '../../terminal/trace-text.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
@@ -25,8 +26,9 @@ interface Installation {
 const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
+const WATCH_IT = 'If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.';
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
-    If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.
+    ${CAN_WATCH ? WATCH_IT : 'Watching another library needs Linux.'}
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
 const ELSEWHERE = `If the command sent any, they went elsewhere:
 its client may have an endpoint of its own, or be too old to read AWS_ENDPOINT_URL.`;

@@ -7,6 +7,7 @@ import { findHome } from '../../core/system/home.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
 import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../native-files/redirect-variables.js';
+import { CAN_WATCH, findAuditHazard } from '../../native-files/watch-support.js';
 import { planNesting, type InnerKind } from '../../installation/nesting.js';
 import { note } from '../../terminal/output.js';
 import { directoryFor } from './kept-logs.js';
@@ -62,7 +63,14 @@ async function canRedirect(): Promise<boolean> {
     return true;
   } catch (error) {
     if (!(error instanceof KeyspanError)) throw error;
-    note(`Warning: programs that load SoftHSM2 will not be seen. ${error.message}`);
+    // SoftHSM2 is usual on such a system, and the verdict would pass on the AWS requests alone
+    if (findAuditHazard()) {
+      const advice = 'If the command does not load SoftHSM2, add --no-softhsm.';
+      const message = `The calls of programs that load SoftHSM2 would go unseen. ${error.message}`;
+      throw new KeyspanError('KeyspanConfig', `${message}\n${advice}`);
+    }
+    const why = CAN_WATCH ? error.message : 'Watching them needs Linux.';
+    note(`Warning: programs that load SoftHSM2 will not be seen. ${why}`);
     return false;
   }
 }
