@@ -6,6 +6,7 @@ import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
 import { describeCall, type FinishedCall } from '../trace/tracer.js';
+import { fitAdvice } from './advice.js';
 import { ApplicationCheck } from './application-check.js';
 import { findAnsweringProfile } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
@@ -139,8 +140,16 @@ export class CloudHsmCheck {
   }
 
   #add(breach: Breach, finished: FinishedCall, test: string | undefined): void {
-    const { rule, kind, subject, outcome = 'refused', reason, advice } = describeBreach(breach);
+    const { rule, kind, subject, outcome = 'refused' } = describeBreach(breach);
     this.#findings.add({ subject, outcome }, () => {
+      const { application } = finished;
+      const { reason, advice } = describeBreach(
+        fitAdvice(breach, {
+          isFips: this.#target === 'cloudhsm-fips',
+          isSoftHsm: findAnsweringProfile(application) === 'softhsm',
+          hasClient: application.options.cloudHsm !== undefined,
+        }),
+      );
       const firstCall = { ...describeCall(finished), ...(test !== undefined && { test }) };
       return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
     });

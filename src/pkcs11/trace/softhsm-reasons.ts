@@ -162,7 +162,8 @@ function findParameterFault(name: string, parameter: P11Parameter): string | fal
     case 'oaep':
       if (parameter.hash !== CKM.SHA_1 || parameter.mgf !== CKG_MGF1_SHA1) {
         const given = nameHashes(parameter);
-        return `SoftHSM2's OAEP takes only CKM_SHA_1 with CKG_MGF1_SHA1, not ${given}`;
+        const limit = `SoftHSM2's OAEP takes only CKM_SHA_1 with CKG_MGF1_SHA1, not ${given}`;
+        return `${limit}. Keyspan's module has SHA-2 in the profiles pkcs11 and cloudhsm`;
       }
       if (parameter.label?.length) return "SoftHSM2's OAEP takes no label";
       return parameter.source !== 1 && "SoftHSM2's OAEP needs the source CKZ_DATA_SPECIFIED";

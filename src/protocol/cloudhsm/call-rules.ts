@@ -287,7 +287,7 @@ export const FIPS_RULES = {
     kind: 'key-size',
     title: 'Ed25519',
     rv: 'ATTRIBUTE_VALUE_INVALID',
-    advice: 'Use ECDSA with P-256.',
+    advice: 'Use ECDSA with P-256 and SHA-256.',
     source: 'guide and probe',
   },
   'fips-short-secret': {

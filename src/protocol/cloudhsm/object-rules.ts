@@ -19,7 +19,7 @@ export const TEMPLATE_RULES = {
     ...INVALID,
     title: 'a type of key that the call does not take',
     reason: 'CloudHSM does not take such a key in this call',
-    advice: 'Use CKK_RSA, CKK_EC, CKK_AES, CKK_DES3 or, for an HMAC, CKK_GENERIC_SECRET.',
+    advice: 'Use CKK_RSA, CKK_EC, CKK_AES or, for an HMAC, CKK_GENERIC_SECRET.',
     source:
       'probe for `CKK_EC_EDWARDS` and HMAC types such as `CKK_SHA256_HMAC`; guide for importing ' +
       'ML-DSA keys, inferred for unwrapping them',
@@ -94,7 +94,7 @@ export const TEMPLATE_RULES = {
     ...INVALID,
     title: 'CKA_EXTRACTABLE=false in ECDH without a KDF',
     reason: 'CloudHSM allows only true',
-    advice: LEAVE_OUT,
+    advice: 'Set CKA_EXTRACTABLE to true.',
     source: 'probe',
   },
   'certificate-flags': {
@@ -181,7 +181,7 @@ export const SIZE_RULES = {
     ...SIZE,
     title: 'a curve that CloudHSM does not have',
     reason: 'it has P-224, P-256, P-384, P-521, secp256k1 and Ed25519',
-    advice: 'Use one of these curves.',
+    advice: 'Use P-256, P-384 or P-521.',
     source: 'guide and probe',
   },
   'key-count': {

@@ -5,6 +5,9 @@ import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
+import { adviseOnMechanism, fitAdvice } from '../../../src/pkcs11/check/advice.js';
+import { RULES } from '../../../src/protocol/cloudhsm/rules.js';
+import { nameMechanism } from '../../../src/protocol/p11/names.js';
 import { P11Error } from '../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
 import { ProfileFixture, type UserSession } from '../../support/pkcs11/p11-profile.js';
@@ -18,10 +21,13 @@ afterAll(() => Promise.all([softhsm, cloudhsm].map((one) => one[Symbol.asyncDisp
 type Scenario = (user: UserSession) => Promise<unknown>;
 type Attributes = Parameters<typeof template>[0];
 
-async function findWith(scenario: Scenario): Promise<readonly Finding[]> {
-  const { home } = softhsm.daemon;
-  await using user = await softhsm.logIn();
-  await startCheck(home);
+async function findWith(
+  scenario: Scenario,
+  { on = softhsm, target = 'cloudhsm' } = {},
+): Promise<readonly Finding[]> {
+  const { home } = on.daemon;
+  await using user = await on.logIn();
+  await startCheck(home, { target });
   await scenario(user);
   return (await readCheck(home)).findings;
 }
@@ -194,4 +200,54 @@ test('the label, the PIN and token initialization are findings, without the PIN'
 test('a call that SoftHSM2 refuses too is no finding', async () => {
   const failing = aes({ [CKA.VALUE_LEN]: 20 });
   expect(await findWith((user) => failing(user).catch(() => undefined))).toEqual([]);
+});
+
+const ED25519 = Buffer.from('06032b6570', 'hex');
+const EDWARDS = ec(ED25519, CKM.EC_EDWARDS_KEY_PAIR_GEN);
+const signingPair =
+  (curve: Uint8Array): Scenario =>
+  ({ client, session }) =>
+    client.generateKeyPair(
+      session,
+      { type: CKM.EC_KEY_PAIR_GEN },
+      {
+        publicKey: template({ [CKA.EC_PARAMS]: curve }),
+        privateKey: template({ [CKA.SIGN]: true, [CKA.EXTRACTABLE]: false }),
+      },
+    );
+
+test.for([
+  ['12 zero bytes', 'cloudhsm', encrypt(gcm(randomBytes(12))), encrypt(gcm(Buffer.alloc(12)))],
+  ['with CKM_EC_KEY_PAIR_GEN', 'cloudhsm', EDWARDS, signingPair(ED25519)],
+  ['with P-256', 'cloudhsm-fips', EDWARDS, signingPair(Buffer.from('06082a8648ce3d030107', 'hex'))],
+])('the advice "%s" leads to a clean check for %s', async ([words, target, before, after]) => {
+  const { advice } = (await findWith(before, { target })).find((one) => one.advice.includes(words));
+  const on = advice.includes('--pkcs11-profile cloudhsm') ? cloudhsm : softhsm;
+  expect(await findWith(after, { on, target })).toEqual([]);
+});
+
+test('all advice names mechanisms of CloudHSM, and says if SoftHSM2 lacks them', async () => {
+  const [ofSoftHsm, ofCloudHsm] = await Promise.all(
+    [softhsm, cloudhsm].map(async (fixture) => {
+      await using user = await fixture.logIn();
+      const [[slot]] = await user.client.call('C_GetSlotList', [1, 10]);
+      const [types] = await user.client.call('C_GetMechanismList', [slot, 1_000]);
+      return types.map(nameMechanism);
+    }),
+  );
+  const breaches = [
+    ...Object.keys(RULES).map((rule) => ({ rule })),
+    ...ofSoftHsm.map((name) => ({ rule: 'mechanism', ...adviseOnMechanism(name) })),
+  ];
+  for (const breach of breaches) {
+    const { advice } = {
+      ...RULES[breach.rule],
+      ...fitAdvice(breach, { isSoftHsm: true, isFips: true, hasClient: true }),
+    };
+    const named = advice.match(/CKM_\w+/g) ?? [];
+    expect(ofCloudHsm, advice).toEqual(expect.arrayContaining(named));
+    expect(advice).not.toMatch(/EDDSA|Ed25519|DES3|CKM_RSA_PKCS\b/);
+    const isPortable = named.every((name) => ofSoftHsm.includes(name));
+    expect(isPortable || advice.includes('--pkcs11-profile cloudhsm'), advice).toBe(true);
+  }
 });
