@@ -53,7 +53,8 @@ export function hsmHandlers(parts: HsmParts, events: Events) {
   const status = async (id: string): Promise<HsmStatus> =>
     (await findCluster(id).status()).find((hsm) => hsm.id === id) ?? unknownHsm(id);
   const report = (verb: string, { id }: { id: string }): Promise<HsmStatus> => {
-    events.operatorEvent({ action: `hsm ${verb}`, target: id });
+    const formerAction = verb === 'start' || verb === 'resume' ? 'hsm run' : undefined;
+    events.operatorEvent({ action: `hsm ${verb}`, formerAction, target: id });
     return status(id);
   };
   const setIntent = (verb: keyof typeof INTENTS) => async (hsm: { id: string }) => {

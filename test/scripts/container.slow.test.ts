@@ -73,6 +73,15 @@ test('a home can be reopened after Kubernetes made its files group-writable', ()
   expect([status, stderr]).toEqual([0, '']);
 });
 
+test.for(['auth: any', ''])('the secret test is accepted beside the settings "%s"', (file) => {
+  const { status, stdout } = contained(
+    `echo '${file}' > /data/keyspan.yaml; ${ENTRY} --hsms 1 --detach && "$0" "$@"
+    code=$?; keyspan down; exit $code`,
+    { KEYSPAN_ACCESS_KEY_ID: 'test', KEYSPAN_SECRET_ACCESS_KEY: 'test' },
+  );
+  expect([status, stdout.includes('Other machines cannot reach')]).toEqual([0, file === '']);
+});
+
 test('the image shows its options and its version', () => {
   const { stdout } = contained(`${ENTRY} --help; ${ENTRY} --version`);
   expect(stdout).toMatch(/^Usage: keyspan up\|start \[options\]\n[^]*\n\d+\.\d+\.\d+\n$/);
@@ -80,11 +89,6 @@ test('the image shows its options and its version', () => {
 
 test.each([
   ['no credentials are configured', ENTRY, 'No credentials are configured. Set KEYSPAN_'],
-  [
-    'the secret is the well-known one',
-    `KEYSPAN_ACCESS_KEY_ID=test KEYSPAN_SECRET_ACCESS_KEY=test ${ENTRY}`,
-    'public knowledge',
-  ],
   [
     '/data belongs to somebody else',
     `chmod 500 /data; ${ENTRY} --auth any`,
@@ -110,6 +114,7 @@ test('the documented HSM ports are those that the home /data gets', async () => 
   const ports = allEnis(block).map(({ port }) => port);
   const range = `${ports[0]}-${ports.at(-1)}`;
   expect(readFileSync(packageFile('docs/guides/containers.md'), 'utf8')).toContain(range);
+  expect(containerfile).toMatch(new RegExp(`^EXPOSE .* ${range}$`, 'm'));
 });
 
 test('the files for Compose and Kubernetes use what the image has', () => {

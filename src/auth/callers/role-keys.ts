@@ -21,6 +21,11 @@ const WITHOUT_TOKEN = {
   subject: "a request with a role's access key has no session token",
 } as const satisfies AwsBreach;
 
+const WITH_OTHER_TOKEN = {
+  ...WITHOUT_TOKEN,
+  subject: "a request with a role's access key has another role's session token",
+} as const satisfies AwsBreach;
+
 export const isRoleKeyId = (id: string): boolean => KEY_ID.test(id);
 
 type RoleKey = AccessKey & { readonly token: string | undefined };
@@ -73,9 +78,11 @@ export class RoleKeys {
     const key = this.#findKey(id);
     if (!key || token === key.token || (!key.token && isRoleToken(token))) return key;
     const refusal = 'UnrecognizedClientException';
-    if (token !== undefined) throw new KeyspanError(refusal, INVALID_TOKEN);
-    if (!this.#options.requiresToken) return { ...key, breach: WITHOUT_TOKEN };
-    const reason = `${WITHOUT_TOKEN.subject} [${WITHOUT_TOKEN.rule}]`;
+    // a script may switch to another role's key, and leave the first one's token in the environment
+    if (token !== undefined && !isRoleToken(token)) throw new KeyspanError(refusal, INVALID_TOKEN);
+    const breach = token === undefined ? WITHOUT_TOKEN : WITH_OTHER_TOKEN;
+    if (!this.#options.requiresToken) return { ...key, breach };
+    const reason = `${breach.subject} [${breach.rule}]`;
     throw new ExplainedError(refusal, reason, INVALID_TOKEN);
   }
 

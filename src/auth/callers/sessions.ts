@@ -51,6 +51,8 @@ const contentSchema = object({
   tags: list(tuple(name, text({ min: 0, max: 1_024 })), { max: LIMITS.iam_tags_max }),
   transitive: optional(list(tagKey, { max: LIMITS.iam_tags_max })),
   sourceIdentity: optional(name),
+  /** only if the caller has asked for a larger token */
+  padding: optional(bytes({ min: 0, max: LIMITS.session_content_max_bytes })),
 });
 type Content = Infer<typeof contentSchema>;
 
@@ -91,8 +93,9 @@ export class Sessions {
     principal: Principal;
     session: Omit<PrincipalSession, 'issuedAtMs'>;
     durationSeconds: number;
+    minimumTokenBytes?: number | undefined;
   }): SessionCredentials {
-    const { principal, session, durationSeconds } = options;
+    const { principal, session, durationSeconds, minimumTokenBytes = 0 } = options;
     const issuedAtMs = this.#options.real();
     const accessKeyId = newSessionKeyId();
     const secretAccessKey = newSecretAccessKey();
@@ -110,12 +113,7 @@ export class Sessions {
       ...(session.transitive && { transitive: session.transitive }),
       ...(session.sourceIdentity !== undefined && { sourceIdentity: session.sourceIdentity }),
     };
-    const plain = encodeCborItem(content);
-    if (plain.length > LIMITS.session_content_max_bytes) {
-      throw new KeyspanError('PackedPolicyTooLarge');
-    }
-    const sealed = this.#options.sealer.seal(plain, sealedAs(accessKeyId));
-    const sessionToken = Buffer.from(sealed).toString('base64');
+    const sessionToken = this.#seal(accessKeyId, content, minimumTokenBytes);
     this.#note({ ...principal, session: { ...session, issuedAtMs } }, expiresAtMs);
     return { accessKeyId, secretAccessKey, sessionToken, expiresAtMs };
   }
@@ -183,6 +181,22 @@ export class Sessions {
     const isOlder = known && known.principal.session.issuedAtMs > session.issuedAtMs;
     if (type !== 'AssumedRole' || isOlder) return;
     this.#latest.set(arn, { principal, expiresAtMs });
+  }
+
+  #seal(id: string, content: Content, minimumBytes: number): string {
+    const seal = (plain: Uint8Array): Buffer =>
+      Buffer.from(this.#options.sealer.seal(plain, sealedAs(id)));
+    const plain = encodeCborItem(content);
+    if (plain.length > LIMITS.session_content_max_bytes)
+      throw new KeyspanError('PackedPolicyTooLarge');
+    const sealed = seal(plain);
+    // base64 has four characters for three bytes
+    const missing = 3 * Math.ceil(minimumBytes / 4) - sealed.length;
+    if (missing <= 0) return sealed.toString('base64');
+    const pad = (length: number): Uint8Array =>
+      encodeCborItem({ ...content, padding: new Uint8Array(length) });
+    const excess = pad(missing).length - plain.length - missing;
+    return seal(pad(Math.max(0, missing - excess))).toString('base64');
   }
 
   #unseal(id: string, token: string): Content | undefined {

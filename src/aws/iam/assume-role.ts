@@ -62,6 +62,9 @@ export const MFA_DEVICE = {
   SerialNumber: string({ min: 9, max: 256, pattern: pattern('[\\w+=/:,.@-]*') }),
   TokenCode: string({ min: 6, max: 6, pattern: pattern('[\\d]*') }),
 };
+export const TOKEN_SIZE = {
+  MinimumSessionTokenSize: integer({ min: 0, max: LIMITS.session_token_max_bytes }),
+};
 const NAME = pattern('[\\w+=,.@-]*');
 
 export const ASSUME_ROLE_FIELDS = {
@@ -79,6 +82,7 @@ export const ASSUME_ROLE_FIELDS = {
   ExternalId: string({ min: 2, max: 1_224, pattern: pattern('[\\w+=,.@:\\/-]*') }),
   ...MFA_DEVICE,
   SourceIdentity: string({ min: 2, max: 256, pattern: NAME }),
+  ...TOKEN_SIZE,
 };
 type Params = ParamsOf<typeof ASSUME_ROLE_FIELDS>;
 
@@ -119,9 +123,10 @@ export async function assumeRole(
       sourceIdentity,
     },
     durationSeconds: DurationSeconds,
+    minimumTokenBytes: params.MinimumSessionTokenSize,
   });
   return {
-    Credentials: describeCredentials(credentials),
+    ...describeCredentials(credentials),
     AssumedRoleUser: { AssumedRoleId: `${role.id}:${RoleSessionName}`, Arn: arn },
     SourceIdentity: sourceIdentity,
   };
@@ -324,8 +329,15 @@ function sessionPolicies(
 }
 
 export const describeCredentials = (credentials: SessionCredentials): QueryResult => ({
-  AccessKeyId: credentials.accessKeyId,
-  SecretAccessKey: credentials.secretAccessKey,
-  SessionToken: credentials.sessionToken,
-  Expiration: new Date(credentials.expiresAtMs),
+  Credentials: {
+    AccessKeyId: credentials.accessKeyId,
+    SecretAccessKey: credentials.secretAccessKey,
+    SessionToken: credentials.sessionToken,
+    Expiration: new Date(credentials.expiresAtMs),
+  },
+  SessionTokenSize: credentials.sessionToken.length,
+  SessionTokenUtilization: Math.min(
+    100,
+    Math.ceil((100 * credentials.sessionToken.length) / LIMITS.session_token_max_bytes),
+  ),
 });

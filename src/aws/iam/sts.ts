@@ -10,6 +10,7 @@ import {
   HOUR_SECONDS,
   MFA_DEVICE,
   refuseMfa,
+  TOKEN_SIZE,
   type StsParts,
 } from './assume-role.js';
 import type { AwsOperations } from '../endpoint/service.js';
@@ -46,7 +47,7 @@ export const STS_ACTIONS: QueryActions<StsParts> = {
   // `assumeRole` evaluates the trust policy
   AssumeRole: action(ASSUME_ROLE_FIELDS, { ...ASSUME_ROLE_ACCESS, isOpen: true }, assumeRole),
   GetSessionToken: action(
-    { DurationSeconds: integer({ min: 900, max: 129_600 }), ...MFA_DEVICE },
+    { DurationSeconds: integer({ min: 900, max: 129_600 }), ...MFA_DEVICE, ...TOKEN_SIZE },
     OPEN,
     (parts, params, { principal }) => {
       refuseMfa(params);
@@ -62,8 +63,9 @@ export const STS_ACTIONS: QueryActions<StsParts> = {
         principal,
         session: { of, policies: [], policyArns: [], tags: new Map() },
         durationSeconds: isRoot ? Math.min(DurationSeconds, HOUR_SECONDS) : DurationSeconds,
+        minimumTokenBytes: params.MinimumSessionTokenSize,
       });
-      return { Credentials: describeCredentials(credentials) };
+      return describeCredentials(credentials);
     },
   ),
   GetAccessKeyInfo: action(

@@ -13,13 +13,16 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { verifyChain, type ChainReport } from './audit-chain.js';
-import { type Entry, parseEntry, formatAuditLine } from '../../terminal/audit-line.js';
+import { parseEntry, formatAuditLine } from '../../terminal/audit-line.js';
 import { explainEntry, isDenied, isFailure, mentionsDenial } from '../../terminal/denials.js';
+import { listKeyNames, listResourceNames } from './key-names.js';
 import { OtherMachines } from './other-machines.js';
 
 const POLL_MS = 200;
 /** Spares parsing the lines that cannot be failures. */
 const ERROR_FIELD = /"(?:errorCode|code)":/;
+
+const EVENT_FIELDS = ['eventName', 'event', 'action', 'formerAction'];
 
 export function define(program: Command): void {
   const audit = program.add('audit', "the daemon's audit log");
@@ -30,7 +33,7 @@ export function define(program: Command): void {
     .option('--errors', 'only requests that failed, each with its message')
     .option('--denied', 'only denials, each with its reason and the statement that would allow it')
     .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
-    .option('--key <key>', 'only this key or alias: an ARN, an id, or a part of either')
+    .option('--key <key>', 'only this key: an alias, an ARN, an id, or a part of one')
     .handle(tailAudit);
   audit
     .add(
@@ -107,14 +110,20 @@ export interface TailOptions extends SharedOptions {
   readonly event?: string;
   /** part of a key's ARN, id or alias */
   readonly key?: string;
+  /** `key`, and the ARN of the key if that is an alias */
+  readonly keyNames?: readonly string[] | undefined;
 }
 
 /**
  * Prints the last lines of the audit log. It reads the files in the home, so it works without a
  * daemon.
  */
-async function tailAudit(options: TailOptions): Promise<number> {
-  const home = findHome(options.home);
+async function tailAudit(given: TailOptions): Promise<number> {
+  const home = findHome(given.home);
+  const options = {
+    ...given,
+    keyNames: given.key === undefined ? undefined : await listKeyNames(home, given.key),
+  };
   const { own, follower } = await readEnd(home, options);
   const others = new OtherMachines(home);
   const last = await addOthers(own, others, options);
@@ -165,30 +174,16 @@ async function addOthers(
 }
 
 /** Whether a line passes the filters. Seals are shown only if requested by event name. */
-function isWanted(line: string, { event, key, denied, errors }: TailOptions): boolean {
+function isWanted(line: string, { event, keyNames, denied, errors }: TailOptions): boolean {
   if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
-  if (key !== undefined && !line.includes(key)) return false;
+  const namesKey = (text: string): boolean => keyNames?.some((name) => text.includes(name)) ?? true;
+  if (!namesKey(line)) return false;
   if (denied && !(mentionsDenial(line) && isDenied(parseEntry(line) ?? {}))) return false;
   if (errors && !(ERROR_FIELD.test(line) && isFailure(parseEntry(line) ?? {}))) return false;
-  if (event === undefined && key === undefined) return true;
+  if (event === undefined && !keyNames) return true;
   const entry = parseEntry(line) ?? {};
-  if (event !== undefined && ![entry['eventName'], entry['event'], entry['action']].includes(event))
-    return false;
-  return key === undefined || listResourceNames(entry).some((name) => name.includes(key));
-}
-
-/** Lists the resources that an entry mentions. */
-function listResourceNames({
-  resources,
-  requestParameters,
-  resource,
-  target,
-  key,
-}: Entry): string[] {
-  const { keyId, targetKeyId, aliasName } = (requestParameters ?? {}) as Entry;
-  const listed = Array.isArray(resources) ? resources.map((one) => (one as Entry)['ARN']) : [];
-  const all: unknown[] = [...listed, keyId, targetKeyId, aliasName, resource, target, key];
-  return all.filter((name) => typeof name === 'string');
+  if (event !== undefined && !EVENT_FIELDS.some((name) => entry[name] === event)) return false;
+  return !keyNames || listResourceNames(entry).some(namesKey);
 }
 
 function show(line: string, { json, denied, errors }: TailOptions): void {

@@ -28,6 +28,7 @@ export function define(program: Command): void {
 
 async function checkHealth(): Promise<number> {
   const { aws, awsNotice } = (await callOperator(findHome(), 'Status')).endpoints;
+  // it still serves the HSMs' ports, and other containers in its network namespace
   if (awsNotice !== undefined) note(awsNotice);
-  return awsNotice === undefined && (await fetch(`${aws}/ping`)).ok ? EXIT.ok : EXIT.failed;
+  return (await fetch(`${aws}/ping`)).ok ? EXIT.ok : EXIT.failed;
 }

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
+import { anything, flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import { readReport } from '../runner/report-file.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
@@ -15,23 +15,34 @@ const reportRow = open({
 });
 const reportFile = open({
   version: oneOf(1),
+  // absent in a report of 0.6.0 or earlier
+  gaps: optional(anything),
   rows: list(reportRow, { max: 16 * LIMITS.drill_call_names_max }),
 });
 
+/** 0.6.0 struck none of these calls, and so its reports say nothing about them. */
+const NEWER_SITES = /(?:En|De)capsulate|^kms:(?:GenerateDataKey|Decrypt)$/;
+
 /**
  * Reads an earlier report.
- * @returns a test of whether the same failure at the same call had failed in it in the same way
+ * @returns a test of whether the same failure at the same call had failed in it in the same way,
+ * or could not be drilled by the release that wrote it
  * @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read
  */
 export function readDrillBaseline(
   path: string | undefined,
   { mustRecover }: DrillPlan = {},
 ): (row: DrillRow) => boolean {
-  const rows = path === undefined ? [] : readReport(path, reportFile, 'drill').rows;
+  if (path === undefined) return () => false;
+  const { rows, gaps } = readReport(path, reportFile, 'drill');
+  const isNewer = ({ failure, injected }: DrillRow): boolean =>
+    gaps === undefined &&
+    NEWER_SITES.test(injected?.call ?? '') &&
+    !rows.some((one) => one.failure === failure && one.injected?.call === injected?.call);
   const failed = rows.filter(
     ({ result, required }) => /^(?:failed|hung)$/.test(result) || required,
   );
-  return ({ failure, injected, result, run, recovery }) =>
+  const hadFailed = ({ failure, injected, result, run, recovery }: DrillRow): boolean =>
     failed.some(
       (one) =>
         one.failure === failure &&
@@ -40,4 +51,5 @@ export function readDrillBaseline(
         one.run?.code === run?.code &&
         !(mustRecover && one.recovery?.recovered && recovery?.recovered === false),
     );
+  return (row) => hadFailed(row) || isNewer(row);
 }

@@ -4,6 +4,7 @@ import { policy, trusting } from '../../support/aws/principals-fixture.js';
 import { query, type QueryParams } from '../../support/aws/query-client.js';
 import type { SigningOptions } from '../../support/aws/sigv4-signer.js';
 import { useCommands } from '../../support/daemon/everyday.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const { daemon, text } = useCommands();
 const AssumeRolePolicyDocument = trusting('arn:aws:iam::444455556666:root');
@@ -55,4 +56,20 @@ test("a role's key survives a restart, but does not pass to a new role of that n
   await iam('DeleteRole', { RoleName: 'app' });
   await iam('CreateRole', { RoleName: 'app', AssumeRolePolicyDocument });
   await expect(identify(key)).rejects.toThrow(/invalid/i);
+});
+
+test("a token that another role has left is a finding, but STS's keys need their own", async () => {
+  const readRole = async (RoleName: string) => {
+    await iam('CreateRole', { RoleName, AssumeRolePolicyDocument });
+    return JSON.parse(await text(`env --json --as role/${RoleName}`));
+  };
+  const [{ AWS_SESSION_TOKEN: sessionToken }] = [await readRole('first'), await readRole('second')];
+  await startCheck(daemon.home);
+  expect(await identify({ ...(await readKey('role/second')), sessionToken })).toContain('/second/');
+  expect((await readCheck(daemon.home)).findings).toMatchObject([{ rule: 'session-token' }]);
+  const session = await query(await findUrl(), 'sts', 'GetSessionToken', {});
+  const [accessKeyId, secretAccessKey] = ['AccessKeyId', 'SecretAccessKey'].map((name) =>
+    session.one(name),
+  );
+  await expect(identify({ accessKeyId, secretAccessKey, sessionToken })).rejects.toThrow(/invalid/);
 });

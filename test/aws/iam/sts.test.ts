@@ -194,6 +194,25 @@ describe('GetSessionToken', () => {
   });
 });
 
+test.for([0, 301, 700, 4_096])('a token has the MinimumSessionTokenSize of %i', async (size) => {
+  await role(trusting(ALICE.arn));
+  for (const [action, params] of [
+    ['AssumeRole', assume],
+    ['GetSessionToken', {}],
+  ] as const) {
+    const answer = await fixture.call(action, { ...params, MinimumSessionTokenSize: size }, ALICE);
+    const { AccessKeyId, SessionToken } = answer.Credentials;
+    expect(answer.SessionTokenSize).toBe(SessionToken.length);
+    expect(SessionToken.length).toBeGreaterThanOrEqual(size);
+    expect(SessionToken.length).toBeLessThanOrEqual(4_096);
+    expect(answer.SessionTokenUtilization === 100).toBe(size === 4_096);
+    expect(fixture.sessions.find(AccessKeyId, SessionToken)).toBeDefined();
+    expect(
+      await fixture.refused(action, { ...params, MinimumSessionTokenSize: 4_097 }, ALICE),
+    ).toMatch(/^Validation/);
+  }
+});
+
 test('the account root may assume roles when any credentials are accepted', async () => {
   await using open = await PrincipalsFixture.open({ rootMayAssume: true });
   const AssumeRolePolicyDocument = trusting(ACCOUNT);

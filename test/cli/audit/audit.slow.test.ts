@@ -76,6 +76,34 @@ describe('audit tail', () => {
     expect((await tail('-n', '0')).code).toBe(252);
   });
 
+  test('an alias stands for its key, also without a daemon', async () => {
+    const { kms } = await daemon.client();
+    const { KeyId: other = '' } = await kms.createKey();
+    await kms.createAlias({ AliasName: 'alias/release', TargetKeyId: other });
+    await kms.disableKey({ KeyId: other });
+    const filter = ['--event', 'DisableKey', '--key'];
+    await eventually(
+      async () => (await tail(...filter, other)).stdout.length || undefined,
+      'written',
+    );
+    for (const { root } of [daemon.home, copyOfLog().home]) {
+      for (const alias of ['release', 'alias/release']) {
+        const { stdout } = await quickKeyspan(['audit', 'tail', ...filter, alias], { home: root });
+        expect(stdout.toString()).toContain(other);
+      }
+    }
+  });
+
+  test("an HSM's start is also found by the name that 0.6.0 gave it", async () => {
+    const [{ id }] = await daemon.hsms();
+    await quickKeyspan(['hsm', 'start', id], { home: daemon.home.root });
+    await eventually(
+      async () => (await tail('--event', 'hsm run')).stdout.length || undefined,
+      'found',
+    );
+    expect((await tail('--event', 'hsm run')).stdout.toString()).toContain('hsm start');
+  });
+
   test('reads only the end of the log', async () => {
     const { home, path } = copyOfLog();
     appendFileSync(path, login('last'));

@@ -1,0 +1,25 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { readDrillBaseline } from '../../../src/verdicts/drill/baseline.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const row = (call: string, result: string) => ({
+  failure: 'kms-throttles',
+  injected: { call },
+  result,
+});
+
+test("0.6.0's baseline accepts only the failures at calls which that release did not strike", () => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const calls = ['kms:GenerateDataKey', 'kms:Encapsulate', 'kms:Decrypt', 'kms:Sign'];
+  const listAccepted = (fields: object): string[] => {
+    writeFileSync(
+      path,
+      JSON.stringify({ version: 1, rows: [row('kms:Decrypt', 'passed')], ...fields }),
+    );
+    return calls.filter((call) => readDrillBaseline(path)(row(call, 'failed')));
+  };
+  expect(listAccepted({})).toEqual(['kms:GenerateDataKey', 'kms:Encapsulate']);
+  expect(listAccepted({ gaps: [] })).toEqual([]);
+});
