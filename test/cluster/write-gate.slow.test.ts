@@ -150,3 +150,16 @@ test('acknowledged writes are in the backup', async () => {
     expect.soft(await readBackup(HSM1)).toEqual(expect.arrayContaining(names));
   });
 });
+
+test('the daemon stops although a change is waiting for a backup that hangs', async () => {
+  cluster = (await account.create({ HsmType: HSM1 })).ClusterId ?? '';
+  await account.createHsm(cluster);
+  await account.initialize(cluster);
+  await account.activate(cluster, password);
+  await inject('backup.written', { do: 'drop' });
+  const changing = changeType(HSM2).catch(() => undefined);
+  await faultsFired();
+  expect(await account.daemon.down()).toBe(0);
+  expect(account.daemon.log()).not.toContain('made no progress');
+  await changing;
+});

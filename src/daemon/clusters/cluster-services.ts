@@ -110,6 +110,8 @@ export async function openClusterServices(
   );
   const present = (): readonly RunningCluster[] => control.present();
   const requests = new BackupRequests({ backups, ...time, timeScale, clusters: present });
+  // first, because the control plane waits for changes that may be waiting for a backup
+  cleanup.defer(() => jobs[Symbol.asyncDispose]());
   return { block, clusters, control, networks, backups: requests, jobs };
 }
 

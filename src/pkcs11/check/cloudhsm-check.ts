@@ -140,10 +140,10 @@ export class CloudHsmCheck {
   }
 
   #add(breach: Breach, finished: FinishedCall, test: string | undefined): void {
-    const { rule, kind, subject, outcome = 'refused' } = describeBreach(breach);
+    const { subject, outcome = 'refused' } = describeBreach(breach);
     this.#findings.add({ subject, outcome }, () => {
       const { application } = finished;
-      const { reason, advice } = describeBreach(
+      const { rule, kind, reason, advice } = describeBreach(
         fitAdvice(breach, {
           isFips: this.#target === 'cloudhsm-fips',
           isSoftHsm: findAnsweringProfile(application) === 'softhsm',
