@@ -110,7 +110,7 @@ const waitForBackups = (wanted: number) =>
   }, 'the automatic backup is taken');
 
 beforeAll(async () => {
-  account = await CloudHsmAccount.open({ settings: { allowHsm1: true } });
+  account = await CloudHsmAccount.open({ settings: { allowHsm1: true, clustersPerRegion: 5 } });
   cluster = (await account.create({ HsmType: HSM1 })).ClusterId ?? '';
   await account.createHsm(cluster);
   await account.initialize(cluster);
