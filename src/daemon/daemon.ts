@@ -15,7 +15,7 @@ import type { DaemonContext, DaemonState } from './context.js';
 import { CallFaults } from '../faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import { readAwsPartition } from './home/installation.js';
-import type { OpenedHome } from './open-home.js';
+import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../recorder/running-tests.js';
 import { PermissionLog } from '../recorder/permission-log.js';
@@ -83,7 +83,11 @@ export async function startDaemon(
         log.warn(text);
         tellOwner?.(text);
       },
-      warnings: [...warnOfMisspelledVariables(), ...config.warnings],
+      warnings: [
+        ...warnOfMisspelledVariables(),
+        ...config.warnings,
+        ...(store.isShared ? [] : warnOfMachineVariables(config)),
+      ],
       leniencies,
       faults: new CallFaults({
         events,

@@ -6,6 +6,7 @@ import { removeHome } from '../home/home-contents.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from '../core/tasks/cleanup.js';
+import { nameVariable } from '../settings/settings.js';
 import { invalidAccount, type DaemonConfig } from './config.js';
 import type { Seed } from '../seeds/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
@@ -113,9 +114,17 @@ async function openRecords(
     return await openByInvitation(config, config.join, home);
   }
   const store = await openHomeStore(config, home);
-  const given = MACHINE_SETTINGS.find((name) => config[name] !== undefined);
+  const given = MACHINE_SETTINGS.find(
+    (name) => config[name] !== undefined && !config.fromVariables.includes(name),
+  );
   if (store.isShared || given === undefined) return store;
   throw new KeyspanError('KeyspanConfig', `--${given} is for several machines, and needs --store.`);
 }
 
 const MACHINE_SETTINGS = ['advertise', 'shared', 'zone', 'machine'] as const;
+
+/** For a home without etcd. A script may have set these variables for another home. */
+export const warnOfMachineVariables = ({ fromVariables }: DaemonConfig): string[] =>
+  MACHINE_SETTINGS.filter((name) => fromVariables.includes(name)).map(
+    (name) => `Warning: the variable ${nameVariable(name)} needs --store. It is ignored.`,
+  );

@@ -19,6 +19,7 @@ import { resolvePathVariables } from '../settings/variables.js';
 import { DaemonFile } from './daemon-file.js';
 import type { TokenOption } from './softhsm/token-option.js';
 import { note } from '../terminal/output.js';
+import { warnOnce } from '../terminal/warn-once.js';
 
 /** The file descriptor on which the daemon reports whether it started. */
 const READY_FD = 3;
@@ -177,7 +178,7 @@ export function parseReady(line: string): StatusDocument {
     warnings?: readonly string[];
     failed?: { code?: unknown; message?: unknown };
   };
-  for (const warning of said.warnings ?? []) note(warning);
+  for (const warning of said.warnings ?? []) warnOnce(warning);
   if (said.ready) return said.ready;
   const { code, message } = said.failed ?? {};
   throw new KeyspanError(

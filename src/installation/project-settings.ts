@@ -9,6 +9,7 @@ import { FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { readSettingVariables } from '../settings/variables.js';
 import { DaemonFile } from './daemon-file.js';
 import { note } from '../terminal/output.js';
+import { warnOnce } from '../terminal/warn-once.js';
 
 const PROJECT_FILE = 'keyspan.config.yaml';
 const STRAY_FILES = [
@@ -70,7 +71,8 @@ export const listGivenFlags = (options: DaemonOptions): typeof FLAGS =>
 /** The options that the variables give, unless a flag overrides them. */
 export function readVariableOptions(options: DaemonOptions): DaemonOptions {
   const flags = listGivenFlags(options).map(({ name, option }) => [name, options[option]]);
-  const { values } = readSettingVariables(Object.fromEntries(flags) as object);
+  const { values, warnings } = readSettingVariables(Object.fromEntries(flags) as object);
+  warnings.forEach(warnOnce);
   const given = FLAGS.filter(({ name, help }) => help !== undefined && name in values);
   return Object.fromEntries(given.map(({ name, option }) => [option, values[name]]));
 }

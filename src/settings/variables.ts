@@ -1,5 +1,6 @@
 // The settings that environment variables give.
-import { existsSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { statSync, type Stats } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { isAccount, isRegion } from '../core/arn.js';
@@ -34,13 +35,34 @@ const GUARDS: readonly SettingName[] = [
 const ACCESS: readonly SettingName[] = ['auth', 'bind', 'keyStoreAddresses', 'trustServiceHeader'];
 
 type Objection = (value: string, all: SettingValues) => string | false;
+const findFile = (path: string): Stats | undefined => tryOr(() => statSync(path), undefined);
+const needsFile: Objection = (path) => (findFile(path)?.isDirectory() ?? true) && 'names no file';
+const needsPersistence: Objection = (_, { ephemeral }) =>
+  ephemeral === true && 'does not apply to a temporary installation';
+/** getent's exit code for a name that it does not know */
+const NO_SUCH_KEY = 2;
+
 /** Why a value of the right type cannot be used even so. */
 const OBJECTIONS: Partial<Record<SettingName, Objection>> = {
-  seed: (path) => !existsSync(path) && 'names no file',
+  seed: needsFile,
+  xksCertificate: needsFile,
+  xksPrivateKey: needsFile,
+  keyStoreCa: needsFile,
+  keyStoreCertificate: needsFile,
+  keyStorePrivateKey: needsFile,
+  reports: (path) => findFile(path)?.isDirectory() === false && 'names no folder',
   module: (path) => isOwnModule(path) && "names Keyspan's own module, which needs no watching",
   account: (id, { seed }) => !isAccount(id) && seed === undefined && 'must be 12 digits',
   bind: (host) => isIP(host) === 0 && !/^[\w.-]+$/.test(host) && 'must be a name or an address',
-  store: (_, { ephemeral }) => ephemeral === true && 'does not apply to a temporary installation',
+  pkcs11Group: (name) =>
+    !/^\d+$/.test(name) &&
+    spawnSync('getent', ['group', name]).status === NO_SUCH_KEY &&
+    'names no group',
+  store: needsPersistence,
+  advertise: needsPersistence,
+  shared: needsPersistence,
+  zone: needsPersistence,
+  machine: needsPersistence,
 };
 
 /**

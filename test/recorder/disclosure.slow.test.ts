@@ -16,13 +16,24 @@ const ROLE = 'arn:aws:iam::123456789012:role/vendor';
 const Plaintext = Buffer.from(MARK);
 const EncryptionContext = { tenant: `${MARK}-given`, 'a"b': `"${MARK}` };
 const KEYS = `kms:EncryptionContext:tenant kms:EncryptionContext:a"b sts:ExternalId aws:UserAgent
-  sts:SourceIdentity sts:RoleSessionName aws:RequestTag/a aws:PrincipalTag/a s3:prefix kms:ViaService
-  aws:Referer s3:ExistingObjectTag/a s3:RequestObjectTag/a`.split(/\s+/);
+  sts:SourceIdentity sts:RoleSessionName aws:RequestTag/a aws:PrincipalTag/a s3:prefix
+  kms:ViaService aws:Referer s3:ExistingObjectTag/a s3:RequestObjectTag/a`.split(/\s+/);
 const requiring = (operator: string) => ({
   Condition: { [operator]: Object.fromEntries(KEYS.map((key) => [key, MARK])) },
 });
 const ALMOST = allow('*', requiring('StringEquals'));
 const DENY = allow('*', { Effect: 'Deny', ...requiring('StringNotEquals') });
+
+/** Each of these values breaks an uncertain rule. */
+const SUSPECT = allow('*', {
+  Principal: '*',
+  Condition: {
+    StringEquals: {
+      'sts:ExternalId': [`${MARK}-\${Stage}`, `arn:aws-cn:s3:::${MARK}`],
+      'kms:ViaService': `${MARK}.amazonaws.com.cn`,
+    },
+  },
+});
 
 let daemon: DaemonFixture;
 let config: { endpoint: string; region: string; credentials: object; forcePathStyle: true };
@@ -71,7 +82,8 @@ async function sendMarkedRequests(role: string): Promise<void> {
   await Promise.allSettled([
     kms.encrypt({ KeyId, Plaintext, EncryptionContext }),
     kms.generateDataKey({ KeyId, KeySpec: 'AES_256', EncryptionContext, GrantTokens: [MARK] }),
-    kms.createKey({ Description: MARK, Policy }),
+    kms.createKey({ Description: MARK, Policy, BypassPolicyLockoutSafetyCheck: true }),
+    kms.createKey({ Policy: JSON.stringify(toPolicy([allow('*', { Principal: '*' }), SUSPECT])) }),
     kms.createKey().then(({ KeyMetadata: { Arn } }) =>
       kms.createGrant({
         KeyId: Arn,
@@ -103,6 +115,9 @@ test('a record names conditions, and has none of the values of requests and poli
   const reasons = record.denials.map(({ reason }) => reason).join();
   for (const name of ['sts:ExternalId', 'kms:EncryptionContext:tenant', 'explicitly denies'])
     expect(reasons).toContain(name);
+  expect(record.requests.notes.map(({ rule }) => rule)).toEqual(
+    expect.arrayContaining(['unknown-variable', 'condition-partition', 'via-service-suffix']),
+  );
   const everything =
     JSON.stringify(await callOperator(daemon.home, 'OwnRecordSummary')) + readFiles();
   expect(everything.match(new RegExp(`.{0,80}${MARK}`))?.[0]).toBeUndefined();

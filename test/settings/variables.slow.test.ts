@@ -37,6 +37,13 @@ test(
       await run('down', {}, second);
     });
 
+    await step('the variables of several machines need a store', async () => {
+      for (const line of ['restart', 'run -- true']) {
+        const ignored = { code: 0, stderr: expect.stringMatching(/KEYSPAN_ZONE .* ignored/) };
+        expect(await run(line, { KEYSPAN_ZONE: 'a', KEYSPAN_SHARED: '1' })).toMatchObject(ignored);
+      }
+    });
+
     await step('a running installation gets the seed, and cannot get FIPS mode', async () => {
       await run('up --detach', { KEYSPAN_SEED: first.writeSeed({ keys: [{ aliases: ['a'] }] }) });
       expect((await run('key show a', {})).code).toBe(0);

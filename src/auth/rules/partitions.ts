@@ -25,10 +25,17 @@ export function checkConditions(request: RuledRequest, document: PolicyDocument)
   noteUnknownVariables(request, document);
   for (const { name, key, values } of document.statements.flatMap(({ conditions }) => conditions)) {
     for (const value of values) {
-      const subject = `a policy compares ${name} with ${value}`;
-      if (isForeignArn(value)) noteBreach(call, { rule: 'condition-partition', subject });
+      // a value may be a secret, and findings are public
+      const comparing = (what: string): string => `a policy compares ${name} with ${what}`;
+      if (isForeignArn(value)) {
+        const subject = comparing(`an ARN that begins with ${value.split(':', 2).join(':')}:`);
+        noteBreach(call, { rule: 'condition-partition', subject });
+      }
       if (key === 'kms:viaservice' && value.endsWith('.amazonaws.com.cn')) {
-        noteBreach(call, { rule: 'via-service-suffix', subject });
+        noteBreach(call, {
+          rule: 'via-service-suffix',
+          subject: comparing('a name that ends in .com.cn'),
+        });
       }
     }
   }

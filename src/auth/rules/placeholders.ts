@@ -28,8 +28,16 @@ export function checkPlaceholders(
 export function noteUnknownVariables({ call }: RuledRequest, { statements }: PolicyDocument): void {
   for (const { resources, conditions } of statements) {
     const arns = resources.texts.filter((arn) => !hasEarlyPlaceholder(arn));
-    const texts = [...arns, ...conditions.flatMap(({ name, values }) => [name, ...values])];
-    for (const text of texts.filter((one) => removeVariables(one).includes('${'))) {
+    const findUnknown = (text: string): string | undefined =>
+      /\$\{[^}]*\}?/.exec(removeVariables(text))?.[0];
+    // the rest of a condition's value may be a secret, and findings are public
+    const inValues = conditions.flatMap(({ name, values }) =>
+      values
+        .flatMap((value) => findUnknown(value) ?? [])
+        .map((found) => `${found.endsWith('}') ? found : '${'} in a value of ${name}`),
+    );
+    const inNames = [...arns, ...conditions.map(({ name }) => name)].filter(findUnknown);
+    for (const text of [...inNames, ...inValues]) {
       const subject = `a policy has ${text}, whose placeholder is no policy variable`;
       noteBreach(call, { rule: 'unknown-variable', subject });
     }

@@ -8,6 +8,7 @@ import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/o
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
 import { describeStart, readLastStart, type LastStart } from '../../settings/last-start.js';
+import { ALL_SETTINGS } from '../../settings/settings.js';
 import type { Command } from '../command.js';
 import {
   openSeed,
@@ -158,6 +159,8 @@ async function startAsBefore(
 ): Promise<void> {
   using settings = new DaemonFile(home.config);
   writeFileSync(settings.path, JSON.stringify(file));
+  // a new variable may be what has stopped the start
+  for (const { variable = '', secret } of ALL_SETTINGS) if (!secret) delete process.env[variable];
   Object.assign(process.env, variables);
   const args = ['--settings', settings.path];
   const { child, ready } = startDaemon(home, kept, { detached: true, args });

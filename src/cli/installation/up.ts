@@ -39,6 +39,7 @@ import {
   describeIgnoredSettings,
   describeIgnoredVariables,
 } from './ignored-options.js';
+import { warnOnce } from '../../terminal/warn-once.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 
 const LOG_LINES = 20;
@@ -86,7 +87,8 @@ export async function up(flags: UpOptions): Promise<number> {
     if (running) {
       requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);
-      for (const warning of await describeIgnoredSettings(home, options, running)) note(warning);
+      for (const warning of await describeIgnoredSettings(home, options, running))
+        warnOnce(warning);
       announce(home, await addTokens(tokens, home, running), { ...options, already: true });
       return EXIT.ok;
     }

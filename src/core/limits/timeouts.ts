@@ -32,6 +32,7 @@ export const SCALED_LIMITS = [
   'key_store_connect_timeout_ms',
   'leftover_wait_ms',
   'leftover_stop_ms',
+  'leftover_filter_ms',
   'operator_timeout_ms',
   'p11_examination_timeout_ms',
   'p11_module_timeout_ms',

@@ -7,4 +7,6 @@ export const WORK_LIMITS = {
   leftover_wait_ms: 2_000,
   /** how long they get after SIGTERM */
   leftover_stop_ms: 5_000,
+  /** how long a filter of the command's output gets while it goes on reading */
+  leftover_filter_ms: 60_000,
 } as const;

@@ -62,6 +62,21 @@ export async function waitForProcesses(
   }
 }
 
+/** Waits longer for as long as a filter reads on, because a slow one may have a full pipe. */
+async function waitForStop(mark: string, leader?: number): Promise<boolean> {
+  const measure = (): string =>
+    [...findProcesses(mark, leader).keys()]
+      .filter(isFilter)
+      .map((pid) => /rchar.*/.exec(read(String(pid), 'io')))
+      .join();
+  for (const deadline = deadlineIn(LIMITS.leftover_filter_ms); ;) {
+    const before = measure();
+    if ((await waitForProcesses(mark, LIMITS.leftover_stop_ms, leader)).length === 0) return true;
+    const after = measure();
+    if (after === '' || after === before || hasPassed(deadline)) return false;
+  }
+}
+
 /** Asks the processes to end, the filters last, and kills those that do not. */
 export async function endProcesses(mark: string): Promise<void> {
   const asked = new Set<number>();
@@ -73,7 +88,7 @@ export async function endProcesses(mark: string): Promise<void> {
       if (signal(pid, 'SIGTERM')) signal(pid, 'SIGCONT');
     }
     const isNeeded = isSpared === isFilter || pids.length > 0;
-    if (isNeeded && (await waitForProcesses(mark, LIMITS.leftover_stop_ms)).length === 0) return;
+    if (isNeeded && (await waitForStop(mark))) return;
   }
   await killProcesses(mark);
 }
@@ -83,7 +98,7 @@ export async function drainFilters(mark: string, leader?: number): Promise<void>
   const pids = [...findProcesses(mark, leader).keys()];
   if (!pids.some(isFilter)) return;
   for (const pid of pids) if (!isFilter(pid)) signal(pid, 'SIGKILL');
-  await waitForProcesses(mark, LIMITS.leftover_stop_ms, leader);
+  await waitForStop(mark, leader);
 }
 
 /**

@@ -43,3 +43,15 @@ test('a server that ignores the request is killed', async () => {
   await endProcesses(mark);
   expect(await waitForProcesses(mark, 0)).toEqual([]);
 });
+
+test('a slow filter may finish while it goes on reading', async () => {
+  Object.assign(LIMITS, { leftover_stop_ms: 500 });
+  const [mark, cwd] = [randomUUID(), temporaryDirectory()];
+  const script = 'exec > >(while read line; do sleep 0.02; echo $line; done > log); seq 75';
+  await once(
+    spawn('bash', ['-c', script], { cwd, env: { ...process.env, mark }, stdio: 'ignore' }),
+    'exit',
+  );
+  await endProcesses(mark);
+  expect(readFileSync(join(cwd, 'log'), 'utf8')).toMatch(/\n75\n$/);
+});
