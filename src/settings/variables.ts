@@ -106,7 +106,7 @@ export function readSettingVariables(
   return { values: { ...(region && { region }), ...values }, warnings };
 }
 
-const ZONE = 'KEYSPAN_ZONE';
+const ZONE = ALL_SETTINGS.find(({ name }) => name === 'zone')?.variable ?? '';
 /** As with `--zone`, a zone's full name also gives the region. */
 const findRegion = (zone = ''): string | false => isRegion(zone.slice(0, -1)) && zone.slice(0, -1);
 
