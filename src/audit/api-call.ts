@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Attempt, RuleBreach } from '../core/call.js';
+import type { Attempt, RuleBreach, UsedKeyStore } from '../core/call.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
@@ -79,6 +79,7 @@ export interface ApiCallEvent {
   readonly breaches?: readonly RuleBreach[] | undefined;
   /** the enclave for which the response is encrypted */
   readonly recipient?: Fields | undefined;
+  readonly keyStore?: UsedKeyStore | undefined;
   /** the HSM that served the request */
   readonly hsm?: string | undefined;
   /** the HSM whose ENI received the request */
@@ -266,6 +267,8 @@ function formatAdditionalData(event: ApiCallEvent): string {
     denial: event.denial,
     awsWouldRefuse: event.breaches && listCertainBreaches(event.breaches),
     recipient: event.recipient,
+    customKeyStoreId: event.keyStore?.customKeyStoreId,
+    xksKeyId: event.keyStore?.xksKeyId,
     keyMaterialId: answer?.['KeyMaterialId'],
     // both or neither
     sourceKeyMaterialId: to && from,

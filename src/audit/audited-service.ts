@@ -204,6 +204,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       resource: request?.resource,
       key: request?.key,
       recipient: request?.recipient,
+      keyStore: call.keyStore,
       code: code && (steps.nameError?.(code) ?? code),
       message: isKeyspanError(error) ? error.message : undefined,
       reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,

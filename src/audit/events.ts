@@ -104,6 +104,7 @@ export interface OperatorEvent {
 export interface KeyStoreFailureEvent {
   /** the key store's id */
   readonly target: string;
+  readonly reason?: string | undefined;
   readonly name: string;
   /** its ConnectionErrorCode */
   readonly code: string;

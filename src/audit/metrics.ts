@@ -58,6 +58,27 @@ const METRICS = {
     type: 'counter',
     help: 'Automatic rotations and deletions of KMS keys.',
   },
+  keyspan_xks_proxy_latency_seconds: {
+    type: 'histogram',
+    help: "Time that a key store's XKS proxy took to answer, by operation.",
+  },
+  keyspan_xks_proxy_errors_total: {
+    type: 'counter',
+    help: 'Failed requests to an XKS proxy, by operation and error, and whether a retry may help.',
+  },
+  keyspan_xks_key_managers: { type: 'gauge', help: "An XKS proxy's key managers, by state." },
+  keyspan_xks_certificate_days_to_expire: {
+    type: 'gauge',
+    help: "Days until an XKS proxy's certificate expires.",
+  },
+  keyspan_xks_credential_age_days: {
+    type: 'gauge',
+    help: 'Days since a key store got its credential for the XKS proxy.',
+  },
+  keyspan_key_store_throttles_total: {
+    type: 'counter',
+    help: 'Cryptographic requests for a custom key store that KMS has throttled.',
+  },
   keyspan_operator_actions_total: { type: 'counter', help: 'Operator actions by result.' },
   keyspan_daemon_steps_total: { type: 'counter', help: 'Starts and stops of the daemon.' },
   keyspan_machine_leader: { type: 'gauge', help: '1 if this machine is the leader, else 0.' },

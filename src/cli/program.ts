@@ -52,6 +52,10 @@ export async function runProgram(args: readonly string[]): Promise<number> {
       return EXIT.usage;
     }
     errorStyle.home = current.optsWithGlobals<{ home?: string }>().home;
+    if (error instanceof Error && error.message.includes('external key')) {
+      const { explainProxyError } = await import('./key-stores/proxy-hint.js');
+      await explainProxyError(error, errorStyle.home);
+    }
     printError(error);
     return getExitCode(error);
   }

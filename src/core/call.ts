@@ -38,6 +38,12 @@ export interface RuleBreach {
 /** Stands for the action in a breach by a seed, whose policy stands for the caller. */
 export const SEED_ACTION = 'seed';
 
+/** With CloudTrail's names. */
+export interface UsedKeyStore {
+  readonly customKeyStoreId: string;
+  readonly xksKeyId: string | undefined;
+}
+
 /** The context of one request while the daemon handles it. */
 export interface Call {
   /** appears in logs, audit lines and errors */
@@ -47,6 +53,10 @@ export interface Call {
   readonly entry?: HsmId | undefined;
   /** set by KMS for callers' requests; absent for its background work */
   purpose?: CallPurpose;
+  /** the operator's addition to a request that creates or updates an external key store */
+  readonly proxyCa?: string | undefined;
+  /** set by KMS for cryptography with a key in a custom key store */
+  keyStore?: UsedKeyStore;
   /** the HSM that served the request; set by the vault */
   servedBy?: HsmId;
   /** the HSM that last refused or failed it; set by a cluster session */

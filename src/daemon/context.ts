@@ -14,6 +14,7 @@ import type { Store } from '../store/store.js';
 import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { CallFaults } from '../faults/call-faults.js';
+import type { ProxyMonitors } from './kms/proxy-monitors.js';
 import type { OperatorClock } from './operator-clock.js';
 import type { RunningTests } from '../recorder/running-tests.js';
 import type { PermissionLog } from '../recorder/permission-log.js';
@@ -50,6 +51,7 @@ export interface DaemonContext extends SimulatedTime {
   readonly clock: OperatorClock;
   readonly events: Events;
   readonly tests: RunningTests;
+  readonly proxies: ProxyMonitors;
   /** those that all callers have used, for `keyspan report` */
   readonly permissions: PermissionLog;
   /** writes a line to the log, and to the terminal or container that the daemon runs in */

@@ -1,5 +1,5 @@
 import { pickSimulatedTime } from '../core/clock.js';
-import { Events, type CallWatcher } from '../audit/events.js';
+import { Events } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/logs/log.js';
@@ -16,6 +16,7 @@ import { CallFaults } from '../faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import { readAwsPartition } from './home/installation.js';
 import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
+import { ProxyMonitors } from './kms/proxy-monitors.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../recorder/running-tests.js';
 import { PermissionLog } from '../recorder/permission-log.js';
@@ -30,11 +31,21 @@ export interface Daemon {
 }
 
 /** Counts the requests that AWS would refuse, for the closing line. */
-const countRequestBreaches = (leniencies: Leniencies): CallWatcher => ({
-  noteRequest: ({ breaches }) => {
-    if (breaches?.some(({ isUncertain }) => !isUncertain)) leniencies.requests += 1;
-  },
-});
+function countLeniencies(events: Events): Leniencies {
+  const leniencies = { requests: 0, calls: 0 };
+  events.watchCalls({
+    noteRequest: ({ breaches }) => {
+      if (breaches?.some(({ isUncertain }) => !isUncertain)) leniencies.requests += 1;
+    },
+  });
+  return leniencies;
+}
+
+const listWarnings = (config: DaemonConfig, isShared: boolean): string[] => [
+  ...warnOfMisspelledVariables(),
+  ...config.warnings,
+  ...(isShared ? [] : warnOfMachineVariables(config)),
+];
 
 /**
  * Starts the daemon and returns once it is serving requests.
@@ -64,8 +75,7 @@ export async function startDaemon(
     const events = new Events(audit, clock);
     const tests = new RunningTests();
     events.watchFailures((record) => tests.noteRefusal(record));
-    const leniencies = config.closingLine ? { requests: 0, calls: 0 } : undefined;
-    if (leniencies) events.watchCalls(countRequestBreaches(leniencies));
+    const leniencies = config.closingLine ? countLeniencies(events) : undefined;
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
@@ -78,16 +88,13 @@ export async function startDaemon(
       ...pickSimulatedTime(clock),
       events,
       tests,
+      proxies: new ProxyMonitors(events, log),
       permissions: new PermissionLog(),
       announce: (text) => {
         log.warn(text);
         tellOwner?.(text);
       },
-      warnings: [
-        ...warnOfMisspelledVariables(),
-        ...config.warnings,
-        ...(store.isShared ? [] : warnOfMachineVariables(config)),
-      ],
+      warnings: listWarnings(config, store.isShared),
       leniencies,
       faults: new CallFaults({
         events,

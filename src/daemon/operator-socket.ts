@@ -91,10 +91,11 @@ const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof typeof MACHINE_ACTIO
 
 /** The actions that concern this process, not the installation. */
 export const daemonHandlers = (
-  { config, events, ending, leniencies }: DaemonContext,
+  { config, events, ending, leniencies, proxies }: DaemonContext,
   status: OperatorParts['status'],
 ) =>
   ({
+    ...proxies.handlers(),
     Status: status,
     StartSettings: async () => config.startedWith,
     AuditHead: async () => {

@@ -107,7 +107,7 @@ export async function startServices(
     (await import('../console/views/views.js')).createViews({
       ...parts,
       cloudHsm: createCloudHsmService(parts),
-      listKeyStores: () => summarizeKeyStores(served.kms, hsms, context.steady()),
+      listKeyStores: () => summarizeKeyStores(served.kms, hsms, context),
     });
   if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
   // first, while the watcher can still read what programs have sent

@@ -37,7 +37,7 @@ export async function collectStatus(
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
-  const keyStores = kms ? summarizeKeyStores(kms, hsms, nowMs) : [];
+  const keyStores = kms ? summarizeKeyStores(kms, hsms, context) : [];
   const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,
@@ -97,13 +97,21 @@ async function clusterStatus(
 export function summarizeKeyStores(
   kms: KeyStoreSource,
   hsms: Pick<ServedClusters, 'control'>,
-  nowMs: number,
+  { steady, proxies }: Pick<DaemonContext, 'steady' | 'proxies'>,
 ): KeyStoreSummary[] {
+  const nowMs = steady();
   const present = new Set<string>(hsms.control.present().map(({ record }) => record.id));
   return kms.listKeyStores().map((store) => {
     const { id, name, account, region, failure: error, place } = store;
     const summary = { id, name, account, region, state: connectionState(store, nowMs), error };
-    if (place.type !== 'AWS_CLOUDHSM') return { ...summary, proxy: place.endpoint + place.path };
+    if (place.type !== 'AWS_CLOUDHSM') {
+      const hasHealth = summary.state === 'CONNECTED' || summary.state === 'FAILED';
+      return {
+        ...summary,
+        proxy: place.endpoint + place.path,
+        health: hasHealth ? proxies.getHealth(id) : undefined,
+      };
+    }
     const { cluster } = place;
     return { ...summary, cluster, ...(!present.has(cluster) && { clusterDeleted: true }) };
   });

@@ -41,11 +41,19 @@ export function keyHandlers(parts: KeyParts) {
     PrincipalShow: async ({ name, account = parts.account }) => ({
       arn: requirePrincipal({ callers: parts.callers, account }, name).principal.arn,
     }),
-    KmsCall: async ({ action, params, as, accessKey, isDirect, region = parts.region }) => {
+    KmsCall: async ({
+      action,
+      params,
+      as,
+      accessKey,
+      isDirect,
+      proxyCa,
+      region = parts.region,
+    }) => {
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
-      const call = { requestId: newRequestId(), deadline };
+      const call = { requestId: newRequestId(), deadline, proxyCa };
       const caller = { principal, region, origin: isDirect ? DIRECT_ORIGIN : ORIGIN };
       return await kms.perform(action, params, 'json', caller, call, ENDPOINT_LABEL);
     },

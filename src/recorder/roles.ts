@@ -47,7 +47,10 @@ export class Roles {
 
   constructor(parts: RoleParts) {
     this.#parts = parts;
-    if (parts.isEphemeral) parts.events.watchFailures((record) => this.#noteFailure(record));
+    parts.events.watchFailures((record) => {
+      // a command's hint has the reason of a proxy's failure, in any installation
+      if (parts.isEphemeral || record.includes('external key')) this.#noteFailure(record);
+    });
   }
 
   handlers() {

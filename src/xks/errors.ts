@@ -41,3 +41,22 @@ export function readXksError(value: unknown): XksErrorResponse | undefined {
   if (!response || !isErrorName(response.errorName)) return undefined;
   return { errorName: response.errorName, errorMessage: response.errorMessage };
 }
+
+/** Says how an error response departs from the specification, if it does. */
+export function findErrorFault(status: number, value: unknown): string | undefined {
+  const { errorName } = (value ?? {}) as { errorName?: unknown };
+  const response = `a response with status ${status}`;
+  if (typeof errorName !== 'string') return `${response} has no JSON with an errorName`;
+  if (!isErrorName(errorName))
+    return `${response} has the unknown errorName ${errorName.slice(0, 64)}`;
+  if (!readXksError(value)) {
+    return (
+      `the errorMessage of ${errorName} is not at most ` +
+      `${XKS_BOUNDS.message_chars} printable ASCII characters`
+    );
+  }
+  const expected = XKS_ERRORS[errorName];
+  return status === expected
+    ? undefined
+    : `${errorName} has the status ${status} instead of ${expected}`;
+}

@@ -11,17 +11,22 @@ export type ConnectionFault =
   /** no complete response in time */
   | 'TimedOut'
   /** a response that does not conform to the API */
-  | 'Malformed';
+  | 'Malformed'
+  /** Decrypt returned something other than what was encrypted */
+  | 'WrongPlaintext';
 
 export type XksFault = XksErrorName | ConnectionFault;
 
-/** A request to a proxy that failed. The message is for the log, not for KMS's callers. */
+/** A request to a proxy that failed. The message is for the operator, not for KMS's callers. */
 export class XksFailure extends Error {
   override readonly name = 'XksFailure';
   readonly fault: XksFault;
+  /** whether the time ran out, while connecting or afterwards */
+  readonly isLate: boolean;
 
-  constructor(fault: XksFault, message: string, options?: { cause?: unknown }) {
+  constructor(fault: XksFault, message: string, options?: { cause?: unknown; isLate?: boolean }) {
     super(message, options);
     this.fault = fault;
+    this.isLate = options?.isLate ?? false;
   }
 }

@@ -4,12 +4,14 @@ import type { Socket } from 'node:net';
 import {
   createSecureContext,
   rootCertificates,
+  type DetailedPeerCertificate,
   type SecureContext,
   type TLSSocket,
 } from 'node:tls';
 import { remainingMs, type Deadline } from '../core/deadline.js';
 import { LIMITS } from '../core/limits.js';
 import type { AllowedAddresses } from './allowed-addresses.js';
+import { explainConnectionError } from './connection-errors.js';
 import { XksFailure, type ConnectionFault } from './failure.js';
 
 /**
@@ -45,6 +47,8 @@ export interface HttpResponse {
   readonly status: number;
   readonly type: string | undefined;
   readonly body: Buffer;
+  /** whether the proxy lets the connection be used again */
+  readonly keepsAlive: boolean;
 }
 
 let last: (Omit<ConnectionSettings, 'addresses'> & { readonly context: SecureContext }) | undefined;
@@ -69,6 +73,8 @@ function getSecureContext({ ca, identity }: ConnectionSettings): SecureContext {
 export class HttpsConnection implements Disposable {
   /** the Host header */
   readonly host: string;
+  /** the proxy's, from the latest full handshake */
+  certificate: DetailedPeerCertificate | undefined;
   /** where to connect */
   readonly #url: URL;
   readonly #agent: Agent;
@@ -128,12 +134,17 @@ export class HttpsConnection implements Disposable {
       });
       const expire = (): void => {
         const fault = progress.whenLate(this.#established > 0);
-        reject(new XksFailure(fault, `${this.host} did not answer in time`));
+        reject(
+          new XksFailure(fault, `${this.host} did not answer within ${allowedMs} ms`, {
+            isLate: true,
+          }),
+        );
         if (progress.isSent) timer = setTimeout(end, LIMITS.key_store_late_ms).unref();
         else end();
       };
       const end = (): unknown => request.destroy();
-      let timer = setTimeout(expire, Math.max(0, remainingMs(deadline)));
+      const allowedMs = Math.max(0, Math.ceil(remainingMs(deadline)));
+      let timer = setTimeout(expire, allowedMs);
       const fail = (error: Error): void => {
         clearTimeout(timer);
         if (request.reusedSocket && isClosed(error) && !progress.hasResponse)
@@ -164,6 +175,9 @@ export class HttpsConnection implements Disposable {
       this.#agent.maxSockets = Math.min(this.#established + handshakes, max);
     };
     count(1);
+    const certificate = (socket as TLSSocket).getPeerCertificate(true);
+    // a resumed session has none
+    if (certificate.raw) this.certificate = certificate;
     socket.once('close', () => count(-1));
   }
 
@@ -205,7 +219,7 @@ class Progress {
 
   failure(host: string, error: Error): XksFailure {
     if (error instanceof XksFailure) return error;
-    return new XksFailure(this.#classifyError(error), `${host}: ${error.message}`, {
+    return new XksFailure(this.#classifyError(error), `${host}: ${explainConnectionError(error)}`, {
       cause: error,
     });
   }
@@ -238,5 +252,6 @@ async function readResponse(response: IncomingMessage): Promise<HttpResponse> {
     chunks.push(chunk);
   }
   const { statusCode: status = 0, headers } = response;
-  return { status, type: headers['content-type'], body: Buffer.concat(chunks, length) };
+  const keepsAlive = response.httpVersion !== '1.0' && headers.connection !== 'close';
+  return { status, keepsAlive, type: headers['content-type'], body: Buffer.concat(chunks, length) };
 }

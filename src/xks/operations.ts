@@ -47,7 +47,15 @@ export function readXksPath(path: string): XksTarget | undefined {
 }
 
 /** Builds a request's path; the inverse of `readXksPath`. */
-export function writeXksPath(target: XksTarget): string {
-  if (target.operation === 'GetHealthStatus') return `${target.uriPath}/health`;
-  return `${target.uriPath}/keys/${target.keyId}/${LAST_PARTS[target.operation]}`;
+export function writeXksPath({
+  uriPath,
+  operation,
+  keyId = '',
+}: {
+  uriPath: string;
+  operation: XksOperation;
+  keyId?: string;
+}): string {
+  if (operation === 'GetHealthStatus') return `${uriPath}/health`;
+  return `${uriPath}/keys/${keyId}/${LAST_PARTS[operation]}`;
 }

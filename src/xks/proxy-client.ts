@@ -1,11 +1,13 @@
 import { wipe } from '../core/bytes.js';
-import { deadlineIn, type Deadline } from '../core/deadline.js';
+import { monotonic } from '../core/clock.js';
+import { deadlineIn, hasPassed, type Deadline } from '../core/deadline.js';
 import { tryOr } from '../core/fallback.js';
 import { validate, type Schema } from '../protocol/schema.js';
 import { XKS_RESPONSES, type XksResponses } from './responses.js';
 import { writeXksBody } from './body.js';
-import { readXksError } from './errors.js';
-import { writeXksPath, type XksKeyOperation, type XksOperation } from './operations.js';
+import { findErrorFault, readXksError } from './errors.js';
+import { requireAvailable } from './kms-requests.js';
+import { writeXksPath, type XksOperation } from './operations.js';
 import type { XksRequests } from './requests.js';
 import { XksFailure } from './failure.js';
 import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-connection.js';
@@ -17,48 +19,97 @@ export interface ProxySettings extends ConnectionSettings {
   readonly answerMs: number;
 }
 
+/** One request to a proxy, after it has ended. */
+export interface Exchange<O extends XksOperation = XksOperation> {
+  readonly operation: O;
+  readonly keyId: string | undefined;
+  readonly request: XksRequests[O];
+  readonly requestBytes: number;
+  readonly ms: number;
+  response?: HttpResponse;
+  /** present if the response has the operation's fields */
+  answer?: XksResponses[O];
+  /** why KMS has not accepted it */
+  failure?: XksFailure;
+}
+
+interface Demands<O extends XksOperation, T> {
+  readonly deadline?: Deadline;
+  /**
+   * Turns the answer into the result.
+   * @throws XksFailure if KMS refuses it
+   */
+  readonly accept?: (answer: XksResponses[O]) => T | Promise<T>;
+}
+
 /** Calls a proxy of an external key store as KMS does. */
 export class ProxyClient implements Disposable {
   readonly #access: ProxyAccess;
   readonly #connection: HttpsConnection;
   readonly #answerMs: number;
+  readonly #observe: ((exchange: Exchange) => void) | undefined;
 
-  constructor(access: ProxyAccess, settings: ProxySettings) {
+  constructor(
+    access: ProxyAccess,
+    settings: ProxySettings,
+    observe?: (exchange: Exchange) => void,
+  ) {
     this.#access = { ...access, secretAccessKey: Buffer.from(access.secretAccessKey) };
     this.#connection = new HttpsConnection(access.endpoint, settings);
     this.#answerMs = settings.answerMs;
+    this.#observe = observe;
   }
 
-  /** @throws XksFailure */
-  async health(request: XksRequests['GetHealthStatus']): Promise<XksResponses['GetHealthStatus']> {
-    const { uriPath } = this.#access;
-    const target = writeXksPath({ uriPath, operation: 'GetHealthStatus' });
-    return await this.#call('GetHealthStatus', target, request, Infinity);
+  get certificate(): HttpsConnection['certificate'] {
+    return this.#connection.certificate;
   }
 
-  /** @throws XksFailure */
-  async ask<O extends XksKeyOperation>(
+  /** @throws XksFailure, also if all key managers are unavailable */
+  async health(request: XksRequests['GetHealthStatus']): Promise<void> {
+    await this.ask('GetHealthStatus', undefined, request, { accept: requireAvailable });
+  }
+
+  /**
+   * Like KMS, it repeats a request once if the time runs out.
+   * @throws XksFailure
+   */
+  async ask<O extends XksOperation, T = XksResponses[O]>(
     operation: O,
-    keyId: string,
+    keyId: string | undefined,
     request: XksRequests[O],
-    deadline: Deadline = Infinity,
-  ): Promise<XksResponses[O]> {
-    const target = writeXksPath({ uriPath: this.#access.uriPath, operation, keyId });
-    return await this.#call(operation, target, request, deadline);
+    demands: Demands<O, T> = {},
+  ): Promise<T> {
+    const attempt = (): Promise<T> => this.#attempt({ operation, keyId, request }, demands);
+    return await attempt().catch((error: unknown) => {
+      const isLate = error instanceof XksFailure && error.isLate;
+      if (!isLate || hasPassed(demands.deadline ?? Infinity)) throw error;
+      return attempt();
+    });
   }
 
-  async #call<O extends XksOperation>(
-    operation: O,
-    target: string,
-    content: XksRequests[O],
-    deadline: Deadline,
-  ): Promise<XksResponses[O]> {
-    const body = Buffer.from(writeXksBody(content));
-    const { host } = this.#connection;
-    const request = signedRequest(this.#access, { host, target, body });
-    const until = Math.min(deadline, deadlineIn(this.#answerMs));
-    const response = await this.#connection.send(request, until);
-    return parseResponse(response, XKS_RESPONSES[operation] as Schema<XksResponses[O]>);
+  async #attempt<O extends XksOperation, T>(
+    asked: Pick<Exchange<O>, 'operation' | 'keyId' | 'request'>,
+    { deadline = Infinity, accept = (answer) => answer as T }: Demands<O, T>,
+  ): Promise<T> {
+    const { operation, keyId = '' } = asked;
+    const target = writeXksPath({ uriPath: this.#access.uriPath, operation, keyId });
+    const body = Buffer.from(writeXksBody(asked.request));
+    const signed = signedRequest(this.#access, { host: this.#connection.host, target, body });
+    const outcome: Pick<Exchange<O>, 'response' | 'answer' | 'failure'> = {};
+    const beganMs = monotonic();
+    let ms: number | undefined;
+    try {
+      const until = Math.min(deadline, deadlineIn(this.#answerMs));
+      outcome.response = await this.#connection.send(signed, until);
+      ms = monotonic() - beganMs;
+      return await accept((outcome.answer = parseResponse(operation, outcome.response)));
+    } catch (error) {
+      if (error instanceof XksFailure) outcome.failure = error;
+      throw error;
+    } finally {
+      ms ??= monotonic() - beganMs;
+      this.#observe?.({ ...asked, ...outcome, requestBytes: body.length, ms });
+    }
   }
 
   /** Closes all connections and wipes the secret. Requests in progress fail. */
@@ -68,17 +119,25 @@ export class ProxyClient implements Disposable {
   }
 }
 
-function parseResponse<T>({ status, body }: HttpResponse, schema: Schema<T>): T {
+/** @throws XksFailure */
+export function parseResponse<O extends XksOperation>(
+  operation: O,
+  { status, body }: HttpResponse,
+): XksResponses[O] {
   const value = parseJson(body);
   if (status === 200) {
+    if (value === undefined) throw new XksFailure('Malformed', 'the response is not JSON');
     const toError = (reason: string): Error =>
-      new XksFailure('Malformed', `the response ${reason}`);
-    return validate(schema, value, toError);
+      new XksFailure('Malformed', `the response is invalid: ${reason}`);
+    return validate(XKS_RESPONSES[operation] as Schema<XksResponses[O]>, value, toError);
   }
   const named = status >= 400 ? readXksError(value) : undefined;
-  if (!named)
-    throw new XksFailure('Malformed', `a response with status ${status} has no error name`);
-  throw new XksFailure(named.errorName, named.errorMessage ?? '');
+  if (!named) throw new XksFailure('Malformed', findErrorFault(status, value) ?? '');
+  const { errorName, errorMessage } = named;
+  throw new XksFailure(
+    errorName,
+    `the proxy answered ${errorName}${errorMessage ? `: ${errorMessage}` : ''}`,
+  );
 }
 
 /** Returns `undefined`, which no schema accepts, if the body is not JSON. */

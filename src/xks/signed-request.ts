@@ -21,18 +21,24 @@ interface Unsigned {
   readonly body: Uint8Array;
 }
 
-/**
- * Builds a request, signed as KMS signs it.
- * @param nowMs real time
- */
+/** Only `xks check` departs from the defaults. */
+interface Signing {
+  readonly service?: string | undefined;
+  /** real time */
+  readonly nowMs?: number;
+  readonly method?: string | undefined;
+  /** further ones to sign */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** Builds a request, signed as KMS signs it. */
 export function signedRequest(
   access: Pick<ProxyAccess, 'region' | 'accessKeyId' | 'secretAccessKey'>,
   { host, target, body }: Unsigned,
-  { service = XKS_SERVICE, nowMs = Date.now() } = {},
+  { service = XKS_SERVICE, nowMs = Date.now(), method = 'POST', headers = {} }: Signing = {},
 ): HttpRequest {
   const { region, ...credentials } = access;
-  const method = 'POST';
   const by = { credentials, region, service, nowMs };
-  const signature = signingHeaders({ method, target, host, body }, by);
+  const signature = signingHeaders({ method, target, host, headers, body }, by);
   return { method, target, headers: { 'content-type': 'application/json', ...signature }, body };
 }

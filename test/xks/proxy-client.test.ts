@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { monotonic } from '../../src/core/clock.js';
+import { deadlineIn } from '../../src/core/deadline.js';
 import { AllowedAddresses } from '../../src/xks/allowed-addresses.js';
 import type { XksFault } from '../../src/xks/failure.js';
 import { ProxyClient, type ProxySettings } from '../../src/xks/proxy-client.js';
@@ -47,9 +47,9 @@ const catchFault = async (asked: Promise<unknown>): Promise<XksFault | undefined
   );
 
 test("a proxy that verifies AWS signatures accepts the client's", async () => {
-  const health = await client.health({ requestMetadata });
+  const health = await client.ask('GetHealthStatus', undefined, { requestMetadata });
   expect(health.ekmFleetDetails).toEqual([
-    { id: 'ekm-0', model: 'crypto', healthStatus: 'ACTIVE' },
+    { id: 'ekm-0', model: 'crypto 1', healthStatus: 'ACTIVE' },
   ]);
   const metadata = await client.ask('GetKeyMetadata', 'external-1', { requestMetadata });
   expect(metadata).toMatchObject({ keySpec: 'AES_256', keyStatus: 'ENABLED' });
@@ -93,11 +93,25 @@ const FAULTS: [string, Fault, XksFault][] = [
 describe('a proxy that', () => {
   test.each(FAULTS)('%s fails this request, and not the next', async (_, fault, expected) => {
     proxy.fault = fault;
-    const began = monotonic();
-    expect(await catchFault(client.ask('Encrypt', 'external-1', encrypt))).toBe(expected);
-    expect(monotonic() - began).toBeLessThan(ANSWER_MS + 1_000);
+    const deadline = deadlineIn(expected === 'TimedOut' ? 500 : ANSWER_MS);
+    const asked = client.ask('Encrypt', 'external-1', encrypt, { deadline });
+    expect(await catchFault(asked)).toBe(expected);
     proxy.fault = undefined;
     expect(await client.ask('Encrypt', 'external-1', encrypt)).toBeDefined();
+  });
+
+  test('is late gets the request once more, and one that refuses it does not', async () => {
+    using hasty = new ProxyClient(proxy.access, settings({ answerMs: 500 }));
+    const countRequests = async (fault: Fault, expected?: XksFault): Promise<number> => {
+      const before = proxy.seen.length;
+      proxy.fault = fault;
+      expect(await catchFault(hasty.ask('Encrypt', 'external-1', encrypt))).toBe(expected);
+      return proxy.seen.length - before;
+    };
+    expect(await countRequests(() => (proxy.fault = undefined))).toBe(2);
+    expect(await countRequests(() => undefined, 'TimedOut')).toBe(2);
+    const internal = reply(500, '{"errorName":"InternalException"}');
+    expect(await countRequests(internal, 'InternalException')).toBe(1);
   });
 
   test('answers none of many requests leaves no connection behind', async () => {
@@ -126,7 +140,7 @@ describe('a proxy that', () => {
   test('closed an idle connection gets the request on a new one', async () => {
     await client.health({ requestMetadata });
     proxy.dropConnections();
-    expect(await client.health({ requestMetadata })).toBeDefined();
+    expect(await catchFault(client.health({ requestMetadata }))).toBeUndefined();
   });
 });
 

@@ -233,7 +233,8 @@ export class Connections implements AsyncDisposable {
       this.end(store);
       const failure = error instanceof ConnectionFailure ? error.code : 'INTERNAL_ERROR';
       this.#options.log.warn({ err: error, store: id, failure }, 'could not connect a key store');
-      const event = { target: id, name: store.name, code: failure };
+      const reason = error instanceof ConnectionFailure ? error.message : undefined;
+      const event = { target: id, name: store.name, code: failure, reason };
       if (current()) this.#options.events.keyStoreFailureEvent(event);
       await this.#change(current, () => ({ connection: 'FAILED', dueMs: undefined, failure }));
     }

@@ -85,10 +85,11 @@ export class AwsSteps implements ClusterSteps {
     return printResult(this.#options, { ...value, commands: this.#commands }, text);
   }
 
-  async kms(action: KmsAction, params: Params): Promise<Params> {
+  /** @param proxyCa has no counterpart on AWS, so it is not shown */
+  async kms(action: KmsAction, params: Params, proxyCa?: string): Promise<Params> {
     this.show(this.#format('kms', action, params));
     const { account, region } = this.#place;
-    const request = { action, params, region, as: rootArn(account) };
+    const request = { action, params, region, as: rootArn(account), proxyCa };
     return await callLongRunning(this.home, 'KmsCall', request);
   }
 

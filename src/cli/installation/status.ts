@@ -4,6 +4,7 @@ import { findStatus } from '../../installation/operator-client.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
+import { refreshHealth } from '../key-stores/connection.js';
 import { statusText } from '../status-text.js';
 import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
@@ -18,12 +19,13 @@ export function define(program: Command): void {
 
 async function status(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
-  const found = await findStatus(home);
-  if (!found) {
+  const last = await findStatus(home);
+  if (!last) {
     if (options.json) printJson({ state: 'STOPPED' });
     else print(line`Nothing is running on ${home.root}. Start it with: keyspan up --detach`);
     return EXIT.notRunning;
   }
+  const found = await refreshHealth(home, last);
   if (options.json) printJson(found);
   else {
     print(statusText(found));

@@ -1,6 +1,10 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
-import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import {
+  describeProxyTrouble,
+  findRepair,
+  type KeyStoreSummary,
+} from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { AwsSteps } from '../clusters/aws-steps.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -22,6 +26,17 @@ export function findKeyStore(
   throw withHint(new KeyspanError('KeyspanUsage', message), '`keyspan key-store list` shows them.');
 }
 
+/** KMS asks a proxy for its health only every two minutes, which is too seldom for a person. */
+export async function refreshHealth<S extends InstallationStatus>(
+  home: Home,
+  status: S,
+): Promise<S> {
+  if (!status.keyStores?.some(({ health, state }) => health && state === 'CONNECTED'))
+    return status;
+  await callOperator(home, 'ProxyHealthCheck');
+  return { ...status, ...(await callOperator(home, 'Status')) };
+}
+
 export const fetchKeyStore = async (home: Home, id: string): Promise<KeyStoreSummary> =>
   findKeyStore(await callOperator(home, 'Status'), id);
 
@@ -38,7 +53,8 @@ export async function connect(steps: AwsSteps, id: string): Promise<KeyStoreSumm
   const store = await waitUntilSettled(steps, id);
   if (store.state === 'CONNECTED') return store;
   const repair = findRepair(store);
-  const how = repair && ` with ${store.error}. ${repair.text} Run: ${repair.commands.join('; ')}`;
+  const why = [describeProxyTrouble(store), repair?.text].filter(Boolean).join(' ');
+  const how = repair && ` with ${store.error}. ${why} Run: ${repair.commands.join('; ')}`;
   const error = new KeyspanError('KeyspanRefused', `${store.name} is ${store.state}${how ?? '.'}`);
   throw withHint(error, `\`keyspan key-store show ${id}\` shows this again.`);
 }

@@ -14,7 +14,7 @@ import { note } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
 import { fetchUsers } from '../users/user-verbs.js';
-import { readProxyAccess } from '../xks/proxy-access.js';
+import { readCa, readProxyAccess } from '../xks/proxy-access.js';
 import { connect, fetchKeyStore } from './connection.js';
 import {
   choosePassword,
@@ -29,6 +29,7 @@ interface CreateOptions extends KmsUserOptions {
   /** the proxy's URL */
   readonly xks?: string;
   readonly credential?: string;
+  readonly ca?: string;
   readonly region?: string;
   readonly connect: boolean;
 }
@@ -65,16 +66,21 @@ async function createExternal(
   const { name, credential, region = status.region } = options;
   if (credential === undefined) throw mistake('--xks needs --credential.');
   const { endpoint, uriPath, accessKeyId, secretAccessKey } = readProxyAccess({ url, credential });
+  const ca = readCa(options.ca);
   const steps = new AwsSteps(options, status, { account: status.account, region });
-  const created = await steps.kms('CreateCustomKeyStore', {
-    ...describeExternalStore(name),
-    XksProxyUriEndpoint: endpoint,
-    XksProxyUriPath: uriPath,
-    XksProxyAuthenticationCredential: new ShownAs(
-      `AccessKeyId=${shellWord(accessKeyId)},RawSecretAccessKey="$XKS_SECRET"`,
-      { AccessKeyId: accessKeyId, RawSecretAccessKey: Buffer.from(secretAccessKey).toString() },
-    ),
-  });
+  const created = await steps.kms(
+    'CreateCustomKeyStore',
+    {
+      ...describeExternalStore(name),
+      XksProxyUriEndpoint: endpoint,
+      XksProxyUriPath: uriPath,
+      XksProxyAuthenticationCredential: new ShownAs(
+        `AccessKeyId=${shellWord(accessKeyId)},RawSecretAccessKey="$XKS_SECRET"`,
+        { AccessKeyId: accessKeyId, RawSecretAccessKey: Buffer.from(secretAccessKey).toString() },
+      ),
+    },
+    ca,
+  );
   return { steps, id: created['CustomKeyStoreId'] as string };
 }
 
@@ -83,6 +89,7 @@ async function createOnCluster(
   status: InstallationStatus,
 ): Promise<Created> {
   if (options.credential !== undefined) throw mistake('--credential needs --xks.');
+  if (options.ca !== undefined) throw mistake('--ca needs --xks.');
   if (options.region !== undefined && options.cluster !== undefined) {
     throw mistake("A key store is always in its cluster's region.");
   }

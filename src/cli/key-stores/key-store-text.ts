@@ -1,5 +1,9 @@
-import { line } from '../../core/text/printable-text.js';
-import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import { line, printable } from '../../core/text/printable-text.js';
+import {
+  describeProxyTrouble,
+  findRepair,
+  type KeyStoreSummary,
+} from '../../protocol/keyspan/key-stores.js';
 import { findRevival } from '../../steps/next-step.js';
 import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
 import { table } from '../../terminal/output.js';
@@ -27,11 +31,16 @@ export function describeTrouble(
 ): string[] {
   const { name, state, error = '' } = store;
   const repair = findRepair(store);
+  const ofProxy = [describeProxyTrouble(store) ?? []].flat().map(printable);
   if (repair) {
     const heading = line`The key store ${name} is ${state} with ${error}.`;
-    return ['', heading, repair.text, ...indent(repair.commands)];
+    return ['', heading, ...ofProxy, repair.text, ...indent(repair.commands)];
   }
-  // as on AWS, a store stays CONNECTED whatever happens to its cluster
+  // as on AWS, a store stays CONNECTED whatever happens to its proxy or cluster
+  if (ofProxy.length > 0) {
+    const trace = indent([`keyspan key-store trace ${store.id}`]);
+    return ['', line`The key store ${name} is ${state}. ${ofProxy.join()}`, ...trace];
+  }
   if (state !== 'CONNECTED' || store.cluster === undefined) return [];
   const cluster = clusters.find(({ id }) => id === store.cluster);
   const [cause, ...advice] = findObstacle(store, cluster);

@@ -11,7 +11,14 @@ import { withHint } from '../../terminal/error-text.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
-import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
+import { readCa } from '../xks/proxy-access.js';
+import {
+  connect,
+  disconnect,
+  findKeyStore,
+  waitUntilSettled,
+  refreshHealth,
+} from './connection.js';
 import { describeTrouble, keyStoreTable } from './key-store-text.js';
 import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
 
@@ -22,10 +29,15 @@ interface StoreOptions extends SharedOptions {
 
 interface ConnectOptions extends StoreOptions, KmsUserOptions {
   readonly resetPassword?: boolean;
+  readonly ca?: string;
 }
 
 export async function listKeyStores(options: SharedOptions): Promise<number> {
-  const { keyStores = [], clusters } = await callOperator(findHome(options.home), 'Status');
+  const home = findHome(options.home);
+  const { keyStores = [], clusters } = await refreshHealth(
+    home,
+    await callOperator(home, 'Status'),
+  );
   if (keyStores.length === 0 && !options.json) {
     note('There are no key stores yet. Create one with: keyspan key-store create NAME');
     return EXIT.ok;
@@ -35,9 +47,10 @@ export async function listKeyStores(options: SharedOptions): Promise<number> {
 }
 
 export async function showKeyStore(options: StoreOptions): Promise<number> {
-  const status = await callOperator(findHome(options.home), 'Status');
+  const home = findHome(options.home);
+  const status = await refreshHealth(home, await callOperator(home, 'Status'));
   const store = findKeyStore(status, options.store);
-  const { id, name, state, cluster, proxy = '', region, account } = store;
+  const { id, name, state, health, cluster, proxy = '', region, account } = store;
   const all = await fetchKeys({ ...options, region, account });
   const keys = all.filter(({ keyStore }) => keyStore === id);
   const lines = [
@@ -45,6 +58,7 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
     line`name       ${name}`,
     line`state      ${state}`,
     cluster === undefined ? line`proxy      ${proxy}` : line`cluster    ${cluster}`,
+    ...(health ? [line`health     ${health.state}`] : []),
     line`region     ${region}, account ${account}`,
     '',
     keys.length > 0 ? formatKeyTable(keys, undefined) : 'It has no keys.',
@@ -69,6 +83,7 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   const hasNewPassword = resetPassword === true || passwordFile !== undefined;
   const isRepair = hasNewPassword || CloudHsmClusterId !== undefined;
   checkRepair(options, store, { isRepair });
+  const ca = readCa(options.ca);
   const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
   if (isRepair) await requireUpdatable(steps, store.id, onCluster.cluster);
   const password = choosePassword(options);
@@ -82,6 +97,7 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   if (CloudHsmClusterId !== undefined) {
     await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
   }
+  if (ca !== undefined) await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId }, ca);
   if (admin) await setUpKmsUser(steps, admin, password);
   if (hasNewPassword) {
     const KeyStorePassword = hidePassword(password);
@@ -98,13 +114,16 @@ async function requireUpdatable({ home }: AwsSteps, id: string, cluster: string)
 }
 
 function checkRepair(
-  { resetPassword, admin, adminPasswordFile }: ConnectOptions,
+  { resetPassword, admin, adminPasswordFile, ca }: ConnectOptions,
   { name, cluster }: KeyStoreSummary,
   { isRepair }: { readonly isRepair: boolean },
 ): void {
   if (isRepair && cluster === undefined) {
     const message = `${name} is an external key store, which has no cluster and no kmsuser.`;
     throw new KeyspanError('KeyspanUsage', message);
+  }
+  if (ca !== undefined && cluster !== undefined) {
+    throw new KeyspanError('KeyspanUsage', '--ca is only for an external key store.');
   }
   if (!resetPassword && (admin ?? adminPasswordFile) !== undefined) {
     throw new KeyspanError('KeyspanUsage', 'Only --reset-password logs in as an admin.');

@@ -1,8 +1,9 @@
 import { Option } from 'commander';
 import { isRegion } from '../../core/arn.js';
+import { LIMITS } from '../../core/limits.js';
 import type { Command } from '../command.js';
 import { clusterOption } from '../shared-options.js';
-import { checked } from '../../terminal/option-values.js';
+import { checked, integer } from '../../terminal/option-values.js';
 import { withAdmin, withPasswordFile } from '../users/password-options.js';
 
 const loadVerbs = () => import('./key-store-verbs.js');
@@ -28,6 +29,16 @@ export function define(program: Command): void {
     'show',
     'show a key store with its keys, and how to repair it if it has failed',
   ).handleLazily(async () => (await loadVerbs()).showKeyStore);
+  addVerb('trace', "follow KMS's requests to an external store's proxy, after the latest ones")
+    .option('--errors', 'only those that failed')
+    .option(
+      '-n, --lines <n>',
+      'how many of the latest to show',
+      integer(0, LIMITS.key_store_traced_max),
+      10,
+    )
+    .option('--no-follow', 'exit after those')
+    .handleLazily(async () => (await import('./trace.js')).traceKeyStore);
   defineCreate(group.add('create', 'create a key store and connect it'));
   defineConnect(addVerb('connect', 'connect a key store, after disconnecting it if it has failed'));
   addVerb('disconnect', 'disconnect a key store, which makes its keys unavailable').handleLazily(
@@ -58,6 +69,7 @@ function defineCreate(command: Command): void {
       ]),
     )
     .option('--credential <file>', "with --xks, the proxy's credential in the AWS console's JSON")
+    .option('--ca <file>', "with --xks, the CA of the proxy's certificate, for this store alone")
     .option(
       '--region <region>',
       "by default a free cluster's, or the installation's",
@@ -69,6 +81,7 @@ function defineCreate(command: Command): void {
 
 function defineConnect(command: Command): void {
   command
+    .option('--ca <file>', "first give an external store this CA for its proxy's certificate")
     .option('--reset-password', 'first give kmsuser and the store a new password, as the admin')
     .addOption(clusterOption('first move the store to this cluster, restored from a backup'));
   withPasswordFile(command, 'first give the store the password of kmsuser in this file');

@@ -68,6 +68,7 @@ export function formatKey(key: KeyDetails): string {
     ['usage', `${formatUsage(key.usage)}: ${key.algorithms.join(', ')}`],
     ['origin', key.origin + (key.manager === 'AWS' ? ', managed by AWS' : '')],
     ['key store', key.keyStore],
+    ['external key', key.externalKey],
     ['created', formatDate(key.created)],
     [
       'rotation',

@@ -1,57 +1,125 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
-import {
-  readCertificates,
-  readCertificatesPem,
-  readPrivateKey,
-  toTlsIdentity,
-} from '../../core/text/input-keys.js';
-import { line } from '../../core/text/printable-text.js';
-import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { AllowedAddresses } from '../../xks/allowed-addresses.js';
-import { examine, type Finding } from '../../verdicts/xks/examination.js';
-import { measureLatency, type LatencyReport } from '../../verdicts/xks/latency.js';
-import type { ConnectionSettings } from '../../xks/https-connection.js';
-import { ProxyClient } from '../../xks/proxy-client.js';
+import { readCertificates, readPrivateKey, toTlsIdentity } from '../../core/text/input-keys.js';
+import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { EXIT, print, printJson } from '../../terminal/output.js';
-import { readProxyAccess, type ProxyOptions } from './proxy-access.js';
+import { EXIT, note, print, printJson } from '../../terminal/output.js';
+import {
+  addTextToJobSummary,
+  clearReports,
+  writeReport,
+} from '../../verdicts/runner/report-file.js';
+import { examine, LATENCY } from '../../verdicts/xks/examination.js';
+import type { ProxyPlan } from '../../verdicts/xks/plan.js';
+import {
+  formatEnd,
+  formatJunit,
+  formatResult,
+  formatSummary,
+  listFindings,
+} from '../../verdicts/xks/report-text.js';
+import { describeRun, readSavedRun } from '../../verdicts/xks/saved-run.js';
+import { AllowedAddresses } from '../../xks/allowed-addresses.js';
+import type { ConnectionSettings } from '../../xks/https-connection.js';
+import { readCa, readProxyAccess, type ProxyOptions } from './proxy-access.js';
 
-export interface XksCheckOptions extends SharedOptions, ProxyOptions {
+type Names =
+  | 'principal'
+  | 'kmsKey'
+  | 'deniedPrincipal'
+  | 'otherKey'
+  | 'disabledKey'
+  | 'unusableKey';
+type Files =
+  | 'ca'
+  | 'certificate'
+  | 'privateKey'
+  | 'otherCertificate'
+  | 'otherCredential'
+  | 'save'
+  | 'verify'
+  | 'report'
+  | 'junit';
+
+export interface XksCheckOptions
+  extends SharedOptions, ProxyOptions, Pick<ProxyPlan, Names>, Partial<Record<Files, string>> {
   readonly key: string;
-  readonly ca?: string;
-  readonly certificate?: string;
-  readonly privateKey?: string;
   readonly rate?: number;
   readonly seconds?: number;
 }
 
 /** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
+  const { json, save, rate = 50, seconds = 2 } = options;
+  clearReports([options.report, options.junit]);
+  const plan = readPlan(options);
+  if (save !== undefined) requireWritableOutput(save);
+  const { report, samples } = await examine(plan, { rate, seconds }, (result) => {
+    if (!json) print(formatResult(result));
+  });
+  const findings = listFindings(report);
+  const latency = [...findings, ...report.untested].filter(({ id }) => id === LATENCY.id);
+  if (json) printJson(report);
+  else print([...latency.map(formatResult), '', formatEnd(report)].join('\n'));
+  addTextToJobSummary('XKS proxy check', formatSummary(report));
+  if (options.report !== undefined) writeReport(options.report, report);
+  if (options.junit !== undefined) writeOutputFile(options.junit, formatJunit(report));
+  if (save !== undefined && samples.length > 0)
+    writeReport(save, describeRun(plan.keyId, samples, plan.earlier));
+  else if (save !== undefined) note('Nothing was saved, because Decrypt has not succeeded.');
+  return findings.every(({ passed }) => passed) ? EXIT.ok : EXIT.failed;
+}
+
+function readPlan(options: XksCheckOptions): ProxyPlan {
+  const { key: keyId, otherCredential, otherCertificate, verify } = options;
+  const { principal, kmsKey, deniedPrincipal, otherKey, disabledKey, unusableKey } = options;
+  if ([otherKey, disabledKey, unusableKey].includes(keyId))
+    refuse('--key is given as another kind of key too.');
   const access = readProxyAccess(options);
-  const { ca, rate = 50, seconds = 2 } = options;
-  const settings: ConnectionSettings = {
-    // allow any address, because the user chose the proxy explicitly
-    addresses: new AllowedAddresses(['0.0.0.0/0', '::/0']),
-    ca: ca === undefined ? undefined : readKeyFile(ca, readCertificatesPem),
-    identity: readClientIdentity(options),
-  };
-  const findings: Finding[] = [];
-  for await (const finding of examine(access, options.key, settings)) {
-    findings.push(finding);
-    if (!options.json) print(describeFinding(finding));
+  const otherAccess =
+    otherCredential === undefined
+      ? undefined
+      : readProxyAccess({ ...options, credential: otherCredential });
+  if (
+    otherAccess &&
+    (otherAccess.uriPath !== access.uriPath || otherAccess.accessKeyId === access.accessKeyId)
+  ) {
+    refuse(
+      '--other-credential must have the same path as --credential, and another access key id.',
+    );
   }
-  using client = new ProxyClient(access, { ...settings, answerMs: XKS_BOUNDS.answer_ms });
-  const latency = await measureLatency(client, options.key, { rate, seconds });
-  const broken = [...findings, latency].filter(({ passed }) => !passed).length;
-  if (options.json) printJson({ clauses: findings, latency });
-  else print(`${describeLatency(latency)}\n\n${summary(broken, findings.length + 1)}`);
-  return broken === 0 ? EXIT.ok : EXIT.failed;
+  const identity = readClientIdentity(options);
+  if (otherCertificate !== undefined && !identity)
+    refuse('--other-certificate needs --certificate.');
+  const otherIdentity =
+    otherCertificate === undefined
+      ? undefined
+      : (readIdentity(otherCertificate, otherCertificate) ??
+        refuse('--other-certificate must contain its own private key.'));
+  // allow any address, because the user chose the proxy explicitly
+  const settings = {
+    addresses: new AllowedAddresses(['0.0.0.0/0', '::/0']),
+    ca: readCa(options.ca),
+    identity,
+  };
+  const earlier = verify === undefined ? undefined : readSavedRun(verify, keyId);
+  const names = { keyId, principal, kmsKey, deniedPrincipal, otherKey, disabledKey, unusableKey };
+  return { ...names, access, otherAccess, settings, otherIdentity, earlier };
+}
+
+function refuse(message: string): never {
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 const readKeyFile = <T>(path: string, read: (bytes: Buffer) => T): T =>
   readInputFile(path, LIMITS.certificate_file_max_bytes, read);
+
+const readIdentity = (certificate: string, privateKey: string): ConnectionSettings['identity'] =>
+  toTlsIdentity(
+    readKeyFile(certificate, readCertificates),
+    readKeyFile(privateKey, readPrivateKey),
+  );
 
 /** @throws KeyspanError KeyspanUsage */
 function readClientIdentity({
@@ -59,32 +127,10 @@ function readClientIdentity({
   privateKey,
 }: XksCheckOptions): ConnectionSettings['identity'] {
   if (certificate === undefined && privateKey === undefined) return undefined;
-  if (certificate !== undefined && privateKey !== undefined) {
-    const chain = readKeyFile(certificate, readCertificates);
-    const identity = toTlsIdentity(chain, readKeyFile(privateKey, readPrivateKey));
-    if (identity) return identity;
-    throw new KeyspanError('KeyspanUsage', '--private-key does not belong to --certificate');
-  }
-  throw new KeyspanError('KeyspanUsage', '--certificate and --private-key are only valid together');
+  if (certificate === undefined || privateKey === undefined)
+    refuse('--certificate and --private-key are only valid together');
+  return (
+    readIdentity(certificate, privateKey) ??
+    refuse('--private-key does not belong to --certificate')
+  );
 }
-
-function describeFinding({ rule, passed, reason = '', exchange }: Finding): string {
-  const sent = exchange?.sent ?? 'nothing was sent';
-  const answered = exchange?.answered ?? 'no answer';
-  const details = line`        ${sent}\n        ${answered}`;
-  if (passed) return `${line`passed  ${rule}`}\n${details}`;
-  return `${line`FAILED  ${rule}: ${reason}`}\n${details}`;
-}
-
-function describeLatency(report: LatencyReport): string {
-  const { rate, seconds, requests, failed, median, p99, max, passed } = report;
-  const rule = `99 % of answers within ${XKS_BOUNDS.answer_ms} ms`;
-  return [
-    `${passed ? 'passed' : 'FAILED'}  ${rule}`,
-    `        ${requests} Encrypt requests, ${rate} a second for ${seconds} s; ${failed} failed`,
-    `        half within ${median} ms, 99 % within ${p99} ms, all within ${max} ms`,
-  ].join('\n');
-}
-
-const summary = (broken: number, all: number): string =>
-  broken === 0 ? `All ${all} clauses passed.` : `${broken} of ${all} clauses failed.`;

@@ -2,8 +2,10 @@ import type { ProxyAccess } from '../../xks/signed-request.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
-import { parseInputJson } from '../../core/text/input-json.js';
-import { accept, open, text } from '../../protocol/schema.js';
+import { readCertificatesPem } from '../../core/text/input-keys.js';
+import { decodeJson } from '../../core/text/input-json.js';
+import { line } from '../../core/text/printable-text.js';
+import { open, text, validate } from '../../protocol/schema.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 
 export interface ProxyOptions {
@@ -30,12 +32,11 @@ export function readProxyAccess({
   if (!/^https:\/\/[^/?#@]+\/?$/.test(url) || !URL.canParse(url)) {
     throw new KeyspanError('KeyspanUsage', 'the URL must be https://HOST or https://HOST:PORT');
   }
-  const content = readInputFile(credential, LIMITS.settings_file_max_bytes);
-  const read = accept(credentialFile, parseInputJson(content));
-  if (!read) {
-    const message = `${credential} is not a credential in the JSON format of the AWS console`;
-    throw new KeyspanError('KeyspanUsage', message);
-  }
+  const json = readInputFile(credential, LIMITS.settings_file_max_bytes, decodeJson);
+  const read = validate(credentialFile, json, (reason) => {
+    const message = line`${credential} is not a credential in the JSON format of the AWS console`;
+    return new KeyspanError('KeyspanUsage', `${message}: ${reason}`);
+  });
   const { AccessKeyId, RawSecretAccessKey } = read.XksProxyAuthenticationCredential;
   return {
     endpoint: url.replace(/\/$/, ''),
@@ -45,3 +46,7 @@ export function readProxyAccess({
     secretAccessKey: Buffer.from(RawSecretAccessKey),
   };
 }
+
+/** The certificates of `--ca`, in PEM. */
+export const readCa = (path: string | undefined): string | undefined =>
+  path && readInputFile(path, LIMITS.certificate_file_max_bytes, readCertificatesPem);

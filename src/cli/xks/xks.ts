@@ -6,7 +6,7 @@ import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-targ
 import { readPolicyFile } from '../files/policy-file.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { integer } from '../../terminal/option-values.js';
+import { checked, integer } from '../../terminal/option-values.js';
 import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 
@@ -57,6 +57,8 @@ export function define(program: Command): void {
     .handle(setPolicy);
 }
 
+const keyId = checked((id) => /^[\w.-]{1,128}$/.test(id), 'up to 128 letters, digits and . _ -');
+
 function addCheck(xks: Command): void {
   xks
     .add('check', 'check any XKS proxy; exit code 1 if it violates the specification')
@@ -65,11 +67,26 @@ function addCheck(xks: Command): void {
       '--credential <file>',
       'credential file in the JSON format that the AWS console accepts',
     )
-    .requiredOption('--key <id>', 'an external key that may encrypt and decrypt test data')
+    .requiredOption('--key <id>', 'an external key that may encrypt and decrypt test data', keyId)
     .option('--region <name>', 'the region used to sign requests; us-east-1 by default')
     .option('--ca <file>', "PEM file with the CA of the proxy's certificate")
     .option('--certificate <file>', 'PEM file with a client certificate')
     .option('--private-key <file>', 'PEM file with its private key')
+    .option('--principal <arn>', "a caller that the proxy's authorization allows")
+    .option('--kms-key <arn>', 'a KMS key that it allows')
+    .option('--save <file>', "keep this run's ciphertexts and IVs for --verify")
+    .option('--verify <file>', 'decrypt those of an earlier run, as after a restart or a rotation')
+    .option('--other-key <id>', 'a second key, which must not decrypt the data of the first', keyId)
+    .option('--disabled-key <id>', 'a key that is disabled', keyId)
+    .option('--unusable-key <id>', 'a key that may not encrypt, or not decrypt', keyId)
+    .option('--other-credential <file>', 'a second credential for the same path')
+    .option(
+      '--other-certificate <file>',
+      'PEM file with a client certificate that must be refused, and its key',
+    )
+    .option('--denied-principal <arn>', "a caller that the proxy's authorization denies")
+    .option('--report <file>', 'write the report as JSON')
+    .option('--junit <file>', "write the report in JUnit's XML format")
     .option(
       '--rate <n>',
       'requests per second while measuring latency; 50 by default',

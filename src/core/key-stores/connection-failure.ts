@@ -26,7 +26,7 @@ export class ConnectionFailure extends Error {
   override readonly name = 'ConnectionFailure';
   readonly code: ConnectionErrorCode;
 
-  /** @param reason for the log */
+  /** @param reason for the log and the audit record */
   constructor(code: ConnectionErrorCode, reason: string, options?: { cause?: unknown }) {
     super(reason, options);
     this.code = code;

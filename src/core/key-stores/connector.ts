@@ -18,6 +18,8 @@ export interface ProxyLocation {
   readonly accessKeyId: string;
   readonly serviceName?: string | undefined;
   readonly serviceOwner?: string | undefined;
+  /** what is trusted for this proxy alone, in PEM. Only the operator can set it */
+  readonly ca?: string | undefined;
 }
 
 /** What backs a key store: a CloudHSM cluster or an XKS proxy. */

@@ -77,4 +77,13 @@ export const KMS_LIMITS = {
   key_store_late_ms: 2_000,
   /** AWS checks "every few minutes" */
   key_store_health_ms: 120_000,
+  /** the exchanges with one proxy that are kept for `key-store trace` */
+  key_store_traced_max: 1_000,
+  /** the proxies whose exchanges are kept, including those of stores that could not be created */
+  key_store_monitors_max: 100,
+  /** how often the log repeats the reason for which requests to a proxy fail */
+  key_store_log_interval_ms: 10_000,
+  key_store_ca_max_chars: 16_384,
+  /** how long `xks check` waits for an answer, so that it can say how late that was */
+  xks_check_patience_ms: 5_000,
 } as const;

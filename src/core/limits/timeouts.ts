@@ -42,6 +42,7 @@ export const SCALED_LIMITS = [
   's3_upload_stall_ms',
   'start_settle_ms',
   'store_call_timeout_ms',
+  'xks_check_patience_ms',
 ] as const;
 
 /** @returns undefined if the variable breaks `TIMEOUT_FACTOR_RULE` */

@@ -1,16 +1,16 @@
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
-import type { Logger } from '../../core/logs/log.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
 import { AllowedAddresses } from '../../xks/allowed-addresses.js';
 import { ExternalKeyStores } from '../../aws/xks/client/external-key-stores.js';
 import type { DaemonConfig } from '../config.js';
 import { readCaSetting, readIdentity } from '../xks/tls.js';
+import type { ProxyMonitors } from './proxy-monitors.js';
 
 export interface ExternalKeyStoreParts {
   readonly store: Store;
   readonly vaults: VaultDirectory;
-  readonly log: Logger;
+  readonly monitors: ProxyMonitors;
   readonly findService?: FindService | undefined;
   /** the CA of this installation's own XKS proxy, if it runs one, in PEM */
   readonly ownCa: string;

@@ -46,7 +46,13 @@ export async function openKms(
   const { config, store, sealer, secrets, clock, events, log, cleanup, deriveSecret } = context;
   const vaults = createVaultDirectory(clusters, config);
   const { certificate: ownCa } = await secrets.authority('operator');
-  const external = openExternalKeyStores(config, { store, vaults, ownCa, log, findService });
+  const external = openExternalKeyStores(config, {
+    store,
+    vaults,
+    ownCa,
+    monitors: context.proxies,
+    findService,
+  });
   cleanup.defer(() => external[Symbol.dispose]());
   // read it once now, so that an unreadable file fails startup
   readAttestationRoots(config.attestationRoots);
@@ -76,6 +82,8 @@ export async function openKms(
     step: async (name) => await clusters.own?.faults?.step(name),
   });
   cleanup.use(kms);
+  // the leader's machine also has a follower's KMS
+  if (!context.isUnlisted) context.proxies.follow(() => kms.listKeyStores(), context.simulated);
   const hooks = config.hookState !== undefined && { isFromHook };
   return { kms, callers, faults: context.faults, ...hooks };
 }

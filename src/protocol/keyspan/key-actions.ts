@@ -68,6 +68,8 @@ export const KEY_ACTIONS = {
       region,
       /** whether it is the user's own request, of `keyspan call`, and not a step of a command */
       isDirect: optional(flag),
+      /** for an external key store that is created or updated: what to trust for it, in PEM */
+      proxyCa: optional(text({ max: LIMITS.key_store_ca_max_chars })),
     }),
     // the action's result, with blobs in base64
     returns<Readonly<Record<string, unknown>>>(),
@@ -94,6 +96,8 @@ export interface KeySummary {
   /** the id of its custom key store */
   readonly keyStore?: string | undefined;
   readonly keyStoreName?: string | undefined;
+  /** its key in an external key manager */
+  readonly externalKey?: string | undefined;
   readonly deletionDate?: string | undefined;
 }
 

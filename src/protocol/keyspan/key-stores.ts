@@ -12,6 +12,59 @@ export interface KeyStoreSummary {
   readonly cluster?: string | undefined;
   readonly proxy?: string | undefined;
   readonly clusterDeleted?: true;
+  /** of the proxy, as this machine last saw it */
+  readonly health?: ProxyHealth | undefined;
+}
+
+export interface ProxyHealth {
+  readonly state: 'ACTIVE' | 'DEGRADED' | 'UNAVAILABLE';
+  /** absent if it is active */
+  readonly reason?: string | undefined;
+  /** these two are the proxy's own words */
+  readonly model?: string | undefined;
+  readonly managers: readonly Readonly<Record<'id' | 'model' | 'healthStatus', string>>[];
+  /** ISO 8601 */
+  readonly certificateExpires?: string | undefined;
+}
+
+/** One request of KMS to a proxy. */
+export interface ProxyExchange {
+  /** ISO 8601 */
+  readonly time: string;
+  /** of the XKS proxy API */
+  readonly operation: string;
+  readonly externalKey?: string | undefined;
+  /** these four describe the request that KMS has got */
+  readonly requestId: string;
+  readonly kmsOperation: string;
+  readonly principal?: string | undefined;
+  readonly viaService?: string | undefined;
+  /** the size of the plaintext or ciphertext */
+  readonly dataBytes?: number | undefined;
+  readonly requestBytes: number;
+  readonly ms: number;
+  /** these two are absent without a response */
+  readonly responseBytes?: number | undefined;
+  readonly status?: number | undefined;
+  /** these two say why KMS has not accepted the answer */
+  readonly fault?: string | undefined;
+  readonly reason?: string | undefined;
+}
+
+export interface ProxyTracePage {
+  /** oldest first */
+  readonly exchanges: readonly ProxyExchange[];
+  readonly next: number;
+  /** how many were no longer kept */
+  readonly dropped: number;
+}
+
+/** @returns undefined if the store's proxy is healthy, or if it has none */
+export function describeProxyTrouble({ state, health }: KeyStoreSummary): string | undefined {
+  if (health?.reason === undefined) return undefined;
+  if (state !== 'CONNECTED') return `The reason: ${health.reason}.`;
+  const word = health.state === 'DEGRADED' ? 'degraded' : 'unhealthy';
+  return `The proxy is ${word}: ${health.reason}.`;
 }
 
 /** What to do about a key store that failed to connect. */
@@ -52,8 +105,8 @@ const ADVICE: Readonly<Record<string, string>> = {
     'The response does not follow the XKS proxy API. Find the fault with keyspan xks ' +
     'check, and then reconnect.',
   XKS_PROXY_INVALID_TLS_CONFIGURATION:
-    "KMS and the proxy do not trust each other's certificates. Check the setting " +
-    'keyStoreCa, and then reconnect.',
+    "KMS and the proxy cannot agree on TLS. To trust the proxy's certificate, reconnect with " +
+    '--ca FILE, or set keyStoreCa.',
   XKS_PROXY_NOT_REACHABLE:
     'Nothing is listening, or the setting keyStoreAddresses does not allow the address. ' +
     'Start the proxy, and then reconnect.',

@@ -9,7 +9,7 @@ import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanati
 import { BACKUP_ACTIONS } from './backup-actions.js';
 import { REPAIR_ACTIONS } from './repair-actions.js';
 import { CREDENTIAL_ACTIONS } from './credential-actions.js';
-import { XKS_ACTIONS } from './xks-actions.js';
+import { PROXY_ACTIONS, XKS_ACTIONS } from './xks-actions.js';
 import { KEY_ACTIONS } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { CONSOLE_ACTIONS } from './console-actions.js';
@@ -302,6 +302,7 @@ export const OPERATOR_ACTIONS = {
   ...REPAIR_ACTIONS,
   ...BACKUP_ACTIONS,
   ...KEY_ACTIONS,
+  ...PROXY_ACTIONS,
   PolicyExplain: action(POLICY_QUESTION, returns<PolicyExplanation>(), { console: 'read' }),
   ...XKS_ACTIONS,
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */

@@ -34,7 +34,7 @@ export const ROLE_ACTIONS = {
         | undefined;
     }>(),
   ),
-  /** the latest AWS requests that have failed, oldest first */
+  /** the latest failed AWS requests, oldest first; in a kept home only those for external keys */
   AwsRefusals: action(
     object({}),
     // audit records, as JSON

@@ -1,7 +1,8 @@
-// The operator's actions on the tenants of the XKS proxy.
+// The operator's actions on the tenants of Keyspan's XKS proxy, and on the proxies that KMS calls.
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { object, optional, text } from '../schema.js';
+import { int, object, optional, text } from '../schema.js';
+import type { ProxyTracePage } from './key-stores.js';
 
 /** A credential for AWS's CreateCustomKeyStore, as the AWS console reads it from a file. */
 export interface XksCredentialDocument {
@@ -63,5 +64,21 @@ export const XKS_ACTIONS = {
   XksPolicySet: action(
     object({ path: xksPath, policy: optional(xksPolicy) }),
     returns<{ readonly path: string }>(),
+  ),
+};
+
+export const PROXY_ACTIONS = {
+  /** asks the connected proxies for their health, which the status then has */
+  ProxyHealthCheck: action(object({}), returns()),
+  ProxyTrace: action(
+    object({
+      id: text({ max: 64 }),
+      /** the previous page's `next`; by default all that are kept */
+      from: optional(int({ min: 0 })),
+      /** first asks for the proxy's health, if the last answer is older than this */
+      healthMaxAgeMs: optional(int({ min: 1_000 })),
+    }),
+    returns<ProxyTracePage>(),
+    { console: 'read' },
   ),
 };

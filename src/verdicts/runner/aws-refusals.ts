@@ -18,7 +18,13 @@ interface RefusedEntry extends DeniedEntry {
   readonly requestParameters?: Readonly<Record<string, unknown>> | null;
 }
 
-/** Lists the last requests that were denied, or had an unknown key or an invalid policy or ARN. */
+const isOfProxy = ({ additionalEventData: data }: DeniedEntry): boolean =>
+  !!data && 'xksKeyId' in data && 'reason' in data;
+
+/**
+ * Lists the last requests that were denied, failed at an XKS proxy, or had an unknown key or an
+ * invalid policy or ARN.
+ */
 export async function describeAwsRefusals(home: Home): Promise<string | undefined> {
   const { records } = await callOperator(home, 'AwsRefusals');
   // a call that S3 makes to KMS fails twice with the same explanation
@@ -26,7 +32,8 @@ export async function describeAwsRefusals(home: Home): Promise<string | undefine
   for (const record of records) {
     const entry = JSON.parse(record) as RefusedEntry;
     const missing = findMissingKey(entry);
-    if (!missing && !isDenied(entry) && !SET_UP_ERROR.test(String(entry.errorCode))) continue;
+    const isOfSetUp = SET_UP_ERROR.test(String(entry.errorCode)) || isOfProxy(entry);
+    if (!missing && !isDenied(entry) && !isOfSetUp) continue;
     const lines = missing ? await explainMissingKey(home, missing, entry) : explainEntry(entry);
     headings.set(lines.join('\n    '), formatAuditLine(record));
   }

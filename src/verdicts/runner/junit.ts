@@ -27,9 +27,13 @@ const tag = (name: string, attributes: Readonly<Record<string, string | number>>
     name,
   );
 
-export function formatJunitSuite(command: 'check' | 'drill', cases: readonly TestCase[]): string {
+export function formatJunitSuite(command: string, cases: readonly TestCase[]): string {
   const toElement = ({ name, ms = 0, failure, skipped, output }: TestCase): XmlFields => ({
-    [tag('testcase', { classname: `keyspan.${command}`, name, time: ms / 1_000 })]: {
+    [tag('testcase', {
+      classname: `keyspan.${command.replace(' ', '.')}`,
+      name,
+      time: ms / 1_000,
+    })]: {
       ...(failure && { [tag('failure', { message: failure.message })]: failure.text }),
       ...(skipped !== undefined && { [tag('skipped', { message: skipped })]: '' }),
       'system-out': output,

@@ -1,151 +1,212 @@
 import { monotonic } from '../../core/clock.js';
-import { deadlineIn } from '../../core/deadline.js';
-import { SchemaError, type Schema } from '../../protocol/schema.js';
-import { XKS_RESPONSES, type XksResponses } from '../../xks/responses.js';
+import { deadlineIn, pause } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
 import { writeXksBody } from '../../xks/body.js';
-import { readXksError, XKS_ERRORS, type XksErrorName } from '../../xks/errors.js';
-import {
-  writeXksPath,
-  type XksKeyOperation,
-  type XksOperation,
-  type XksTarget,
-} from '../../xks/operations.js';
+import { findErrorFault, XKS_ERRORS, type XksErrorName } from '../../xks/errors.js';
+import { XksFailure } from '../../xks/failure.js';
 import {
   HttpsConnection,
-  type HttpResponse,
   type HttpRequest,
-  type ConnectionSettings,
+  type HttpResponse,
 } from '../../xks/https-connection.js';
-import { parseJson } from '../../xks/proxy-client.js';
+import type { OuterCiphertext } from '../../xks/kms-requests.js';
+import { writeXksPath, type XksOperation } from '../../xks/operations.js';
+import { parseJson, parseResponse } from '../../xks/proxy-client.js';
+import type { XksRequests } from '../../xks/requests.js';
+import type { XksResponses } from '../../xks/responses.js';
 import { signedRequest, type ProxyAccess } from '../../xks/signed-request.js';
-
-/** A proxy's violation of the specification. */
-export class Violation extends Error {
-  override readonly name = 'Violation';
-}
-
-export function requireThat(holds: boolean, otherwise: string): asserts holds {
-  if (!holds) throw new Violation(otherwise);
-}
-
-/** A description of one request and its response. */
-export interface Exchange {
-  readonly sent: string;
-  /** absent if there was no response */
-  answered?: string;
-}
+import { Untested, Violation, type Exchange } from './outcomes.js';
+import type { ProxyPlan } from './plan.js';
 
 /** How a test request deviates from those that KMS sends. */
 export interface Deviation {
   /** used instead of the operation's path */
   readonly target?: string;
+  readonly keyId?: string;
   readonly method?: string;
-  /** sent instead of the body that was signed */
   readonly body?: string;
+  /** what is signed instead of the path or the body that is sent */
+  readonly signed?: { readonly target?: string; readonly body?: Uint8Array };
+  readonly signsContentType?: boolean;
   readonly service?: string;
   /** the offset of the signature's time */
   readonly skewMs?: number;
-  readonly secretAccessKey?: Uint8Array;
+  readonly access?: Partial<ProxyAccess>;
   readonly unsigned?: boolean;
-  /** used instead of the key given for the check */
-  readonly keyId?: string;
+  readonly connection?: HttpsConnection;
 }
 
-/** long enough to show how late a response is; KMS does not wait this long */
-const PATIENCE_MS = 5_000;
+export interface Answer extends HttpResponse {
+  readonly operation: XksOperation;
+  readonly method: string;
+  readonly ms: number;
+  readonly exchange: Exchange;
+  /** as the proxy has spelled it */
+  readonly errorName: string | undefined;
+}
+
+/** An encryption with the plan's key. */
+export interface Sample extends OuterCiphertext {
+  readonly plaintext: Uint8Array;
+  readonly additionalAuthenticatedData?: Uint8Array | undefined;
+  readonly kmsKeyArn: string;
+}
+
 const SHOWN_CHARS = 300;
+/** A proxy may throttle, and its key manager may be slow for a moment. */
+const TRANSIENT: ReadonlySet<unknown> = new Set([
+  'ThrottlingException',
+  'DependencyTimeoutException',
+]);
+const RETRY_PAUSES_MS = [25, 50, 100, 200, 400, 800, 1_600];
+/** The symptom of every error that KMS could not read. */
+const NAMELESS = 'nameless';
 
-/** Sends requests to the proxy being checked, and remembers the last one. */
+/** Sends requests to the proxy that is being checked, and keeps what the clauses have seen. */
 export class Probe implements Disposable {
-  readonly #access: ProxyAccess;
-  readonly #keyId: string;
-  readonly #connection: HttpsConnection;
+  readonly plan: ProxyPlan;
+  readonly connection: HttpsConnection;
+  readonly answers: Answer[] = [];
+  /** the requests that got no answer in time */
+  readonly unanswered: Exchange[] = [];
+  readonly samples: Sample[] = [];
+  /** the ids of the clauses that have passed */
+  readonly passed = new Set<string>();
+  /** what is only mentioned */
+  readonly notes = new Set<string>();
   last: Exchange | undefined;
+  /** whether the proxy has stopped answering */
+  isGone = false;
+  readonly #working = new Set<XksOperation>();
 
-  constructor(access: ProxyAccess, keyId: string, settings: ConnectionSettings) {
-    this.#access = access;
-    this.#keyId = keyId;
-    this.#connection = new HttpsConnection(access.endpoint, settings);
+  constructor(plan: ProxyPlan) {
+    this.plan = plan;
+    this.connection = new HttpsConnection(plan.access.endpoint, plan.settings);
   }
 
-  /** @throws Violation if the response is not a success, or does not match the specification */
+  /** Whether the operation has ever succeeded. Until then, a refusal of it shows nothing. */
+  works(operation: XksOperation): boolean {
+    return this.#working.has(operation);
+  }
+
+  /** @throws Violation unless KMS could read the response as a success; Untested */
   async succeed<O extends XksOperation>(
     operation: O,
-    content: object,
+    content: XksRequests[O],
     deviation: Deviation = {},
   ): Promise<XksResponses[O]> {
-    const { status, type, body } = await this.send(operation, content, deviation);
-    requireThat(status === 200, 'the status is not 200');
-    const isJson = /^application\/json\s*(?:;|$)/i.test(type ?? '');
-    requireThat(isJson, `the Content-Type is ${type ?? 'missing'}, not application/json`);
+    const hasWorked = this.works(operation);
+    const answer = await this.send(operation, content, deviation);
     try {
-      return (XKS_RESPONSES[operation] as Schema<XksResponses[O]>)(parseJson(body));
+      const parsed = parseResponse(operation, answer);
+      this.#working.add(operation);
+      return parsed;
     } catch (error) {
-      if (error instanceof SchemaError) throw new Violation(`the response ${error.message}`);
-      throw error;
+      if (!(error instanceof XksFailure)) throw error;
+      const { errorName, exchange, status } = answer;
+      const isDenied = errorName === 'AccessDeniedException' && operation !== 'GetHealthStatus';
+      if (hasWorked && isDenied)
+        throw new Untested(`the proxy's authorization denies this ${operation}`);
+      if (hasWorked && errorName === 'ThrottlingException')
+        throw new Untested('the proxy throttles it');
+      const advice = isDenied
+        ? '. Name a caller and a key that it allows with --principal and --kms-key'
+        : '';
+      // a wrong credential, path or key makes every operation fail from the start
+      const symptom = hasWorked || status === 200 ? undefined : (errorName ?? NAMELESS);
+      throw new Violation(`${operation}: ${error.message}${advice}`, { symptom, exchange });
     }
   }
 
-  /** @throws Violation if the response is not one of these errors */
+  /** @throws Violation if the response is not one of these errors; Untested */
   async refuse(
-    names: readonly XksErrorName[],
+    names: readonly [XksErrorName, ...XksErrorName[]],
     operation: XksOperation,
     content: object,
     deviation: Deviation = {},
   ): Promise<void> {
-    const { status, body } = await this.send(operation, content, deviation);
-    const expected = names.map((name) => `${XKS_ERRORS[name]} ${name}`).join(' or ');
-    const error = readXksError(parseJson(body));
-    const isExpected = error !== undefined && names.includes(error.errorName);
-    const isRight = isExpected && status === XKS_ERRORS[error.errorName];
-    requireThat(isRight, `the response is not ${expected}`);
+    const { status, errorName, exchange } = await this.send(operation, content, deviation);
+    if (names.some((name) => name === errorName)) return;
+    const [expected] = names;
+    if (errorName === 'ThrottlingException') throw new Untested('the proxy throttles it');
+    const mayBeDenied = expected === 'KeyNotFoundException' || expected === 'ValidationException';
+    if (errorName === 'AccessDeniedException' && mayBeDenied) {
+      throw new Untested(`the proxy's authorization denies this ${operation} first`);
+    }
+    const wanted = `${XKS_ERRORS[expected]} ${expected}`;
+    const got =
+      status === 200 && !errorName
+        ? 'succeeded'
+        : `got ${status} ${errorName?.slice(0, 64) ?? 'without a JSON errorName'}`;
+    const symptom = status !== 200 && !errorName ? NAMELESS : `${operation} ${expected} ${got}`;
+    throw new Violation(`${operation} ${got}, and should get ${wanted}`, { symptom, exchange });
   }
 
-  /** @throws XksFailure if there is no response */
-  async send(
-    operation: XksOperation,
-    content: object,
-    deviation: Deviation = {},
-  ): Promise<HttpResponse> {
-    const request = this.#request(operation, content, deviation);
+  /** @throws XksFailure if there is no response; Untested if it comes too late */
+  async send(operation: XksOperation, content: object, deviation: Deviation = {}): Promise<Answer> {
+    let answer = await this.#sendOnce(operation, content, deviation);
+    for (const ms of RETRY_PAUSES_MS) {
+      if (!TRANSIENT.has(answer.errorName)) break;
+      await pause(ms);
+      answer = await this.#sendOnce(operation, content, deviation);
+    }
+    return answer;
+  }
+
+  async #sendOnce(operation: XksOperation, content: object, deviation: Deviation): Promise<Answer> {
+    const { connection = this.connection } = deviation;
+    const request = this.#build(operation, content, deviation);
     const { method, target, body } = request;
     const exchange: Exchange = { sent: `${method} ${target}, ${body.length} bytes` };
     this.last = exchange;
-    const begin = monotonic();
-    const response = await this.#connection.send(request, deadlineIn(PATIENCE_MS));
-    const ms = Math.ceil(monotonic() - begin);
+    if (!deviation.connection) this.isGone = true;
+    const beganMs = monotonic();
+    const response = await connection
+      .send(request, deadlineIn(LIMITS.xks_check_patience_ms))
+      .catch((error: unknown) => {
+        if (!(error instanceof XksFailure) || error.fault !== 'TimedOut') throw error;
+        this.unanswered.push(exchange);
+        throw new Untested(`${operation} got no answer within ${LIMITS.xks_check_patience_ms} ms`);
+      });
+    const ms = monotonic() - beganMs;
+    this.isGone = false;
     const text = response.body.toString('utf8').slice(0, SHOWN_CHARS);
-    exchange.answered = `${response.status} in ${ms} ms: ${text}`;
-    return response;
+    exchange.answered = `${response.status} in ${Math.ceil(ms)} ms: ${text}`;
+    const { errorName: name } = (parseJson(response.body) ?? {}) as { errorName?: unknown };
+    const answer = {
+      ...response,
+      operation,
+      method,
+      ms,
+      exchange,
+      errorName: typeof name === 'string' ? name : undefined,
+    };
+    // a proxy may refuse another client in any way
+    if (!deviation.connection) this.answers.push(answer);
+    return answer;
   }
 
-  #request(operation: XksOperation, content: object, deviation: Deviation): HttpRequest {
-    const { service, skewMs = 0, secretAccessKey = this.#access.secretAccessKey } = deviation;
-    const target = deviation.target ?? writeXksPath(this.#target(operation, deviation));
-    const unsigned = {
-      host: this.#connection.host,
-      target,
-      body: Buffer.from(writeXksBody(content)),
-    };
-    const { region, accessKeyId } = this.#access;
-    const nowMs = Date.now() + skewMs;
-    const signing = { nowMs, ...(service !== undefined && { service }) };
-    const signed = signedRequest({ region, accessKeyId, secretAccessKey }, unsigned, signing);
-    return {
-      ...signed,
-      method: deviation.method ?? signed.method,
-      headers: deviation.unsigned ? { 'content-type': 'application/json' } : signed.headers,
-      body: deviation.body === undefined ? signed.body : Buffer.from(deviation.body),
-    };
-  }
-
-  #target(operation: XksOperation, { keyId = this.#keyId }: Deviation): XksTarget {
-    const { uriPath } = this.#access;
-    if (operation === 'GetHealthStatus') return { uriPath, operation };
-    return { uriPath, operation: operation satisfies XksKeyOperation, keyId };
+  #build(operation: XksOperation, content: object, deviation: Deviation): HttpRequest {
+    const { keyId = this.plan.keyId, skewMs = 0, method, service, signsContentType } = deviation;
+    const { endpoint: _, uriPath, ...credential } = { ...this.plan.access, ...deviation.access };
+    const target = deviation.target ?? writeXksPath({ uriPath, operation, keyId });
+    const body = Buffer.from(deviation.body ?? writeXksBody(content));
+    const type = { 'content-type': 'application/json' };
+    const signed = signedRequest(
+      credential,
+      { host: this.connection.host, target, body, ...deviation.signed },
+      { nowMs: Date.now() + skewMs, method, service, headers: signsContentType ? type : {} },
+    );
+    return { ...signed, target, body, headers: deviation.unsigned ? type : signed.headers };
   }
 
   [Symbol.dispose](): void {
-    this.#connection[Symbol.dispose]();
+    this.connection[Symbol.dispose]();
   }
+}
+
+/** @throws Violation unless KMS could read this error */
+export function requireReadable({ status, body, errorName, exchange }: Answer): void {
+  const fault = findErrorFault(status, parseJson(body));
+  if (fault) throw new Violation(fault, { exchange, symptom: errorName ? undefined : NAMELESS });
 }

@@ -78,7 +78,7 @@ describe('audit tail', () => {
 
   test('an alias stands for its key, also without a daemon', async () => {
     const { kms } = await daemon.client();
-    const { KeyId: other = '' } = await kms.createKey();
+    const { KeyId: other } = await kms.createKey();
     await kms.createAlias({ AliasName: 'alias/release', TargetKeyId: other });
     await kms.disableKey({ KeyId: other });
     const filter = ['--event', 'DisableKey', '--key'];

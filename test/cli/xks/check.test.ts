@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import type { Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
-import { XksProxy } from '../../support/xks/xks-proxy.js';
+import { sendJson, XksProxy } from '../../support/xks/xks-proxy.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-xks-check-'));
 const file = (name: string, content: string): string => {
@@ -38,19 +38,32 @@ test('prints a line for each clause with its request and response, and a line fo
   const load = ['--rate', '5', '--seconds', '1'];
   const { stdout } = await check('--key', 'external-1', '--ca', ca, ...load);
   const text = stdout.toString();
-  expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/);
+  expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/m);
   expect(text).toMatch(/POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes\n\s+200 in \d+ ms: \{/);
-  expect(text).toMatch(/5 Encrypt requests, 5 a second for 1 s/);
+  expect(text).toMatch(/5 Encrypt and Decrypt requests, 5 a second for 1 s/);
   expect(text).toMatch(/half within [\d.]+ ms, 99 % within [\d.]+ ms, all within [\d.]+ ms/);
 });
 
-test('the exit code is 1 when a clause failed', async () => {
-  proxy.fault = (response) => response.writeHead(200).end('hello');
-  const { code, stdout } = await check('--key', 'external-1', '--ca', ca, '--json');
+test("a failure gives exit code 1, and is in each report with the proxy's text as text", async () => {
+  proxy.fault = (response, { status, body }) => {
+    if ('keySpec' in body) sendJson(response, status, { ...body, keySpec: '<b>\u001b[2J' });
+    else sendJson(response, status, body);
+  };
+  const [report, junit, summary] = [file('report', ''), file('junit', ''), file('summary', '')];
+  vi.stubEnv('GITHUB_STEP_SUMMARY', summary);
+  const files = ['--report', report, '--junit', junit, '--seconds', '1', '--rate', '2'];
+  const { code, stdout } = await check('--key', 'external-1', '--ca', ca, ...files);
+  vi.unstubAllEnvs();
   expect(code).toBe(1);
-  const { clauses } = JSON.parse(stdout.toString()) as { clauses: { passed: boolean }[] };
-  expect(clauses.length).toBeGreaterThan(25);
-  expect(clauses.some(({ passed }) => passed)).toBe(false);
+  expect(stdout.toString()).toMatch(/^FAILED .*\[key-metadata\]: keySpec is <b>\\/m);
+  expect(stdout.toString()).toMatch(/^skipped .*\[other-key\]: it needs the clause key-metadata/m);
+  expect(stdout.toString()).not.toContain('\u001b');
+  const { clauses, untested, latency } = JSON.parse(readFileSync(report, 'utf8'));
+  expect(clauses).toContainEqual(expect.objectContaining({ id: 'key-metadata', passed: false }));
+  expect(untested).toContainEqual(expect.objectContaining({ id: 'other-key' }));
+  expect(latency).toMatchObject({ rate: 2, requests: 2 });
+  expect(readFileSync(junit, 'utf8')).toMatch(/<failure message="keySpec is &lt;b&gt;/);
+  expect(readFileSync(summary, 'utf8')).toContain('[key-metadata]');
 });
 
 test('an invalid URL or file is refused before anything is sent', async () => {
@@ -63,6 +76,9 @@ test('an invalid URL or file is refused before anything is sent', async () => {
     [proxy.endpoint, '--credential', wrong, '--key', 'a'],
     [proxy.endpoint, ...key, '--certificate', ca],
     [proxy.endpoint, ...key, '--rate', '0'],
+    [proxy.endpoint, ...key, '--other-key', 'a'],
+    [proxy.endpoint, ...key, '--other-credential', credential],
+    [proxy.endpoint, ...key, '--verify', wrong],
   ]) {
     const { code, stderr } = await quickKeyspan(['xks', 'check', ...args]);
     expect({ code, stderr }, args.join(' ')).toMatchObject({ code: 252 });

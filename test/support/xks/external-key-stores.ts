@@ -5,21 +5,27 @@ import {
   ExternalKeyStores,
   type ExternalKeyStoresOptions,
 } from '../../../src/aws/xks/client/external-key-stores.js';
+import { ProxyMonitor } from '../../../src/aws/xks/client/proxy-monitor.js';
 import { silentLog } from '../silent-log.js';
 import type { XksProxy } from './xks-proxy.js';
 
 /** A busy test machine needs more than the 250 ms that KMS gives a proxy. */
 export const ANSWER_MS = 3_000;
 
+function createMonitors(): ExternalKeyStoresOptions['monitors'] {
+  const monitor = new ProxyMonitor('cks-0123456789abcdef0', silentLog());
+  return { find: () => monitor, note: (_, exchange) => monitor.note(exchange) };
+}
+
 /** Creates KMS's connector for a test proxy. */
 export const connectorTo = (
   proxy: XksProxy,
-  parts: Omit<ExternalKeyStoresOptions, 'log' | 'settings'>,
+  parts: Omit<ExternalKeyStoresOptions, 'monitors' | 'settings'>,
   addresses = new AllowedAddresses(),
 ): ExternalKeyStores =>
   new ExternalKeyStores({
     ...parts,
-    log: silentLog(),
+    monitors: createMonitors(),
     settings: { addresses, ca: proxy.ca, answerMs: ANSWER_MS },
   });
 

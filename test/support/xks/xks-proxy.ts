@@ -1,11 +1,14 @@
-import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { createServer, type Server } from 'node:https';
+import { createServer, type Server, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
+import type { TLSSocket } from 'node:tls';
 import { CA, OpensslAuthorities } from '../cryptography/openssl-authorities.js';
-import { signedHeaders } from '../aws/sigv4-signer.js';
 import { type TlsFiles } from '../cryptography/tls-files.js';
+import { ProxyCipher, Refusal, type Members } from './proxy-cipher.js';
+import { checkCaller, checkData, CREDENTIALS, isSigned } from './proxy-guards.js';
 
 /** A key of the external key manager behind the proxy. */
 export interface ExternalKey {
@@ -14,8 +17,6 @@ export interface ExternalKey {
   usage: string[];
   status: string;
 }
-
-type Members = Record<string, unknown>;
 
 /** A request that the proxy received. */
 export interface SeenRequest {
@@ -30,14 +31,31 @@ export type Fault = (
 ) => void;
 
 const PREFIX = '/tenant';
-const ACCESS_KEY = {
-  accessKeyId: 'AKIAI2SFODNN7EXAMPLE',
-  secretAccessKey: 'FYtE5EFA5FT0mCc3DrGUe2sti527BitkQ0Zr9MO9fvE',
+const CLIENT_NAME = 'cks.kms.eu-central-1.amazonaws.com';
+const ROUTE = /^\/tenant\/kms\/xks\/v1\/(?:health|keys\/([^/]+)\/(metadata|encrypt|decrypt))$/;
+const STATUSES: Readonly<Record<string, number>> = {
+  AuthenticationFailedException: 401,
+  AccessDeniedException: 403,
+  KeyNotFoundException: 404,
+  InvalidUriPathException: 404,
+  ThrottlingException: 429,
+  InternalException: 500,
+  UnsupportedOperationException: 501,
 };
+
+const UNAUTHENTICATED = 'AuthenticationFailedException';
+const NO_PATH = 'InvalidUriPathException';
+const INVALID = 'ValidationException';
+
+interface StartOptions {
+  readonly requireClient?: boolean;
+  readonly address?: string;
+  readonly tls?: ServerOptions;
+}
 
 /**
  * An independent XKS proxy, written only from the specification. It uses AES-GCM from node:crypto
- * and checks signatures with AWS's own signer. It violates the specification on demand.
+ * and checks signatures with AWS's own signer. Its switches plant faults or choose variants.
  */
 export class XksProxy implements AsyncDisposable {
   readonly uriPath = `${PREFIX}/kms/xks/v1`;
@@ -49,6 +67,11 @@ export class XksProxy implements AsyncDisposable {
   /** the metadata that the proxy adds to each ciphertext */
   metadata: Buffer | undefined = Buffer.from('key_version=1');
   fault: Fault | undefined;
+  readonly switches = new Set<string>();
+  /** the switches that were on when the proxy looked */
+  readonly consulted = new Set<string>();
+  readonly #is = (name: string): boolean => this.switches.has(name) && !!this.consulted.add(name);
+  readonly #cipher = new ProxyCipher(this.#is);
   readonly #server: Server;
   readonly #ca: string;
   /** a client certificate that is accepted when `requireClient` is set */
@@ -61,11 +84,12 @@ export class XksProxy implements AsyncDisposable {
     server.on('request', (request, response) => void this.#answer(request, response));
   }
 
-  static async start({ requireClient = false, address = '127.0.0.1' } = {}): Promise<XksProxy> {
+  static async start(options: StartOptions = {}): Promise<XksProxy> {
+    const { requireClient = false, address = '127.0.0.1', tls } = options;
     const files = tlsText();
     const { ca, server: own } = files;
     const mutual = requireClient && { requestCert: true, rejectUnauthorized: true, ca };
-    const server = createServer({ cert: own.certificate, key: own.privateKey, ...mutual });
+    const server = createServer({ cert: own.certificate, key: own.privateKey, ...mutual, ...tls });
     await new Promise<void>((resolve) => server.listen(0, address, resolve));
     const proxy = new XksProxy(server, files);
     proxy.addKey('external-1');
@@ -93,7 +117,7 @@ export class XksProxy implements AsyncDisposable {
     secretAccessKey: Buffer;
   } {
     const { endpoint, uriPath, region } = this;
-    const { accessKeyId, secretAccessKey } = ACCESS_KEY;
+    const [[accessKeyId, secretAccessKey]] = CREDENTIALS;
     const secret = Buffer.from(secretAccessKey);
     return { endpoint, uriPath, region, accessKeyId, secretAccessKey: secret };
   }
@@ -133,74 +157,100 @@ export class XksProxy implements AsyncDisposable {
     this.#server.closeAllConnections();
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const content = await text(request).catch(() => '');
-    const honest = await this.#honest(request, content);
-    if (this.fault) return this.fault(response, honest);
-    sendJson(response, honest.status, honest.body);
+  restart(): void {
+    this.dropConnections();
+    this.#cipher.restart();
   }
 
-  async #honest(
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const is = this.#is;
+    const content = await text(request).catch(() => '');
+    const client = (request.socket as TLSSocket).getPeerCertificate()?.subject?.CN;
+    if (client && client !== CLIENT_NAME && !is('accepts any subject'))
+      return void response.destroy();
+    const honest = await this.#serve(request, content).catch((error: unknown) => {
+      if (!(error instanceof Refusal)) throw error;
+      return this.#refuse(error.message);
+    });
+    if (this.fault) return this.fault(response, honest);
+    const { status, body } = honest;
+    const isPlain = status === 200 ? is('answers as text/plain') : is('sends errors as text/plain');
+    const json = is('names a charset') ? 'application/json; charset=utf-8' : 'application/json';
+    if (is('closes each connection')) response.setHeader('connection', 'close');
+    const more = is('adds fields to its answers') ? { vendorField: 1 } : {};
+    response.writeHead(status, { 'content-type': isPlain ? 'text/plain' : json });
+    response.end(JSON.stringify({ ...body, ...more }));
+  }
+
+  #refuse(errorName: string): { status: number; body: Members } {
+    const is = this.#is;
+    const status = is('gives all errors the status 400') ? 400 : (STATUSES[errorName] ?? 400);
+    if (is('has errors without a message')) return { status, body: { errorName } };
+    if (is('has errors without a name')) return { status, body: { message: errorName } };
+    const repeats = is('has long messages') ? 40 : 1;
+    const end = is('has messages that are not ASCII') ? '…' : '';
+    return { status, body: { errorName, errorMessage: 'refused by a test'.repeat(repeats) + end } };
+  }
+
+  async #serve(
     request: IncomingMessage,
     content: string,
   ): Promise<{ status: number; body: Members }> {
+    const is = this.#is;
     const { method = '', url = '' } = request;
-    if (method !== 'POST') return { status: 405, body: {} };
-    if (!url.startsWith(`${this.uriPath}/`)) return refusal(404, 'InvalidUriPathException');
-    if (!(await isSigned(request, content))) return refusal(401, 'AuthenticationFailedException');
-    let body: Members;
-    try {
-      body = JSON.parse(content) as Members;
-    } catch {
-      return refusal(400, 'ValidationException');
-    }
+    const [isRoute, id = '', route = 'health'] = ROUTE.exec(url) ?? [];
+    const isOpen = is(`does not authenticate ${route}`);
+    const isAuthentic = isOpen || (await isSigned(is, request, content));
+    if (!isAuthentic && is('authenticates first')) throw new Refusal(UNAUTHENTICATED);
+    if (method !== 'POST') return { status: is(`has no GET for ${route}`) ? 404 : 405, body: {} };
+    const isAnswered = is('answers any path') && url.startsWith(this.uriPath);
+    if (!(isRoute ?? isAnswered) || is(`lacks ${route}`)) throw new Refusal(NO_PATH);
+    if (!isAuthentic) throw new Refusal(UNAUTHENTICATED);
+    if (is('limits requests to 20 kB') && content.length > 20_000) throw new Refusal(INVALID);
+    const body = JSON.parse(content) as Members;
     this.seen.push({ path: url, body });
-    const [, operation, id = '', what] = url.slice(this.uriPath.length).split('/');
-    if (operation === 'health') return { status: 200, body: this.#health() };
-    const key = this.keys.get(id);
-    if (!key) return refusal(404, 'KeyNotFoundException');
-    const { spec: keySpec, usage: keyUsage, status: keyStatus } = key;
-    if (what === 'metadata') return { status: 200, body: { keySpec, keyUsage, keyStatus } };
-    if (keyStatus !== 'ENABLED') return refusal(400, 'InvalidStateException');
-    if (body['encryptionAlgorithm'] !== 'AES_GCM') return refusal(400, 'ValidationException');
-    const data = body[what === 'encrypt' ? 'plaintext' : 'ciphertext'];
-    const isData = typeof data === 'string' && /^[A-Za-z0-9+/]{2,}=*$/.test(data);
-    if (!isData) return refusal(400, 'ValidationException');
-    if (what === 'encrypt') return { status: 200, body: this.#encrypt(key, body) };
-    return decrypt(key, body);
+    if (is('throttles now and then') && this.seen.length % 40 === 0)
+      throw new Refusal('ThrottlingException');
+    if (is('is late once') && this.seen.length === 20) await setTimeout(300);
+    checkCaller(is, route, body);
+    const answer = route === 'health' ? this.#health() : await this.#useKey(id, route, body);
+    return { status: 200, body: answer };
+  }
+
+  async #useKey(id: string, route: string, body: Members): Promise<Members> {
+    const is = this.#is;
+    const similar = [...this.keys].find(([one]) => id.startsWith(one))?.[1];
+    const key = this.keys.get(id) ?? (is('matches ids by their start') ? similar : undefined);
+    if (!key) throw new Refusal('KeyNotFoundException');
+    const { spec: keySpec, usage, status: keyStatus } = key;
+    const isRefused = route === 'metadata' ? is('does not describe a disabled key') : true;
+    const isOverlooked = route === 'decrypt' && is('decrypts with a disabled key');
+    if (keyStatus !== 'ENABLED' && isRefused && !isOverlooked)
+      throw new Refusal('InvalidStateException');
+    const keyUsage = is('lists 12 usages') ? [usage, usage, usage, usage].flat() : usage;
+    if (route === 'metadata')
+      return { keySpec: is('has the key spec RSA_0') ? 'RSA_0' : keySpec, keyUsage, keyStatus };
+    if (!usage.includes(route.toUpperCase()) && !is('ignores the usage'))
+      throw new Refusal('InvalidKeyUsageException');
+    checkData(is, route, body);
+    const secret = is('has one key for all ids') ? Buffer.alloc(32, 1) : key.secret;
+    if (route === 'decrypt') return this.#cipher.decrypt(secret, body);
+    const metadata = is('has 21 bytes of metadata') ? Buffer.alloc(21) : this.metadata;
+    return await this.#cipher.encrypt(secret, body, is('has no metadata') ? undefined : metadata);
   }
 
   #health(): Members {
+    const states = this.#is('has a degraded key manager') ? ['ACTIVE', 'DEGRADED'] : this.health;
     return {
-      xksProxyFleetSize: 1,
+      xksProxyFleetSize: this.#is('has its fleet size as text') ? '1' : 1,
       xksProxyVendor: 'a test',
-      xksProxyModel: 'a proxy 1.0',
+      xksProxyModel: this.#is('has no version') ? 'a proxy' : 'a proxy 1.0',
       ekmVendor: 'node',
-      ekmFleetDetails: this.health.map((healthStatus, at) => ({
+      ekmFleetDetails: states.map((healthStatus, at) => ({
         id: `ekm-${at}`,
-        model: 'crypto',
+        model: 'crypto 1',
         healthStatus,
       })),
-    };
-  }
-
-  #encrypt({ secret }: ExternalKey, body: Members): Members {
-    const { metadata } = this;
-    const aad = bytes(body['additionalAuthenticatedData']);
-    const iv = randomBytes(12);
-    const cipher = createCipheriv('aes-256-gcm', secret, iv).setAAD(bind(aad, metadata));
-    const ciphertext = Buffer.concat([cipher.update(bytes(body['plaintext'])), cipher.final()]);
-    const tag = cipher.getAuthTag();
-    const all = Buffer.concat([aad, metadata ?? Buffer.alloc(0), iv, ciphertext, tag]);
-    const algorithm = body['ciphertextDataIntegrityValueAlgorithm'];
-    return {
-      ciphertext: ciphertext.toString('base64'),
-      initializationVector: iv.toString('base64'),
-      authenticationTag: tag.toString('base64'),
-      ...(metadata && { ciphertextMetadata: metadata.toString('base64') }),
-      ...(algorithm === 'SHA_256' && {
-        ciphertextDataIntegrityValue: createHash('sha256').update(all).digest('base64'),
-      }),
     };
   }
 
@@ -211,77 +261,32 @@ export class XksProxy implements AsyncDisposable {
   }
 }
 
-function decrypt({ secret }: ExternalKey, body: Members): { status: number; body: Members } {
-  const given = body['ciphertextMetadata'];
-  const metadata = given === undefined ? undefined : bytes(given);
-  const iv = bytes(body['initializationVector']);
-  const decipher = createDecipheriv('aes-256-gcm', secret, iv);
-  decipher.setAAD(bind(bytes(body['additionalAuthenticatedData']), metadata));
-  decipher.setAuthTag(bytes(body['authenticationTag']));
-  try {
-    const plaintext = Buffer.concat([decipher.update(bytes(body['ciphertext'])), decipher.final()]);
-    return { status: 200, body: { plaintext: plaintext.toString('base64') } };
-  } catch {
-    return refusal(400, 'InvalidCiphertextException');
-  }
-}
-
-const bytes = (value: unknown): Buffer =>
-  Buffer.from(typeof value === 'string' ? value : '', 'base64');
-
-function bind(aad: Buffer, metadata: Buffer | undefined): Buffer {
-  if (!metadata) return aad;
-  const lengths = [
-    Buffer.of(aad.length >> 8, aad.length & 255),
-    Buffer.of(metadata.length),
-  ] as const;
-  return Buffer.concat([lengths[0], aad, lengths[1], metadata]);
-}
-
-const refusal = (status: number, errorName: string): { status: number; body: Members } => ({
-  status,
-  body: { errorName, errorMessage: 'refused by a test' },
-});
-
 export function sendJson(response: ServerResponse, status: number, body: Members): void {
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(JSON.stringify(body));
 }
 
-/** Compares the signature with the one that AWS's signer computes for the same request. */
-async function isSigned(request: IncomingMessage, body: string): Promise<boolean> {
-  const { 'x-amz-date': date, host = '', authorization = '' } = request.headers;
-  const scope = /Credential=([^/]+)\/\d{8}\/([^/]+)\/([^/]+)\//.exec(authorization);
-  if (typeof date !== 'string' || scope?.[1] !== ACCESS_KEY.accessKeyId) return false;
-  const iso = date.replace(/^(.{4})(..)(..T..)(..)(..Z)$/, '$1-$2-$3:$4:$5');
-  if (Math.abs(Date.parse(iso) - Date.now()) > 300_000) return false;
-  const path = request.url ?? '';
-  const signed = await signedHeaders(
-    { method: 'POST', path, headers: { host }, body },
-    {
-      ...ACCESS_KEY,
-      region: scope[2] ?? '',
-      service: 'kms-xks-proxy',
-      date: new Date(iso),
-      applyChecksum: false,
-    },
-  );
-  return signed['authorization'] === authorization;
-}
+type ProxyFiles = TlsFiles & Record<'stranger' | 'expiring' | 'misnamed', TlsFiles['server']>;
 
-let made: TlsFiles | undefined;
+let made: ProxyFiles | undefined;
 
 /** Certificates for localhost, created once with openssl. */
-export function tlsText(): TlsFiles {
+export function tlsText(): ProxyFiles {
   if (made) return made;
   using authorities = new OpensslAuthorities();
   const ca = authorities.certify('ca', { extensions: CA });
-  const issue = (name: string, ...extensions: string[]): TlsFiles['server'] => ({
-    certificate: authorities.certify(name, { issuer: 'ca', extensions }),
+  const issue = (name: string, extension: string, days = 3_652): TlsFiles['server'] => ({
+    certificate: authorities.certify(name, { issuer: 'ca', extensions: [extension], days }),
     privateKey: authorities.privateKey(name),
   });
-  const server = issue('localhost', 'subjectAltName=DNS:localhost,IP:127.0.0.1');
-  const client = issue('cks.kms.eu-central-1.amazonaws.com', 'extendedKeyUsage=clientAuth');
-  made = { ca, server, client };
+  const names = 'subjectAltName=DNS:localhost,IP:127.0.0.1';
+  made = {
+    ca,
+    server: issue('localhost', names),
+    expiring: issue('expiring', names, 10),
+    misnamed: issue('misnamed', 'subjectAltName=DNS:xks.example.com'),
+    client: issue(CLIENT_NAME, 'extendedKeyUsage=clientAuth'),
+    stranger: issue('stranger', 'extendedKeyUsage=clientAuth'),
+  };
   return made;
 }

@@ -1,109 +1,185 @@
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { AllowedAddresses } from '../../../src/xks/allowed-addresses.js';
-import { examine, type Finding } from '../../../src/verdicts/xks/examination.js';
-import { measureLatency } from '../../../src/verdicts/xks/latency.js';
-import { ProxyClient } from '../../../src/xks/proxy-client.js';
-import { sendJson, XksProxy, type Fault } from '../../support/xks/xks-proxy.js';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { ServerOptions } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { CLAUSES, examine, type ProxyReport } from '../../../src/verdicts/xks/examination.js';
+import { describeRun, readSavedRun } from '../../../src/verdicts/xks/saved-run.js';
+import { judge, LIGHT_LOAD, listFailed, planFor } from '../../support/xks/judged-proxy.js';
+import { sendJson, tlsText, XksProxy } from '../../support/xks/xks-proxy.js';
 
-let proxy: XksProxy;
-beforeAll(async () => {
-  proxy = await XksProxy.start();
+const folder = mkdtempSync(join(tmpdir(), 'keyspan-examination-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const listUntested = ({ untested }: ProxyReport): string[] => untested.map(({ id }) => id);
+const toTls = ({ certificate: cert, privateKey: key }: Record<string, string>) => ({ cert, key });
+
+test('a clause that lacks its input is untested, and says what it needs', async () => {
+  await using proxy = await XksProxy.start();
+  proxy.metadata = undefined;
+  const { access, settings, keyId } = planFor(proxy);
+  const report = await judge({ access, settings, keyId });
+  expect(listFailed(report)).toEqual([]);
+  expect(Object.fromEntries(report.untested.map(({ id, reason }) => [id, reason]))).toEqual({
+    'altered-metadata': 'the proxy returns no ciphertextMetadata',
+    'metadata-boundary': 'the proxy returns no ciphertextMetadata',
+    'earlier-ciphertexts': expect.stringContaining('--verify'),
+    'earlier-ivs': expect.stringContaining('--verify'),
+    'two-credentials': expect.stringContaining('--other-credential'),
+    'client-certificate': expect.stringContaining('--certificate'),
+    'client-name': expect.stringContaining('--other-certificate'),
+    authorization: expect.stringContaining('--denied-principal'),
+    'other-key': expect.stringContaining('--other-key'),
+    'disabled-key': expect.stringContaining('--disabled-key'),
+    'unusable-key': expect.stringContaining('--unusable-key'),
+  });
+  expect(report.clauses.length + report.untested.length).toBe(CLAUSES.length);
 });
-afterEach(() => {
-  proxy.fault = undefined;
-  proxy.metadata = Buffer.from('key_version=1');
-});
-afterAll(() => proxy[Symbol.asyncDispose]());
 
-const settings = () => ({ addresses: new AllowedAddresses(), ca: proxy.ca });
+describe('one cause gives one failure', () => {
+  const old = { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'ALL@SECLEVEL=0' } as const;
+  const weak = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-GCM-SHA256' } as const;
 
-async function findings(keyId = 'external-1'): Promise<Finding[]> {
-  const all: Finding[] = [];
-  for await (const finding of examine(proxy.access, keyId, settings())) all.push(finding);
-  return all;
-}
-
-const broken = async (keyId?: string): Promise<string[]> =>
-  (await findings(keyId)).filter(({ passed }) => !passed).map(({ rule }) => rule);
-
-describe('an examination', () => {
-  test('finds nothing wrong with a proxy that follows the specification', async () => {
-    const all = await findings();
-    expect(all.filter(({ passed }) => !passed)).toEqual([]);
-    expect(all.length).toBeGreaterThan(25);
-    const health = all[0]?.exchange;
-    expect(health?.sent).toMatch(/^POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes$/);
-    expect(health?.answered).toMatch(/^200 in \d+ ms: \{"xksProxyFleetSize":1/);
-    proxy.metadata = undefined;
-    expect(await broken()).toEqual([]);
+  test.each<[string, () => ServerOptions]>([
+    ['it does not support TLS 1.2 or 1.3', () => old],
+    ['it has none of the cipher suites', () => weak],
+    ['its certificate does not name the host', () => toTls(tlsText().misnamed)],
+    ['it requires a client certificate', () => ({ requestCert: true })],
+  ])('%s', async (reason, tls) => {
+    await using proxy = await XksProxy.start({ tls: tls() });
+    const report = await judge(planFor(proxy));
+    expect(report.clauses).toMatchObject([
+      { id: 'connection', passed: false, reason: expect.stringContaining(reason) },
+    ]);
+    expect(listUntested(report)).toContain('latency');
   });
 
-  const change =
-    (alter: (body: Record<string, unknown>) => object): Fault =>
-    (response, { status, body }) =>
-      sendJson(response, status, status === 200 ? { ...body, ...alter(body) } : body);
-
-  test.each<[string, Fault, string[]]>([
-    [
-      'a wrong integrity value',
-      change((body) =>
-        'ciphertextDataIntegrityValue' in body
-          ? { ciphertextDataIntegrityValue: Buffer.alloc(32).toString('base64') }
-          : {},
-      ),
-      ['Encrypt returns the correct integrity value when requested'],
-    ],
-    [
-      'missing key manager details',
-      change((body) => ('ekmVendor' in body ? { ekmFleetDetails: [] } : {})),
-      [
-        'GetHealthStatus describes the proxy and its key managers',
-        'GetHealthStatus accepts unknown operations, request ids and fields',
-      ],
-    ],
-    [
-      'the wrong status for GET',
-      (response, { status, body }) => sendJson(response, status === 405 ? 404 : status, body),
-      ['GET is answered with 405 on the path of each operation'],
-    ],
-    [
-      'keys that do not encrypt',
-      change((body) => ('keyUsage' in body ? { keyUsage: ['SIGN'] } : {})),
-      ['GetKeyMetadata describes an enabled AES_256 key that encrypts and decrypts'],
-    ],
-  ])('finds %s', async (_, fault, rules) => {
-    proxy.fault = fault;
-    expect(await broken()).toEqual(rules);
+  test('plain HTTP', async () => {
+    await using proxy = await XksProxy.start();
+    await using server = createServer().listen(0, '127.0.0.1');
+    await new Promise((resolve) => server.once('listening', resolve));
+    const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { clauses } = await judge(planFor(proxy, { access: { ...proxy.access, endpoint } }));
+    expect(clauses).toMatchObject([{ reason: expect.stringContaining('probably plain HTTP') }]);
   });
 
-  test('reports why a rule failed, and continues when there is no response', async () => {
-    proxy.fault = (response) => response.destroy();
-    const all = await findings();
-    expect(all.every(({ passed }) => !passed)).toBe(true);
-    expect(all[0]).toMatchObject({ reason: expect.stringContaining('localhost') as string });
-    expect(all[0]?.exchange?.answered).toBeUndefined();
+  test('a wrong secret, path or key', async () => {
+    await using proxy = await XksProxy.start();
+    const fail = async (changes: object) => listFailed(await judge(planFor(proxy, changes)));
+    const secretAccessKey = Buffer.from('wrong');
+    expect(await fail({ access: { ...proxy.access, secretAccessKey } })).toEqual(['health']);
+    expect(await fail({ access: { ...proxy.access, uriPath: '/kms/xks/v1' } })).toEqual(['health']);
+    expect(await fail({ keyId: 'none' })).toEqual(['key-metadata']);
+    expect(await fail({ keyId: 'disabled', disabledKey: undefined })).toEqual(['key-metadata']);
   });
 });
 
-describe('a latency measurement', () => {
-  const load = { rate: 50, seconds: 0.4 };
+test('what AWS would refuse or soon lose is only mentioned', async () => {
+  await using proxy = await XksProxy.start({ tls: toTls(tlsText().expiring) });
+  for (const name of ['has no version', 'allows 15 minutes of skew']) proxy.switches.add(name);
+  const endpoint = `https://127.0.0.1:${proxy.port}`;
+  const report = await judge(planFor(proxy, { access: { ...proxy.access, endpoint } }));
+  expect(listFailed(report)).toEqual([]);
+  const notes = report.notes.join('\n');
+  for (const part of ['IP address', 'private CA', 'expires in 9 days', 'a version', 'six minutes'])
+    expect(notes).toContain(part);
+});
 
-  test('times each request at a steady rate', async () => {
-    using client = new ProxyClient(proxy.access, { ...settings(), answerMs: 10_000 });
-    const report = await measureLatency(client, 'external-1', load);
-    expect(report).toMatchObject({ requests: 20, failed: 0 });
-    expect(report.median).toBeGreaterThan(0);
-    expect(report.max).toBeGreaterThanOrEqual(report.p99);
-    expect(report.p99).toBeGreaterThanOrEqual(report.median);
+describe('with a client certificate', () => {
+  const check = async (proxy: XksProxy): Promise<ProxyReport> => {
+    const { client, stranger } = tlsText();
+    const plan = planFor(proxy, { otherIdentity: toTls(stranger) });
+    return await judge({ ...plan, settings: { ...plan.settings, identity: toTls(client) } });
+  };
+
+  test('other clients must be refused', async () => {
+    await using strict = await XksProxy.start({ requireClient: true });
+    const report = await check(strict);
+    expect(listFailed(report)).toEqual([]);
+    expect(listUntested(report)).toEqual(['earlier-ciphertexts', 'earlier-ivs']);
+    strict.switches.add('accepts any subject');
+    expect(listFailed(await check(strict))).toEqual(['client-name']);
   });
 
-  test('fails a proxy that takes longer than KMS waits', async () => {
-    using client = new ProxyClient(proxy.access, { ...settings(), answerMs: 10_000 });
+  test('asking for a certificate is not enough', async () => {
+    const tls = { rejectUnauthorized: false };
+    await using lax = await XksProxy.start({ requireClient: true, tls });
+    expect(listFailed(await check(lax))).toEqual(['client-certificate']);
+  });
+});
+
+describe('a later run', () => {
+  const path = join(folder, 'saved.json');
+  async function save(proxy: XksProxy): Promise<void> {
+    const { samples } = await examine(planFor(proxy), LIGHT_LOAD);
+    writeFileSync(path, JSON.stringify(describeRun('external-1', samples)));
+  }
+  const verify = async (proxy: XksProxy): Promise<string[]> =>
+    listFailed(await judge(planFor(proxy, { earlier: readSavedRun(path, 'external-1') })));
+
+  test.each([
+    ['has IVs of 16 bytes', []],
+    ['keeps its key in memory', ['earlier-ciphertexts']],
+    ['counts its IVs in memory', ['earlier-ivs']],
+  ])('of a proxy that %s and has restarted fails %j', async (name, failed) => {
+    await using proxy = await XksProxy.start();
+    proxy.switches.add(name);
+    await save(proxy);
+    proxy.restart();
+    expect(await verify(proxy)).toEqual(failed);
+  });
+
+  test('finds a rotation that loses the old key, and does not blame the proxy for the file', async () => {
+    await using proxy = await XksProxy.start();
+    await save(proxy);
+    proxy.addKey('external-1');
+    expect(await verify(proxy)).toEqual(['earlier-ciphertexts']);
+    expect(() => readSavedRun(path, 'other')).toThrow('has ciphertexts of the key external-1');
+    writeFileSync(path, readFileSync(path, 'utf8').replace('"plaintext":"A', '"plaintext":"B'));
+    expect(() => readSavedRun(path, 'external-1')).toThrow('is damaged');
+  });
+});
+
+describe('the latency', () => {
+  test('is measured with what KMS sends', async () => {
+    await using proxy = await XksProxy.start();
+    const { latency } = await judge(planFor(proxy), { rate: 100, seconds: 0.1 });
+    expect(latency).toMatchObject({ requests: 10, throttled: 0 });
+    expect(latency.max).toBeGreaterThanOrEqual(latency.median);
+    const load = proxy.seen.slice(-10);
+    expect(load.filter(({ path }) => path.endsWith('/decrypt'))).toHaveLength(5);
+    expect(load.every(({ body }) => 'additionalAuthenticatedData' in body)).toBe(true);
+    const hasIntegrity = load.filter(({ body }) => 'ciphertextDataIntegrityValueAlgorithm' in body);
+    expect(hasIntegrity).toHaveLength(5);
+  });
+
+  test('alone fails for late answers', async () => {
+    await using proxy = await XksProxy.start();
     proxy.fault = (response, { status, body }) => {
-      setTimeout(() => sendJson(response, status, body), 300);
+      const isLate = 'keySpec' in body;
+      setTimeout(() => sendJson(response, status, body), isLate ? 260 : 0);
     };
-    const report = await measureLatency(client, 'external-1', load);
-    expect(report).toMatchObject({ failed: 0, passed: false });
-    expect(report.median).toBeGreaterThanOrEqual(300);
+    const { access, settings, keyId } = planFor(proxy);
+    const report = await judge({ access, settings, keyId });
+    expect(listFailed(report)).toEqual([]);
+    expect(report.latency.reason).toMatch(/^half of the answers to GetKeyMetadata took/);
+  });
+
+  test('alone fails for an answer that never comes', async () => {
+    Object.assign(LIMITS, { xks_check_patience_ms: 1_000 });
+    await using proxy = await XksProxy.start();
+    proxy.fault = (response, { status, body }) => {
+      if (proxy.seen.at(-1)?.body['plaintext'] !== '!') sendJson(response, status, body);
+    };
+    const report = await judge(planFor(proxy));
+    expect(listFailed(report)).toEqual([]);
+    expect(listUntested(report)).toContain('invalid-plaintext');
+    expect(report.latency).toMatchObject({
+      passed: false,
+      reason: expect.stringMatching(/no ans/),
+    });
   });
 });

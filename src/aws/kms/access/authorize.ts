@@ -83,6 +83,7 @@ export function authorizeKey<A extends KmsAction>(
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
   kms.visibility.require(request, key, details.alias);
   if (key.keyStore && request.rules.quota === 'symmetric') {
+    request.call.keyStore = { customKeyStoreId: key.keyStore, xksKeyId: key.xksKey };
     kms.requestQuotas?.takeForKeyStore(key.keyStore, request.action);
   }
   const tokens = readTokens(kms, request);

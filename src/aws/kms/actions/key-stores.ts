@@ -79,7 +79,7 @@ async function createCustomKeyStore(
   request: KmsRequest<'CreateCustomKeyStore'>,
 ): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  const given = readLocation(request.params);
+  const given = readLocation(request.params, request.call.proxyCa);
   try {
     if (given.place.type === 'AWS_CLOUDHSM')
       requireKeyStorePermissions(toAccessParts(kms), request);
@@ -246,7 +246,7 @@ async function update(
   { caller, params, call }: KmsRequest<'UpdateCustomKeyStore'>,
 ): Promise<KmsResponse> {
   const store = findKeyStore(kms.records, caller, params.CustomKeyStoreId);
-  const { place, secret, isLight } = changedLocation(store.place, params);
+  const { place, secret, isLight } = changedLocation(store.place, params, call.proxyCa);
   const known = kms.connections.decryptSecrets(store);
   try {
     requireConnection(kms, store, 'DISCONNECTED', ...(isLight ? ['CONNECTED' as const] : []));
@@ -260,7 +260,9 @@ async function update(
     const former = store.place;
     if (isMoved) await check(kms, { ...store, place, secret: now, step: 'update', former });
     const secrets = secret ? [kms.connections.seal(secret, store)] : store.secrets;
-    const changes = { name, place, secrets };
+    const isRotated = params.XksProxyAuthenticationCredential !== undefined;
+    const credentialAt = isRotated ? simulatedSeconds(kms.clock) : store.credentialAt;
+    const changes = { name, place, secrets, credentialAt };
     const turn = await kms.records.quotas.guard();
     await kms.records.change(call, joinParts(changeKeyStorePart(store, changes), turn));
     if (isMoved && store.connection === 'CONNECTED') kms.connections.renew(store);

@@ -45,7 +45,7 @@ function needed<T>(value: T | undefined, name: string, type: KeyStoreType): T {
 }
 
 /** @throws ValidationException when parameters are missing, or belong to another type */
-export function readLocation(params: NewKeyStore): GivenLocation {
+export function readLocation(params: NewKeyStore, ca?: string): GivenLocation {
   const type = params.CustomKeyStoreType ?? 'AWS_CLOUDHSM';
   refuseOthers(params, type);
   if (type === 'AWS_CLOUDHSM') {
@@ -68,6 +68,7 @@ export function readLocation(params: NewKeyStore): GivenLocation {
     accessKeyId,
     serviceName: params.XksProxyVpcEndpointServiceName,
     serviceOwner: params.XksProxyVpcEndpointServiceOwner,
+    ca,
   };
   return { place: withService(place), secret: Buffer.from(secret) };
 }
@@ -95,11 +96,15 @@ export interface ChangedLocation {
 }
 
 /** @throws ValidationException for parameters that belong to the other type of key store */
-export function changedLocation(place: KeyStoreLocation, params: KeyStoreChange): ChangedLocation {
+export function changedLocation(
+  place: KeyStoreLocation,
+  params: KeyStoreChange,
+  ca?: string,
+): ChangedLocation {
   refuseOthers(params, place.type);
   return place.type === 'AWS_CLOUDHSM'
     ? changedCluster(place, params)
-    : changedProxy(place, params);
+    : changedProxy({ ...place, ca: ca ?? place.ca }, params);
 }
 
 function changedCluster(place: CloudHsmLocation, params: KeyStoreChange): ChangedLocation {
@@ -121,6 +126,7 @@ function changedProxy(place: ProxyLocation, params: KeyStoreChange): ChangedLoca
     accessKeyId: credential?.AccessKeyId ?? place.accessKeyId,
     serviceName: params.XksProxyVpcEndpointServiceName ?? former.serviceName,
     serviceOwner: params.XksProxyVpcEndpointServiceOwner ?? former.serviceOwner,
+    ca: place.ca,
   };
   const heavy = [
     params.XksProxyConnectivity,

@@ -164,6 +164,7 @@ export class KeyInventory {
       multiRegion,
       created: formatDate(key.createdAt),
       keyStore: key.keyStore,
+      externalKey: key.xksKey,
       keyStoreName:
         key.keyStore && this.#records.keyStore(key.account, key.region, key.keyStore)?.name,
       deletionDate: deletionDate === undefined ? undefined : formatDate(deletionDate),

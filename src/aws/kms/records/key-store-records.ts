@@ -3,6 +3,7 @@ import { isAccount, isRegion } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import type { CommitPart } from '../../../core/commit.js';
 import { isKeyStoreId, type KeyStoreId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
 import { CONNECTION_ERRORS } from '../../../core/key-stores/connection-failure.js';
 import type { KeyStore, KeyStoreLocation } from '../../../core/key-stores/connector.js';
 import {
@@ -20,18 +21,23 @@ import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue, encodeValue } from '../../../store/value.js';
 
-/** The record of a custom key store. */
-const VERSION = 1;
+/**
+ * The record of a custom key store. Version 2 has added `ca` and `credentialAt`, and is written
+ * only with one of them.
+ */
+const VERSIONS = [1, 2] as const;
 
 const given = text({ max: 256 });
 const record = object({
-  v: oneOf(VERSION),
+  v: oneOf(...VERSIONS),
   id: id<KeyStoreId>(isKeyStoreId),
   account: id<string>((value): value is string => isAccount(value)),
   region: id<string>((value): value is string => isRegion(value)),
   name: given,
   /** simulated time in seconds since 1970 */
   createdAt: number,
+  /** the same for the latest change of a proxy's credential */
+  credentialAt: optional(number),
   /**
    * the last requested state, or its outcome; `connectionState` gives the state that clients see
    */
@@ -49,6 +55,7 @@ const record = object({
       accessKeyId: given,
       serviceName: optional(given),
       serviceOwner: optional(given),
+      ca: optional(text({ max: LIMITS.key_store_ca_max_chars })),
     }),
   ),
   /** encrypted; see KeyStoreSecrets */
@@ -71,7 +78,9 @@ export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
   const fields = { id: store.id, account, region, name, createdAt, connection, dueMs, failure };
   const { type, ...place } = store.place;
   const of = { [type === 'AWS_CLOUDHSM' ? 'cloudHsm' : 'proxy']: omitUndefined(place) };
-  return encodeValue(VERSION, omitUndefined({ ...fields, ...of, secrets }));
+  const { credentialAt } = store;
+  const isNewer = credentialAt !== undefined || ('ca' in place && place.ca !== undefined);
+  return encodeValue(isNewer ? 2 : 1, omitUndefined({ ...fields, credentialAt, ...of, secrets }));
 }
 
 /** Whether two descriptions refer to the same location, ignoring undefined fields. */

@@ -1,4 +1,5 @@
-import { KeyspanError, type ErrorCode } from '../../../core/errors.js';
+import type { ErrorCode } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { ConnectionErrorCode } from '../../../core/key-stores/connection-failure.js';
 import { XksFailure, type XksFault } from '../../../xks/failure.js';
 
@@ -146,6 +147,12 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
       'key store proxy administrator.',
   },
   Malformed: UNREADABLE,
+  WrongPlaintext: {
+    ...UNREADABLE,
+    message:
+      'The ciphertext that the external key store proxy submitted for decryption, or the ' +
+      'encryption context, is corrupted, missing, or otherwise invalid.',
+  },
 };
 
 /** The operation that needed the proxy. */
@@ -156,17 +163,8 @@ export function toException(error: unknown, by: NeededBy): unknown {
   if (!(error instanceof XksFailure)) return error;
   const { message, ...codes } = CONSEQUENCES[error.fault];
   const code = by === 'cryptography' ? 'KMSInvalidStateException' : codes[by];
-  return new KeyspanError(code, message, { cause: error });
+  return new ExplainedError(code, error.message, message);
 }
 
 export const connectionError = ({ fault }: XksFailure): ConnectionErrorCode =>
   CONSEQUENCES[fault].connection;
-
-/** The error for a proxy that decrypted to something other than what KMS had encrypted. */
-export const wrongPlaintext = (cause: unknown): KeyspanError =>
-  new KeyspanError(
-    'KMSInvalidStateException',
-    'The ciphertext that the external key store proxy submitted for decryption, or the ' +
-      'encryption context, is corrupted, missing, or otherwise invalid.',
-    { cause },
-  );

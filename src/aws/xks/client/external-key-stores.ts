@@ -11,22 +11,25 @@ import type {
   ProxyLocation,
 } from '../../../core/key-stores/connector.js';
 import type { FindService } from '../../../core/key-stores/endpoint-service.js';
-import type { Logger } from '../../../core/logs/log.js';
 import type { Vault, VaultDirectory } from '../../../core/vault.js';
-import type { XksResponses } from '../../../xks/responses.js';
+import { buildHealth } from '../../../xks/kms-requests.js';
 import type { Store } from '../../../store/store.js';
 import { connectionError, toException } from './exceptions.js';
 import { DisconnectedVault } from './disconnected-vault.js';
 import { ExternalKeys } from './external-keys.js';
 import { ExternalVault } from './external-vault.js';
 import { XksFailure } from '../../../xks/failure.js';
-import { HealthWatch } from './health-watch.js';
+import type { ProxyMonitor } from './proxy-monitor.js';
 import { getHostName, isPrivate, requireService, requireUnshared } from './private-link.js';
-import { ProxyClient, type ProxySettings } from '../../../xks/proxy-client.js';
+import { ProxyClient, type Exchange, type ProxySettings } from '../../../xks/proxy-client.js';
 
 export interface ExternalKeyStoresOptions {
   readonly store: Store;
-  readonly log: Logger;
+  /** where the exchanges with proxies are reported */
+  readonly monitors: {
+    find(keyStore: string): Pick<ProxyMonitor, 'watch'>;
+    note(keyStore: string, exchange: Exchange): void;
+  };
   /** the vaults on the installation's HSMs */
   readonly vaults: VaultDirectory;
   readonly settings: ProxySettings;
@@ -68,7 +71,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     const action = step === 'create' ? 'CreateCustomKeyStore' : 'UpdateCustomKeyStore';
     try {
       using client = this.#client(store, secret);
-      await requireHealth(client, action);
+      await client.health(buildHealth(action, randomUUID()));
     } catch (error) {
       throw toException(error, 'store');
     }
@@ -79,7 +82,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     if (isPrivate(store.place)) await this.#requireService(store).catch(toConnectionFailure);
     const client = this.#client(store, known[0] ?? new Uint8Array());
     try {
-      await requireHealth(client, 'ConnectCustomKeyStore');
+      await client.health(buildHealth('ConnectCustomKeyStore', randomUUID()));
     } catch (error) {
       client[Symbol.dispose]();
       if (!(error instanceof XksFailure)) throw error;
@@ -121,26 +124,26 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     return requireService(store, findService);
   }
 
-  #client({ place, region }: ProxyStore, secretAccessKey: Uint8Array): ProxyClient {
+  #client({ id, place, region }: ProxyStore, secretAccessKey: Uint8Array): ProxyClient {
     const { endpoint, path: uriPath, accessKeyId } = place;
     const access = { endpoint, uriPath, region, accessKeyId, secretAccessKey };
-    const { settings, targets = {} } = this.#options;
-    if (!isPrivate(place)) return new ProxyClient(access, settings);
+    const { settings, targets = {}, monitors } = this.#options;
     // a private DNS name is not looked up, on AWS either
     const named = Object.entries(targets).find(
       ([name]) => name.toLowerCase() === getHostName(place),
     );
-    return new ProxyClient(access, { ...settings, target: named?.[1] ?? '127.0.0.1' });
+    const own = {
+      ...(isPrivate(place) && { target: named?.[1] ?? '127.0.0.1' }),
+      ...(place.ca !== undefined && { ca: [settings.ca, place.ca].join('\n') }),
+    };
+    return new ProxyClient(access, { ...settings, ...own }, (one) => monitors.note(id, one));
   }
 
   #vault({ id, region }: ProxyStore, client: ProxyClient): Vault {
-    const { store, vaults, log } = this.#options;
+    const { store, vaults, monitors } = this.#options;
     const keys = new ExternalKeys(store, id);
     const vault = new ExternalVault({ id, region, client, keys, vaults });
-    const health = new HealthWatch(() => requestHealth(client, 'KmsHealthCheck'), {
-      keyStore: id,
-      log,
-    });
+    const health = monitors.find(id).watch(client);
     const end = (): void => {
       health[Symbol.dispose]();
       client[Symbol.dispose]();
@@ -163,15 +166,3 @@ function toConnectionFailure(error: unknown): never {
 
 const formatProxyUri = ({ endpoint, path }: ProxyLocation): string =>
   `${endpoint.toLowerCase()}${path}`;
-
-type Health = XksResponses['GetHealthStatus'];
-
-const requestHealth = (client: ProxyClient, kmsOperation: string): Promise<Health> =>
-  client.health({ requestMetadata: { kmsRequestId: randomUUID(), kmsOperation } });
-
-/** @throws XksFailure if the request fails or all key managers are unavailable */
-async function requireHealth(client: ProxyClient, action: string): Promise<void> {
-  const { ekmFleetDetails } = await requestHealth(client, action);
-  if (ekmFleetDetails.some(({ healthStatus }) => healthStatus !== 'UNAVAILABLE')) return;
-  throw new XksFailure('Unreachable', 'the proxy reports that all key managers are unavailable');
-}

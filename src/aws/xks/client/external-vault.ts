@@ -1,5 +1,4 @@
-import { createHash } from 'node:crypto';
-import { equalConstantTime, wipe } from '../../../core/bytes.js';
+import { wipe } from '../../../core/bytes.js';
 import type { Call } from '../../../core/call.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
@@ -19,10 +18,20 @@ import {
   type Vault,
   type VaultKeyKind,
 } from '../../../core/vault.js';
-import { integrityValue } from '../../../xks/integrity.js';
-import type { XksRequests } from '../../../xks/requests.js';
+import {
+  AWS_INTERNAL,
+  buildDecrypt,
+  buildEncrypt,
+  buildKeyMetadata,
+  digestAad,
+  requireIntegrity,
+  requireSameLength,
+  requireUsable,
+  type RequestMetadata,
+} from '../../../xks/kms-requests.js';
+import type { XksResponses } from '../../../xks/responses.js';
 import type { DisconnectedVaultParts } from './disconnected-vault.js';
-import { wrongPlaintext, toException } from './exceptions.js';
+import { toException } from './exceptions.js';
 import type { ExternalKey } from './external-keys.js';
 import { XksFailure } from '../../../xks/failure.js';
 import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
@@ -32,8 +41,6 @@ interface ExternalVaultParts extends DisconnectedVaultParts {
   readonly region: string;
   readonly client: ProxyClient;
 }
-
-const AES_GCM = { encryptionAlgorithm: 'AES_GCM' } as const;
 
 /**
  * Keys in an external key manager. Everything is encrypted twice: first with a key in the
@@ -73,17 +80,10 @@ export class ExternalVault implements Vault, CreatingVault {
 
   /** @throws XksKeyNotFoundException, XksKeyInvalidConfigurationException, and others */
   async #requireUsable(externalKey: string, call: Call): Promise<void> {
-    const { client } = this.#parts;
+    const request = buildKeyMetadata(buildRequestMetadata(call, ''));
     try {
-      // the KMS key does not exist yet, so there is no ARN to send
-      const { kmsKeyArn: _, ...requestMetadata } = buildRequestMetadata(call, '');
-      const content = { requestMetadata };
-      const found = await client.ask('GetKeyMetadata', externalKey, content, call.deadline);
-      const { keySpec, keyUsage, keyStatus } = found;
-      if (keyStatus !== 'ENABLED') throw new XksFailure('InvalidStateException', 'disabled');
-      const isUsable = ['ENCRYPT', 'DECRYPT'].every((usage) => keyUsage.includes(usage));
-      if (keySpec === 'AES_256' && isUsable) return;
-      throw new XksFailure('InvalidKeyUsageException', `${keySpec} for ${keyUsage.join(', ')}`);
+      const demands = { deadline: call.deadline, accept: requireUsable };
+      await this.#parts.client.ask('GetKeyMetadata', externalKey, request, demands);
     } catch (error) {
       throw toException(error, 'key');
     }
@@ -110,50 +110,38 @@ export class ExternalVault implements Vault, CreatingVault {
     aad: Uint8Array,
     call: Call,
   ): Promise<Uint8Array> {
-    const additionalAuthenticatedData = digestAad(aad);
-    const content: XksRequests['Encrypt'] = {
-      requestMetadata: buildRequestMetadata(call, kmsKey),
-      ...AES_GCM,
-      plaintext,
-      additionalAuthenticatedData,
-      ciphertextDataIntegrityValueAlgorithm: 'SHA_256',
-    };
-    const { client } = this.#parts;
-    const outer = await client.ask('Encrypt', externalKey, content, call.deadline);
-    if (outer.ciphertext.length !== plaintext.length) {
-      throw new XksFailure('Malformed', 'the ciphertext and the plaintext differ in length');
-    }
-    const expected = integrityValue({ additionalAuthenticatedData, ...outer });
-    const { ciphertextDataIntegrityValue: value } = outer;
-    if (!value || !equalConstantTime(value, expected)) {
-      throw new XksFailure('Malformed', 'the ciphertext data integrity value is wrong');
-    }
-    return encodeOuter(outer);
+    const data = { plaintext, additionalAuthenticatedData: digestAad(aad) };
+    const request = buildEncrypt(buildRequestMetadata(call, kmsKey), data);
+    return await this.#parts.client.ask('Encrypt', externalKey, request, {
+      deadline: call.deadline,
+      accept: (outer) => {
+        requireSameLength(request, outer);
+        requireIntegrity(request, outer);
+        return encodeOuter(outer);
+      },
+    });
   }
 
   /** @throws VaultDataInvalid for a ciphertext that no proxy could have produced */
   async decrypt(key: HsmKeyId, input: DecryptInput, call: Call): Promise<Uint8Array> {
     const external = await this.#parts.keys.get(key);
-    const outer = decodeOuter(input.ciphertext);
-    const content: XksRequests['Decrypt'] = {
-      requestMetadata: buildRequestMetadata(call, external.kmsKey),
-      ...AES_GCM,
-      ...outer,
+    const request = buildDecrypt(buildRequestMetadata(call, external.kmsKey), {
+      ...decodeOuter(input.ciphertext),
       additionalAuthenticatedData: digestAad(input.aad),
-    };
+    });
     const { client, vaults } = this.#parts;
-    let ciphertext: Uint8Array;
+    const accept = ({ plaintext: ciphertext }: XksResponses['Decrypt']): Promise<Uint8Array> =>
+      vaults
+        .byId(external.vault)
+        .decrypt(key, { ...input, ciphertext }, call)
+        .catch(blameProxy);
     try {
-      const { externalKey } = external;
-      const response = await client.ask('Decrypt', externalKey, content, call.deadline);
-      ciphertext = response.plaintext;
+      return await client.ask('Decrypt', external.externalKey, request, {
+        deadline: call.deadline,
+        accept,
+      });
     } catch (error) {
       throw toException(error, 'cryptography');
-    }
-    try {
-      return await vaults.byId(external.vault).decrypt(key, { ...input, ciphertext }, call);
-    } catch (error) {
-      throw isKeyspanError(error, 'VaultDataInvalid') ? wrongPlaintext(error) : error;
     }
   }
 
@@ -189,22 +177,20 @@ export class ExternalVault implements Vault, CreatingVault {
   }
 }
 
-/** The proxy gets only a digest, because the encryption context may be confidential. */
-const digestAad = (aad: Uint8Array): Uint8Array => createHash('sha256').update(aad).digest();
+function blameProxy(error: unknown): never {
+  if (!isKeyspanError(error, 'VaultDataInvalid')) throw error;
+  const reason =
+    "the proxy's plaintext is not what KMS had given it, or the ciphertext was altered";
+  throw new XksFailure('WrongPlaintext', reason);
+}
 
-/** The value that AWS sends for its own calls. */
-const INTERNAL = 'AWS Internal';
-
-function buildRequestMetadata(
-  { requestId, purpose }: Call,
-  kmsKeyArn: string,
-): XksRequests['Encrypt']['requestMetadata'] {
+function buildRequestMetadata({ requestId, purpose }: Call, kmsKeyArn: string): RequestMetadata {
   const { viaService, sourceVpc } = purpose?.origin ?? {};
   return {
-    awsPrincipalArn: purpose?.principalArn() ?? INTERNAL,
+    awsPrincipalArn: purpose?.principalArn() ?? AWS_INTERNAL,
     ...(sourceVpc !== undefined && { awsSourceVpc: sourceVpc }),
     kmsKeyArn,
-    kmsOperation: purpose?.action ?? INTERNAL,
+    kmsOperation: purpose?.action ?? AWS_INTERNAL,
     kmsRequestId: requestId,
     ...(viaService !== undefined && { kmsViaService: viaService }),
   };

@@ -1,14 +1,7 @@
 import { asBuffer } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
-
-/** A proxy's response to Encrypt, which it needs back to decrypt. */
-export interface OuterCiphertext {
-  readonly ciphertext: Uint8Array;
-  readonly initializationVector: Uint8Array;
-  readonly authenticationTag: Uint8Array;
-  readonly ciphertextMetadata?: Uint8Array | undefined;
-}
+import type { OuterCiphertext } from '../../../xks/kms-requests.js';
 
 const VERSION = 1;
 /** stored instead of the metadata length if the proxy returned no metadata */

@@ -10,6 +10,7 @@ import { KmsKeys } from '../keys/key-list.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
+import { Proxy } from './proxy.js';
 import { Repair } from './repair.js';
 import { connect, deleteStore, disconnect } from './store-actions.js';
 
@@ -63,6 +64,7 @@ export function StorePage({ store }: { store: KeyStoreSummary }) {
       {store.error && <Repair key={store.error} store={store} error={store.error} />}
       {isCreating && <CreateKey store={store} />}
       <Overview store={store} />
+      {store.proxy && <Proxy store={store} />}
       <KmsKeys title="Keys" keyStore={id}>
         <Empty title="No keys in this store">
           {state === 'CONNECTED'
@@ -97,7 +99,7 @@ function DeleteStore({ store }: { store: KeyStoreSummary }) {
 }
 
 function Overview({ store }: { store: KeyStoreSummary }) {
-  const { id, cluster: clusterId, proxy, account, region } = store;
+  const { id, cluster: clusterId, account, region } = store;
   const cluster = clusters.value.find((one) => one.id === clusterId);
   const active = cluster?.hsms.filter(({ state }) => state === 'ACTIVE');
   const backing = cluster ? (
@@ -115,7 +117,6 @@ function Overview({ store }: { store: KeyStoreSummary }) {
           ['Cluster', backing],
           ['Active HSMs', cluster && `${active?.length} of ${cluster.hsms.length}`],
           ['Mutual TLS', cluster?.mtlsEnforced && 'Enforced, so KMS cannot use the cluster'],
-          ['XKS proxy', proxy && <code>{proxy}</code>],
         ]}
       />
     </Panel>

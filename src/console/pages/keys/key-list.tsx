@@ -31,7 +31,7 @@ const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
   },
   {
     title: 'Id',
-    class: 'wide mono muted',
+    class: 'widest mono muted',
     cell: ({ id }) => <span title={id}>{id.slice(0, 13)}…</span>,
   },
   {
@@ -48,6 +48,18 @@ const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
     cell: (key) => formatDate(key.created),
   },
 ];
+
+const EXTERNAL_KEY: (typeof COLUMNS)[number] = {
+  title: 'External key',
+  class: 'mono',
+  cell: (key) => key.externalKey,
+};
+
+/** All keys of a store have the same spec and region. */
+function listStoreColumns(keys: readonly KeySummary[]): typeof COLUMNS {
+  const own = COLUMNS.filter(({ title }) => !['Spec', 'Key store', 'Region'].includes(title));
+  return keys[0]?.externalKey ? own.toSpliced(2, 0, EXTERNAL_KEY) : own;
+}
 
 const KeyStoreName = ({ keyStore, keyStoreName }: KeySummary) =>
   keyStore ? (
@@ -115,7 +127,7 @@ export function KmsKeys(props: { title: string; keyStore?: string; children: Com
         {data && data.total > 0 && (
           <Table
             label={title}
-            columns={COLUMNS}
+            columns={keyStore === undefined ? COLUMNS : listStoreColumns(data.keys)}
             rows={data.keys}
             rowKey={({ arn }) => arn}
             order={order}

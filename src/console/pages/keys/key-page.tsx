@@ -128,6 +128,7 @@ function Overview({ details: key }: { details: KeyDetails }) {
               <a href={link('key-stores', { id: keyStore })}>{key.keyStoreName ?? keyStore}</a>
             ),
           ],
+          ['External key', key.externalKey && <code>{key.externalKey}</code>],
           ['Managed by', key.manager === 'AWS' && 'AWS'],
           ['Multi-Region', key.multiRegion && 'Yes'],
           ['Created', `${formatDateTime(key.created)} UTC`],

@@ -4,6 +4,7 @@ import type { ObjectDetails } from '../../../protocol/keyspan/object-views.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
+import { ProxyState, ProxyTrouble, useExchanges } from '../key-stores/proxy.js';
 import { listHsmColumns } from '../keys/materials.js';
 import { formatDateTime, plural } from '../state/format.js';
 import { useQuery } from '../state/query.js';
@@ -120,7 +121,11 @@ function KmsLinks({ keyArn, kms }: { keyArn: string; kms: NonNullable<ObjectDeta
       </Link>
       {material && (
         <Link
-          relation="whose material is held by"
+          relation={
+            key?.externalKey
+              ? 'which encrypts twice: first with a key on'
+              : 'whose material is held by'
+          }
           title="HSMs"
           aside={<code>{material.vault}</code>}
         >
@@ -133,6 +138,33 @@ function KmsLinks({ keyArn, kms }: { keyArn: string; kms: NonNullable<ObjectDeta
           </ul>
         </Link>
       )}
+      {key?.externalKey && <ExternalLink id={key.keyStore ?? ''} externalKey={key.externalKey} />}
     </>
+  );
+}
+
+function ExternalLink({ id, externalKey }: { id: string; externalKey: string }) {
+  useExchanges(id);
+  const store = useQuery('KeyStoreList', {}).data?.stores.find((one) => one.id === id);
+  const isCutOff = store && (store.state !== 'CONNECTED' || store.health?.state === 'UNAVAILABLE');
+  return (
+    <Link
+      relation="and then, outside KMS, with the"
+      title="External key"
+      aside={store && <ProxyState store={store} />}
+    >
+      <Details
+        items={[
+          ['Key', <code>{externalKey}</code>],
+          [
+            'Key store',
+            <a href={link('key-stores', { id })}>{printableName(store?.name ?? id)}</a>,
+          ],
+          ['XKS proxy', store && <code>{store.proxy}</code>],
+        ]}
+      />
+      {store && <ProxyTrouble store={store} />}
+      {isCutOff && <Notice tone="warn">Nobody can read the object without this key.</Notice>}
+    </Link>
   );
 }

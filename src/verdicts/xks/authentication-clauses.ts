@@ -1,0 +1,166 @@
+// From the specification's sections "Authentication" and "Authorization", and its appendix A.
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
+import { readSubject, writeCertificate } from '../../core/x509.js';
+import { XksFailure } from '../../xks/failure.js';
+import { HttpsConnection, type ConnectionSettings } from '../../xks/https-connection.js';
+import type { Clause } from './clause.js';
+import { ALL_ROUTES, buildRequest, checkRoutes, KEY_ROUTES } from './kms-calls.js';
+import { checkEach, requireGiven, requireThat } from './outcomes.js';
+import type { Deviation, Probe } from './probe.js';
+
+type Identity = ConnectionSettings['identity'];
+
+const DAY_MS = 86_400_000;
+
+const refuseOnAllRoutes = (proxy: Probe, deviation: Deviation): Promise<void> =>
+  checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
+    proxy.refuse(['AuthenticationFailedException'], operation, request, deviation),
+  );
+
+const unauthenticated = (
+  id: string,
+  rule: string,
+  deviate: (proxy: Probe) => Deviation,
+): Clause => ({
+  id,
+  rule: `${rule} is refused on every route`,
+  needs: ['connection'],
+  check: (proxy) => refuseOnAllRoutes(proxy, deviate(proxy)),
+});
+
+/** A proxy must limit a signature's age, but five minutes are only a recommendation. */
+const outdated = (id: string, when: string, sign: number): Clause => ({
+  id,
+  rule: `a signature dated in the ${when} is refused on every route`,
+  needs: ['connection'],
+  check: async (proxy) => {
+    await refuseOnAllRoutes(proxy, { skewMs: sign * 2 * DAY_MS });
+    const skewMs = sign * (XKS_BOUNDS.clock_skew_ms + 60_000);
+    const { status } = await proxy.send('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus'), {
+      skewMs,
+    });
+    if (status === 200)
+      proxy.notes.add(
+        `The proxy accepts a signature dated six minutes in the ${when}. The limit should be five.`,
+      );
+  },
+});
+
+/** A certificate with the same subject, from no CA. */
+function imitate({ cert }: NonNullable<Identity>): Identity {
+  const { publicKey, privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const subject = readSubject(new X509Certificate(cert));
+  const spki = publicKey.export({ format: 'der', type: 'spki' });
+  const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + DAY_MS };
+  return {
+    cert: writeCertificate({
+      subject,
+      spki,
+      issuer: { name: subject, spki, key },
+      extensions: [],
+      ...validity,
+    }),
+    key: key.export({ format: 'pem', type: 'pkcs8' }).toString(),
+  };
+}
+
+async function refuseClient(proxy: Probe, who: string, identity: Identity): Promise<void> {
+  const { access, settings } = proxy.plan;
+  using connection = new HttpsConnection(access.endpoint, { ...settings, identity });
+  await checkRoutes(proxy, ALL_ROUTES, async (operation, request) => {
+    const answer = await proxy.send(operation, request, { connection }).catch((error: unknown) => {
+      if (!(error instanceof XksFailure)) throw error;
+    });
+    requireThat(answer?.status !== 200, `${operation} succeeded for a client ${who}`, {
+      symptom: 'any client',
+    });
+    if (answer)
+      proxy.notes.add(
+        'The proxy refuses other clients with an HTTP error. It should end the TLS handshake.',
+      );
+  });
+}
+
+export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
+  unauthenticated('unsigned', 'a request without a signature', () => ({ unsigned: true })),
+  unauthenticated('wrong-secret', 'a signature made with the wrong secret', () => ({
+    access: { secretAccessKey: Buffer.alloc(43, 'A') },
+  })),
+  unauthenticated('unknown-access-key', 'the right secret with an unknown access key id', () => ({
+    access: { accessKeyId: 'KEYSPANXKSCHECKUNKNOWN' },
+  })),
+  unauthenticated('other-body', 'a signature over a different body', () => ({
+    signed: { body: Buffer.from('{}') },
+  })),
+  unauthenticated('other-path', 'a signature over a different path', ({ plan }) => ({
+    signed: { target: `${plan.access.uriPath}/keys/another/encrypt` },
+  })),
+  unauthenticated('other-service', 'a signature for another service', () => ({ service: 'kms' })),
+  outdated('old-signature', 'past', -1),
+  outdated('future-signature', 'future', 1),
+  {
+    id: 'signed-headers',
+    rule: 'a signature that covers further headers is accepted',
+    needs: ['health', 'later-decrypt'],
+    check: (proxy) =>
+      checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
+        proxy.succeed(operation, request, { signsContentType: true }),
+      ),
+  },
+  {
+    id: 'two-credentials',
+    rule: 'a second credential works too, and each access key id has its own secret',
+    needs: ['health', 'later-decrypt'],
+    check: async (proxy) => {
+      const other = requireGiven(proxy.plan.otherAccess, 'name one with --other-credential');
+      const { accessKeyId, secretAccessKey } = other;
+      const access = { accessKeyId, secretAccessKey };
+      await checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
+        proxy.succeed(operation, request, { access }),
+      );
+      await checkEach([{ accessKeyId }, { secretAccessKey }], (half) =>
+        refuseOnAllRoutes(proxy, { access: half }),
+      );
+    },
+  },
+  {
+    id: 'client-certificate',
+    rule: 'a client without a certificate from the right CA is refused',
+    needs: ['connection'],
+    check: async (proxy) => {
+      const own = requireGiven(proxy.plan.settings.identity, 'it applies only with --certificate');
+      await refuseClient(proxy, 'without a certificate', undefined);
+      await refuseClient(proxy, 'with a self-signed certificate', imitate(own));
+    },
+  },
+  {
+    id: 'client-name',
+    rule: 'a client certificate with another subject is refused',
+    needs: ['connection'],
+    check: (proxy) => {
+      const other = requireGiven(
+        proxy.plan.otherIdentity,
+        'name one from the same CA with --other-certificate',
+      );
+      return refuseClient(proxy, 'with --other-certificate', other);
+    },
+  },
+  {
+    id: 'authorization',
+    rule: 'a caller that is not authorized is AccessDeniedException',
+    needs: ['decrypt'],
+    check: (proxy) => {
+      const awsPrincipalArn = requireGiven(
+        proxy.plan.deniedPrincipal,
+        'name one with --denied-principal',
+      );
+      return checkRoutes(
+        proxy,
+        KEY_ROUTES,
+        (operation, request) => proxy.refuse(['AccessDeniedException'], operation, request),
+        { awsPrincipalArn },
+      );
+    },
+  },
+];
