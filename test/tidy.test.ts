@@ -67,7 +67,7 @@ const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
  */
 const PROCESSES: ImportRulesByProcess = {
   shared: {
-    core: rule('', 'yaml pino jsonc-parser'),
+    core: rule('', 'yaml pino jsonc-parser @peculiar/x509 reflect-metadata'),
     protocol: rule('core'),
     settings: rule('core protocol'),
     home: rule('core protocol'),
@@ -85,7 +85,7 @@ const PROCESSES: ImportRulesByProcess = {
     auth: rule('core protocol store'),
     audit: rule('core', 'prom-client'),
     supervision: rule('core protocol'),
-    cluster: rule('core protocol store supervision audit', '@peculiar/x509 reflect-metadata'),
+    cluster: rule('core protocol store supervision audit'),
     'aws/codecs': rule('core protocol'),
     'aws/endpoint': rule('core protocol aws/codecs auth audit'),
     'aws/kms': rule('core protocol aws/codecs store auth audit'),

@@ -1,7 +1,7 @@
-import { createHash, createPublicKey, verify, X509Certificate, type KeyObject } from 'node:crypto';
+import { createHash, X509Certificate, type KeyObject } from 'node:crypto';
 import type { Attestation } from '../../cluster/trust/ceremony-certificates.js';
-import { checkClaim } from '../../cluster/trust/trust-anchor.js';
-import { contentOfPem, splitElements, valueStart } from '../../core/cryptography/der.js';
+import { checkClaim } from '../../core/cryptography/trust-anchor.js';
+import { isChained, readRequest } from '../../core/cryptography/hsm-identity.js';
 import { checkPoint } from '../../core/cryptography/spki.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
@@ -11,7 +11,6 @@ import type { CertificateReport, DecodedCertificate } from '../../protocol/keysp
 import { formatName, readSubject } from '../../core/x509.js';
 
 const SPKI = { format: 'der', type: 'spki' } as const;
-const NOTHING = Buffer.alloc(0);
 
 /** Makes the checks of the CloudHSM User Guide's "Verify HSM identity". */
 export function verifyHsmIdentity(
@@ -33,13 +32,11 @@ export function verifyHsmIdentity(
     checks: [
       {
         text: 'The HSM certificate chains to the emulated AWS root.',
-        passed: isIssued(hsm, aws) && isIssued(aws, new X509Certificate(roots.aws)),
+        passed: isChained(hsm, aws, new X509Certificate(roots.aws)),
       },
       {
         text: "The HSM certificate chains to the emulated manufacturer's root.",
-        passed:
-          isIssued(hsm, manufacturer) &&
-          isIssued(manufacturer, new X509Certificate(roots.manufacturer)),
+        passed: isChained(hsm, manufacturer, new X509Certificate(roots.manufacturer)),
       },
       { text: 'The CSR has the public key of the HSM.', passed: csr.key.equals(hsm.publicKey) },
       { text: 'The CSR is signed with that key.', passed: csr.isSigned },
@@ -73,19 +70,6 @@ export async function inspectClaim(
   }
   const text = "The certificate has the cluster's key, is valid, and chains to the trust anchor.";
   return { certificates, checks: [{ text, passed: true }] };
-}
-
-const isIssued = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
-  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
-
-/** Reads a certificate request (RFC 2986) that Keyspan wrote. */
-function readRequest(pem: string): { subject: Buffer; key: KeyObject; isSigned: boolean } {
-  const [content = NOTHING, , bits = NOTHING] = splitElements(contentOfPem(pem));
-  const [, subject = NOTHING, spki = NOTHING] = splitElements(content);
-  const key = createPublicKey({ key: spki, ...SPKI });
-  // a bit string starts with the number of its unused bits
-  const signature = bits.subarray(valueStart(bits, 0) + 1);
-  return { subject, key, isSigned: verify('sha256', content, key, signature) };
 }
 
 const describePublicKey = (key: KeyObject): { publicKey: string; keyDigest: string } => ({
