@@ -12,9 +12,8 @@ export const ADDITIONAL_DATA = base64({ max: LIMITS.request_size_max_bytes });
 export const METADATA = base64({ max: XKS_BOUNDS.metadata_bytes });
 export const TAG = base64({ min: XKS_BOUNDS.tag_bytes, max: XKS_BOUNDS.tag_bytes });
 
-const upTo16 = base64({ min: 12, max: 16 });
 export const VECTOR: Schema<Uint8Array> = (value) => {
-  const vector = upTo16(value);
+  const vector = ADDITIONAL_DATA(value);
   if (vector.length === 12 || vector.length === 16) return vector;
-  throw new SchemaError('must be 12 or 16 bytes');
+  throw new SchemaError(`must be 12 or 16 bytes, and has ${vector.length}`);
 };

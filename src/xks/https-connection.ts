@@ -134,17 +134,13 @@ export class HttpsConnection implements Disposable {
       });
       const expire = (): void => {
         const fault = progress.whenLate(this.#established > 0);
-        reject(
-          new XksFailure(fault, `${this.host} did not answer within ${allowedMs} ms`, {
-            isLate: true,
-          }),
-        );
+        const message = `${this.host} ${progress.explainDelay(this.#established > 0)}`;
+        reject(new XksFailure(fault, message, { isLate: true }));
         if (progress.isSent) timer = setTimeout(end, LIMITS.key_store_late_ms).unref();
         else end();
       };
       const end = (): unknown => request.destroy();
-      const allowedMs = Math.max(0, Math.ceil(remainingMs(deadline)));
-      let timer = setTimeout(expire, allowedMs);
+      let timer = setTimeout(expire, Math.max(0, Math.ceil(remainingMs(deadline))));
       const fail = (error: Error): void => {
         clearTimeout(timer);
         if (request.reusedSocket && isClosed(error) && !progress.hasResponse)
@@ -215,6 +211,12 @@ class Progress {
   whenLate(isReached: boolean): ConnectionFault {
     const isWaiting = this.#step === 'connecting' || this.#step === 'waiting';
     return isWaiting && !isReached ? 'Unreachable' : 'TimedOut';
+  }
+
+  explainDelay(isReached: boolean): string {
+    if (this.hasResponse) return 'did not end its answer in time. Does it lack Content-Length?';
+    if (this.#step !== 'securing' || !isReached) return 'did not answer in time';
+    return 'did not accept a further connection in time. It must serve several at once';
   }
 
   failure(host: string, error: Error): XksFailure {

@@ -13,6 +13,8 @@ import { XksFailure } from './failure.js';
 import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-connection.js';
 import { signedRequest, type ProxyAccess } from './signed-request.js';
 
+const STRICT_BASE64 = 'Base64 with + and /, with padding, and without line feeds';
+
 /** How KMS calls proxies. */
 export interface ProxySettings extends ConnectionSettings {
   /** how long a proxy has for each response, including the time to connect */
@@ -128,7 +130,10 @@ export function parseResponse<O extends XksOperation>(
   if (status === 200) {
     if (value === undefined) throw new XksFailure('Malformed', 'the response is not JSON');
     const toError = (reason: string): Error =>
-      new XksFailure('Malformed', `the response is invalid: ${reason}`);
+      new XksFailure(
+        'Malformed',
+        `the response is invalid: ${reason.replace(/base64$/i, STRICT_BASE64)}`,
+      );
     return validate(XKS_RESPONSES[operation] as Schema<XksResponses[O]>, value, toError);
   }
   const named = status >= 400 ? readXksError(value) : undefined;

@@ -1,13 +1,16 @@
+import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates, readPrivateKey, toTlsIdentity } from '../../core/text/input-keys.js';
+import { line } from '../../core/text/printable-text.js';
 import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import {
   addTextToJobSummary,
   clearReports,
+  requireDistinct,
   writeReport,
 } from '../../verdicts/runner/report-file.js';
 import { examine, LATENCY } from '../../verdicts/xks/examination.js';
@@ -52,6 +55,7 @@ export interface XksCheckOptions
 /** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const { json, save, rate = 50, seconds = 2 } = options;
+  protectFiles(options);
   clearReports([options.report, options.junit]);
   const plan = readPlan(options);
   if (save !== undefined) requireWritableOutput(save);
@@ -69,6 +73,16 @@ export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
     writeReport(save, describeRun(plan.keyId, samples, plan.earlier));
   else if (save !== undefined) note('Nothing was saved, because Decrypt has not succeeded.');
   return findings.every(({ passed }) => passed) ? EXIT.ok : EXIT.failed;
+}
+
+function protectFiles(options: XksCheckOptions): void {
+  const { report, junit, save, verify, credential, otherCredential, ca } = options;
+  const { certificate, privateKey, otherCertificate } = options;
+  const inputs = [credential, otherCredential, ca, certificate, privateKey, otherCertificate];
+  requireDistinct([report, junit, save], inputs);
+  requireDistinct([report, junit], [verify]);
+  if (save !== undefined && verify === undefined && existsSync(save))
+    note(line`${save} is replaced. To keep its ciphertexts, also give it to --verify.`);
 }
 
 function readPlan(options: XksCheckOptions): ProxyPlan {

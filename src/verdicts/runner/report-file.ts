@@ -35,11 +35,35 @@ export function clearReports(paths: readonly (string | undefined)[], baseline?: 
   }
 }
 
+/**
+ * Keeps a slip from destroying an input, or one output from replacing another.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function requireDistinct(
+  outputs: readonly (string | undefined)[],
+  inputs: readonly (string | undefined)[],
+): void {
+  const locate = (paths: typeof inputs): string[] =>
+    paths.flatMap((path) => {
+      const target = path === undefined ? undefined : tryOr(() => findTarget(path), undefined);
+      return target?.kind === 'file' ? target.path : [];
+    });
+  const [written, read] = [locate(outputs), locate(inputs)];
+  const twice = written.find((path, at) => read.includes(path) || written.indexOf(path) < at);
+  if (twice === undefined) return;
+  const message = `${printable(twice)} is named twice, and would be overwritten.`;
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
 export const writeReport = (path: string, report: object): void =>
   writeOutputFile(path, `${JSON.stringify(report, null, 2)}\n`);
 
 /** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
-export function readReport<T>(path: string, schema: Schema<T>, of: 'check' | 'drill'): T {
+export function readReport<T>(
+  path: string,
+  schema: Schema<T>,
+  of: 'check' | 'drill' | 'review',
+): T {
   const json = readInputFile(path, LIMITS.p11_check_baseline_max_bytes, decodeJson);
   const toError = (reason: string): Error =>
     new KeyspanError('KeyspanUsage', `${printable(path)} is not a report of a ${of}: ${reason}`);

@@ -13,6 +13,15 @@ type Identity = ConnectionSettings['identity'];
 
 const DAY_MS = 86_400_000;
 
+const changeDigit = (at: number) => (hex: string) =>
+  `${hex.slice(0, at)}${hex[at] === '0' ? '1' : '0'}${hex.slice(at + 1)}`;
+const SIGNATURE_CHANGES: readonly ((hex: string) => string)[] = [
+  () => '',
+  (hex) => hex.slice(0, 32),
+  changeDigit(0),
+  changeDigit(63),
+];
+
 const refuseOnAllRoutes = (proxy: Probe, deviation: Deviation): Promise<void> =>
   checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
     proxy.refuse(['AuthenticationFailedException'], operation, request, deviation),
@@ -90,9 +99,43 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
   unauthenticated('unknown-access-key', 'the right secret with an unknown access key id', () => ({
     access: { accessKeyId: 'KEYSPANXKSCHECKUNKNOWN' },
   })),
-  unauthenticated('other-body', 'a signature over a different body', () => ({
-    signed: { body: Buffer.from('{}') },
-  })),
+  {
+    id: 'whole-signature',
+    rule: 'a signature that is empty, cut short, or wrong in one digit is refused on every route',
+    needs: ['wrong-secret'],
+    check: (proxy) =>
+      checkEach(SIGNATURE_CHANGES, (change) =>
+        refuseOnAllRoutes(proxy, {
+          alter: (headers) => ({
+            ...headers,
+            authorization: headers['authorization']?.replace(/[\da-f]{64}$/, change) ?? '',
+          }),
+        }),
+      ),
+  },
+  {
+    id: 'other-body',
+    rule: 'a signature over a different body is refused on every route',
+    needs: ['connection'],
+    check: (proxy) =>
+      checkEach([false, true], (signsHash) =>
+        refuseOnAllRoutes(proxy, { signed: { body: Buffer.from('{}') }, signsHash }),
+      ),
+  },
+  {
+    id: 'reused-signature',
+    rule: 'a signature that has been accepted is refused for another request',
+    needs: ['other-body'],
+    check: (proxy) =>
+      checkRoutes(proxy, ALL_ROUTES, async (operation, request) => {
+        let accepted = {};
+        await proxy.send(operation, request, { alter: (headers) => (accepted = headers) });
+        const other = buildRequest(proxy, operation);
+        await proxy.refuse(['AuthenticationFailedException'], operation, other, {
+          alter: () => accepted,
+        });
+      }),
+  },
   unauthenticated('other-path', 'a signature over a different path', ({ plan }) => ({
     signed: { target: `${plan.access.uriPath}/keys/another/encrypt` },
   })),

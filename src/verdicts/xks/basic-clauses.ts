@@ -84,7 +84,10 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     check: async (proxy) => {
       await encrypt(proxy);
       using connection = new HttpsConnection(proxy.plan.access.endpoint, proxy.plan.settings);
-      await decrypt(proxy, findSample(proxy), {}, { connection });
+      await decrypt(proxy, findSample(proxy), {}, { connection }).catch((error: unknown) => {
+        if (!(error instanceof Untested) || proxy.unanswered.length === 0) throw error;
+        throw new Untested(`${error.message}. Does the proxy serve several connections at once?`);
+      });
     },
   },
 ];

@@ -6,6 +6,7 @@ import type { Clause } from './clause.js';
 import {
   createBinary,
   createData,
+  decrypt,
   encrypt,
   findSample,
   toDecrypt,
@@ -19,6 +20,9 @@ const FURTHER_IVS = 32;
 /** Random data of this length has about 251 of the 256 byte values, and never only 200. */
 const ZEROS = { bytes: 1_024, values_min: 200 };
 const PIECE_BYTES = 8;
+const CASED_AT = 8;
+/** An IV in which fewer bytes change may be a counter, or may repeat soon. */
+const VARYING_BYTES_MIN = 6;
 
 type Part =
   | 'ciphertext'
@@ -85,6 +89,9 @@ async function checkCipher(proxy: Probe): Promise<void> {
     toHex(first.ciphertext) !== toHex(first.plaintext),
     'the ciphertext equals the plaintext',
   );
+  const isClear = ({ plaintext, ciphertext }: Sample): boolean =>
+    plaintext.length >= 16 && toHex(plaintext.subarray(-16)) === toHex(ciphertext.subarray(-16));
+  requireThat(!proxy.samples.some(isClear), 'the end of a ciphertext equals that of its plaintext');
   if (!proxy.passed.has('small-data')) throw new Untested('it needs the clause small-data');
   const request = toEncrypt(proxy, { ...createData(), plaintext: new Uint8Array(ZEROS.bytes) });
   const [one, other] = [await encrypt(proxy, request), await encrypt(proxy, request)];
@@ -125,11 +132,37 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
         distinct === all.length,
         `${all.length} requests got only ${distinct} different IVs`,
       );
+      const [first, ...others] = proxy.samples.map((one) => one.initializationVector);
+      const { length = 0 } =
+        first?.filter((byte, at) => others.some((iv) => iv[at] !== byte)) ?? {};
+      if (length < VARYING_BYTES_MIN)
+        proxy.notes.add(
+          `Only ${length} of the IV's bytes changed. Make sure that it never repeats.`,
+        );
     },
   },
   altered('altered-tag', 'authenticationTag'),
   altered('altered-ciphertext', 'ciphertext'),
   altered('altered-iv', 'initializationVector'),
+  {
+    id: 'always-authenticated',
+    rule: 'an altered ciphertext is also refused if it is large, or is for ReEncrypt',
+    needs: ['altered-tag', 'altered-ciphertext', 'large-data', 'kms-operations'],
+    check: (proxy) => {
+      const large = proxy.samples.filter((one) => one.plaintext.length === XKS_BOUNDS.data_bytes);
+      return checkEach([findSample(proxy), ...large.slice(0, 1)], (sample) =>
+        checkEach(['Decrypt', 'ReEncrypt'], (kmsOperation) =>
+          checkEach(flipEach(sample.ciphertext), (ciphertext) =>
+            proxy.refuse(
+              INVALID,
+              'Decrypt',
+              toDecrypt(proxy, { ...sample, ciphertext }, { kmsOperation }),
+            ),
+          ),
+        ),
+      );
+    },
+  },
   {
     id: 'part-lengths',
     rule: 'a tag or an IV that is shortened or extended is refused',
@@ -155,13 +188,17 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
     needs: ['altered-tag'],
     check: async (proxy) => {
       const length = proxy.passed.has('large-additional-data') ? XKS_BOUNDS.aad_bytes : 32;
-      const aad = createBinary(length);
+      const aad = createBinary(length).with(CASED_AT, 0x61);
       const sample = await encrypt(
         proxy,
         toEncrypt(proxy, { ...createData(), additionalAuthenticatedData: aad }),
       );
       const none = proxy.passed.has('optional-fields') ? [undefined] : [];
-      const others = [...flipEach(aad), aad.subarray(0, -1), ...none];
+      // as text, or in lower case, these would be the same
+      const alike = [aad.with(1, 0xfe), aad.with(CASED_AT, 0x41)];
+      const others = [...flipEach(aad), ...alike, aad.subarray(0, -1), ...none];
+      // a proxy that remembers a ciphertext must still check it
+      await decrypt(proxy, sample);
       await refuseEach(
         proxy,
         sample,

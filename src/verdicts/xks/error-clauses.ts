@@ -1,9 +1,17 @@
 // From the specification's sections "API operations" and "Error codes".
+import { asBuffer } from '../../core/bytes.js';
 import type { XksErrorName } from '../../xks/errors.js';
 import { buildKeyMetadata } from '../../xks/kms-requests.js';
 import type { XksOperation } from '../../xks/operations.js';
 import type { Clause } from './clause.js';
-import { ALL_ROUTES, buildRequest, checkRoutes, describeCaller, KEY_ROUTES } from './kms-calls.js';
+import {
+  ALL_ROUTES,
+  buildRequest,
+  checkRoutes,
+  describeCaller,
+  findSample,
+  KEY_ROUTES,
+} from './kms-calls.js';
 import { checkEach, requireGiven, requireThat, Untested } from './outcomes.js';
 import { requireReadable, type Answer, type Probe } from './probe.js';
 
@@ -41,10 +49,12 @@ const refuseKey = (
     proxy.refuse(names, operation, request, { keyId }),
   );
 
-const describeKey = (proxy: Probe, keyId: string) =>
-  proxy.succeed('GetKeyMetadata', buildKeyMetadata(describeCaller(proxy.plan, 'CreateKey')), {
-    keyId,
-  });
+async function describeKey(proxy: Probe, keyId: string) {
+  const request = buildKeyMetadata(describeCaller(proxy.plan, 'CreateKey'));
+  const { errorName } = await proxy.send('GetKeyMetadata', request, { keyId });
+  if (errorName === 'KeyNotFoundException') throw new Untested(`the proxy has no key ${keyId}`);
+  return await proxy.succeed('GetKeyMetadata', request, { keyId });
+}
 
 export const ERROR_CLAUSES: readonly Clause[] = [
   {
@@ -186,6 +196,17 @@ export const FORMAT_CLAUSES: readonly Clause[] = [
     check: ({ answers }) => {
       if (!answers.some(isError)) throw new Untested('the proxy has returned no error');
       answers.filter(isError).forEach(requireReadable);
+    },
+  },
+  {
+    id: 'no-plaintext-in-errors',
+    rule: 'no error contains a plaintext',
+    needs: ['decrypt'],
+    check: (proxy) => {
+      const start = asBuffer(findSample(proxy).plaintext).subarray(0, 15);
+      const forms = [start.toString('base64'), start.toString('hex')];
+      for (const { body, exchange } of proxy.answers.filter(isError))
+        requireThat(!forms.some((one) => body.includes(one)), 'an error quotes it', { exchange });
     },
   },
   {

@@ -90,13 +90,7 @@ async function applyLoad(proxy: Probe, { rate, seconds }: Load): Promise<Timed[]
 /** The load has no health checks and no new keys, but KMS allows those no more time. */
 function findSlowness({ unanswered, answers }: Probe): string | undefined {
   const [first] = unanswered;
-  if (first) {
-    const limit = `no answer within ${LIMITS.xks_check_patience_ms} ms`;
-    return (
-      `${count(unanswered.length, 'request')} of the clauses got ` +
-      `${limit}, the first to ${first.sent}`
-    );
-  }
+  if (first) return `${count(unanswered.length, 'request')} timed out, the first was ${first}`;
   const medians = ALL_ROUTES.map((operation) => {
     const own = answers.filter((one) => one.operation === operation && one.status === 200);
     return {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
@@ -33,6 +34,10 @@ export interface Deviation {
   readonly skewMs?: number;
   readonly access?: Partial<ProxyAccess>;
   readonly unsigned?: boolean;
+  /** changes the headers after they have been signed */
+  readonly alter?: (headers: HttpRequest['headers']) => HttpRequest['headers'];
+  /** signs `x-amz-content-sha256` too */
+  readonly signsHash?: boolean;
   readonly connection?: HttpsConnection;
 }
 
@@ -67,8 +72,8 @@ export class Probe implements Disposable {
   readonly plan: ProxyPlan;
   readonly connection: HttpsConnection;
   readonly answers: Answer[] = [];
-  /** the requests that got no answer in time */
-  readonly unanswered: Exchange[] = [];
+  /** describes the requests that got no answer in time */
+  readonly unanswered: string[] = [];
   readonly samples: Sample[] = [];
   /** the ids of the clauses that have passed */
   readonly passed = new Set<string>();
@@ -165,8 +170,8 @@ export class Probe implements Disposable {
       .send(request, deadlineIn(LIMITS.xks_check_patience_ms))
       .catch((error: unknown) => {
         if (!(error instanceof XksFailure) || error.fault !== 'TimedOut') throw error;
-        this.unanswered.push(exchange);
-        throw new Untested(`${operation} got no answer within ${LIMITS.xks_check_patience_ms} ms`);
+        this.unanswered.push(`${exchange.sent}: ${error.message}`);
+        throw new Untested(`${operation}: ${error.message}`);
       });
     const ms = monotonic() - beganMs;
     this.isGone = false;
@@ -192,12 +197,18 @@ export class Probe implements Disposable {
     const target = deviation.target ?? writeXksPath({ uriPath, operation, keyId });
     const body = Buffer.from(deviation.body ?? writeXksBody(content));
     const type = { 'content-type': 'application/json' };
+    const hash = createHash('sha256').update(deviation.signed?.body ?? body);
+    const headers = {
+      ...(signsContentType && type),
+      ...(deviation.signsHash && { 'x-amz-content-sha256': hash.digest('hex') }),
+    };
     const signed = signedRequest(
       credential,
       { host: this.connection.host, target, body, ...deviation.signed },
-      { nowMs: Date.now() + skewMs, method, service, headers: signsContentType ? type : {} },
+      { nowMs: Date.now() + skewMs, method, service, headers },
     );
-    return { ...signed, target, body, headers: deviation.unsigned ? type : signed.headers };
+    const sent = deviation.unsigned ? type : (deviation.alter?.(signed.headers) ?? signed.headers);
+    return { ...signed, target, body, headers: sent };
   }
 
   [Symbol.dispose](): void {

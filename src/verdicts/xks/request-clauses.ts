@@ -22,6 +22,12 @@ import type { Probe } from './probe.js';
 const needs = ['later-decrypt'];
 /** around AES's block size, and with each kind of padding in Base64 */
 const SMALL_SIZES = [1, 2, 3, 15, 16, 17, 64, 1_025];
+const ODD_DATA = [
+  Buffer.from(' \t"Plain" text\\, with line ends\r\n'),
+  Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)),
+  Buffer.alloc(32, 16),
+  Buffer.alloc(32, 0xff),
+];
 const OVERLAPPING = 24;
 
 const withPlaintext = (length: number) => ({ ...createData(), plaintext: createBinary(length) });
@@ -70,6 +76,13 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
     rule: 'data of any length from one byte is accepted',
     needs,
     check: (proxy) => checkEach(SMALL_SIZES, (size) => roundTrip(proxy, withPlaintext(size))),
+  },
+  {
+    id: 'all-bytes',
+    rule: 'data that looks like text, whitespace or padding comes back unchanged',
+    needs: ['small-data'],
+    check: (proxy) =>
+      checkEach(ODD_DATA, (plaintext) => roundTrip(proxy, { ...createData(), plaintext })),
   },
   {
     id: 'large-data',

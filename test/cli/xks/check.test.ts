@@ -79,6 +79,8 @@ test('an invalid URL or file is refused before anything is sent', async () => {
     [proxy.endpoint, ...key, '--other-key', 'a'],
     [proxy.endpoint, ...key, '--other-credential', credential],
     [proxy.endpoint, ...key, '--verify', wrong],
+    [proxy.endpoint, ...key, '--report', credential],
+    [proxy.endpoint, ...key, '--save', credential],
   ]) {
     const { code, stderr } = await quickKeyspan(['xks', 'check', ...args]);
     expect({ code, stderr }, args.join(' ')).toMatchObject({ code: 252 });

@@ -68,9 +68,14 @@ export class ProxyCipher {
     const [, expected] = this.#seal(secret, iv, aad, plaintext);
     const compared = is('compares half of the tag') ? 8 : tag.length;
     const isIntact = expected.subarray(0, compared).equals(tag.subarray(0, compared));
+    const isTrusted = is('does not verify large data') && ciphertext.length > 2_048;
+    if (!isIntact && is('quotes the plaintext'))
+      throw new Refusal(INVALID, { cause: plaintext.subarray(0, 33) });
     const isForgotten = is('decrypts only once') && !this.#memory.issued.delete(iv.toString('hex'));
-    if ((!isIntact && !is('ignores the tag')) || isForgotten)
+    if ((!isIntact && !isTrusted && !is('ignores the tag')) || isForgotten)
       throw new Refusal(is('calls a bad tag internal') ? 'InternalException' : INVALID);
+    if (is('strips a line feed') && plaintext.subarray(-2).toString() === '\r\n')
+      return { plaintext: plaintext.subarray(0, -2).toString('base64') };
     const end = is('strips trailing zeros') ? plaintext.findLastIndex(Boolean) + 1 : undefined;
     return { plaintext: plaintext.subarray(0, end).toString('base64') };
   }
@@ -95,6 +100,8 @@ export class ProxyCipher {
       ? hash(key, iv, aad).subarray(0, 16)
       : cipher.getAuthTag();
     if (is('does not encrypt')) return [data, tag];
+    if (is('encrypts only 4,096 bytes'))
+      return [Buffer.concat([sealed.subarray(0, 4_096), data.subarray(4_096)]), tag];
     if (is('repeats its key stream')) {
       const pad = hash(key, iv);
       return [Buffer.from(data.map((byte, at) => byte ^ (pad[at % 32] ?? 0))), tag];
@@ -106,7 +113,8 @@ export class ProxyCipher {
   #bind(whole: Buffer, metadata: Buffer | undefined): Buffer {
     const is = this.#is;
     const length = is('ignores additional data') ? 0 : is('cuts additional data') ? 4_096 : 65_535;
-    const aad = whole.subarray(0, length);
+    const bytes = is('treats additional data as text') ? Buffer.from(whole.toString()) : whole;
+    const aad = bytes.subarray(0, length);
     if (!metadata?.length || is('ignores the metadata')) return aad;
     if (is('joins metadata without lengths')) return Buffer.concat([aad, metadata]);
     const [first, second] = [Buffer.of(aad.length >> 8, aad.length), Buffer.of(metadata.length)];

@@ -1,4 +1,5 @@
 // How the test proxy authenticates and validates. Each `is(…)` is a planted fault or a variant.
+import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { signedHeaders } from '../aws/sigv4-signer.js';
 import { Refusal, toBytes, type Is, type Members } from './proxy-cipher.js';
@@ -10,6 +11,8 @@ export const CREDENTIALS = [
 export const DENIED_PRINCIPAL = 'arn:aws:iam::123456789012:user/Mallory';
 
 const SIGNATURE = /Credential=([^/]+)\/\d{8}\/([^/]+)\/([^/]+)\/.*SignedHeaders=([^,]+), /;
+const HASH = 'x-amz-content-sha256';
+const accepted = new Set<string>();
 const KMS_OPERATIONS = /^(?:CreateKey|(?:En|De|ReEn)crypt|GenerateDataKey\w*)$/;
 const KMS_FIELDS = /^(?:aws(?:PrincipalArn|SourceVpce?)|kms(?:KeyArn|Operation|RequestId|Via.*))$/;
 
@@ -27,8 +30,11 @@ export async function isSigned(is: Is, request: IncomingMessage, body: string): 
   const isKnown = own.length > 0;
   const mayTryAll = isKnown ? is('tries all secrets') : is('ignores the access key id');
   if (isKnown && is('accepts any signature')) return true;
+  if (is('remembers signatures') && accepted.has(authorization)) return true;
   const covered = is('expects only two signed headers') ? ['host'] : names.split(';');
   const headers = Object.fromEntries(covered.map((name) => [name, String(request.headers[name])]));
+  const [claimedHash, hash] = [headers[HASH], createHash('sha256').update(body).digest('hex')];
+  if (claimedHash && claimedHash !== hash && !is('trusts the hash header')) return false;
   const service = is('takes the service from the signature') ? claimed : 'kms-xks-proxy';
   const path = request.url ?? '';
   const messages = [
@@ -44,7 +50,10 @@ export async function isSigned(is: Is, request: IncomingMessage, body: string): 
         { method: request.method ?? '', headers, ...message },
         { accessKeyId, secretAccessKey, region, service, date: signedAt, applyChecksum: false },
       );
-      if (signed['authorization'] === authorization) return true;
+      const expected = signed['authorization'] ?? '';
+      if (expected === authorization) return !!accepted.add(authorization);
+      if (is('compares the start of a signature') && expected.startsWith(authorization))
+        return true;
     }
   }
   return false;

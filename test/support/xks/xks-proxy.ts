@@ -170,7 +170,9 @@ export class XksProxy implements AsyncDisposable {
       return void response.destroy();
     const honest = await this.#serve(request, content).catch((error: unknown) => {
       if (!(error instanceof Refusal)) throw error;
-      return this.#refuse(error.message);
+      const { status, body } = this.#refuse(error.message);
+      const quote = error.cause && { errorMessage: (error.cause as Buffer).toString('base64') };
+      return { status, body: { ...body, ...(quote as object) } };
     });
     if (this.fault) return this.fault(response, honest);
     const { status, body } = honest;

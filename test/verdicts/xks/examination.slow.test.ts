@@ -179,7 +179,7 @@ describe('the latency', () => {
     expect(listUntested(report)).toContain('invalid-plaintext');
     expect(report.latency).toMatchObject({
       passed: false,
-      reason: expect.stringMatching(/no ans/),
+      reason: expect.stringMatching(/timed out/),
     });
   });
 });
