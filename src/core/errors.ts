@@ -39,6 +39,7 @@ export const ERRORS = {
   InvalidNextTokenException: 'the token is invalid, or came from a request with other parameters',
   InvalidParameterException: 'a parameter, filter pattern or token of CloudWatch Logs is invalid',
   InvalidTimeRangeException: 'the time range is invalid',
+  ResourceAlreadyExistsException: 'the log group exists already',
   ResourceNotFoundException: 'unknown log group or stream',
   ServiceUnavailableException: 'a machine that the request needs does not answer; try again',
   // AWS: IAM and STS

@@ -66,6 +66,10 @@ export const KEYSPACE = {
   completions: 'completion/',
   completion: (name: string): string => `completion/${name}`,
 
+  /** the log groups that users have created; a group's name follows the prefix */
+  allLogGroups: 'log-group/',
+  logGroups: (account: string, region: string): string => `log-group/${account}/${region}/`,
+
   /** tags of a cluster or a backup */
   resourceTags: (resource: string): string => `tag/${resource}`,
 

@@ -18,6 +18,7 @@ export const RESTORED_PREFIXES = [
   KEYSPACE.completions,
   KEYSPACE.xksTenants,
   KEYSPACE.s3,
+  KEYSPACE.allLogGroups,
   'kms/key/',
   'kms/material/',
   'kms/alias/',

@@ -28,3 +28,7 @@ export function decodeValue<T>(bytes: Uint8Array, schema: Schema<T>): T {
     throw new KeyspanError('StoreCorrupt', 'A stored value cannot be read.', { cause });
   }
 }
+
+/** Drops undefined fields, so that they are not encoded. */
+export const omitUndefined = (fields: object): object =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));

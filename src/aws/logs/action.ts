@@ -13,12 +13,14 @@ import {
 } from '../../auth/policies/account-access.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
+import type { Store } from '../../store/store.js';
 import type { LogHosts } from './log-host.js';
 
 /** The dependencies of CloudWatch Logs and CloudTrail. */
 export interface LogParts extends AccessParts {
   /** real time, in milliseconds since 1970 */
   readonly real: () => number;
+  readonly store: Store;
   readonly hosts: () => LogHosts;
   /** the HSMs that the clusters of an account and region have, or once had */
   readonly listHsms: (scope: AccountRegion) => Promise<readonly ClusterHsm[]>;
@@ -92,7 +94,7 @@ function parse(
   const declared = Object.hasOwn(actions, name) ? actions[name] : undefined;
   if (!declared) {
     const known = Object.keys(actions).join(', ');
-    throw missingAction(name, `Of ${title}, it has only ${known}, to read its own audit logs.`);
+    throw missingAction(name, `Of ${title}, it has only ${known}.`);
   }
   try {
     const params = parseStructure(getPlan(declared.request), given ?? {}, 'json') as never;

@@ -2,10 +2,12 @@ import { firstPage, readToken, type Page } from '../codecs/pagination.js';
 import { BOOLEAN, integer, list, oneOf, pattern, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { action, type LogActions } from './action.js';
+import { listRecords } from './group-records.js';
 import {
   allowOne,
   formatGroupArn,
   GROUP,
+  GROUP_CLASS,
   GROUP_IDENTIFIER,
   GROUP_NAME,
   invalidParameter,
@@ -77,7 +79,7 @@ export const DESCRIBE_ACTIONS: LogActions = {
       logGroupNamePrefix: GROUP_NAME,
       logGroupNamePattern: string({ max: 512, pattern: pattern('[\\.\\-_/#A-Za-z0-9]*') }),
       includeLinkedAccounts: BOOLEAN,
-      logGroupClass: oneOf('STANDARD', 'INFREQUENT_ACCESS', 'DELIVERY'),
+      logGroupClass: GROUP_CLASS,
       logGroupIdentifiers: list(GROUP_IDENTIFIER, { min: 1, max: 50 }),
       ...PAGING,
     },
@@ -90,14 +92,20 @@ export const DESCRIBE_ACTIONS: LogActions = {
       }
       const { logGroupNamePrefix: prefix = '', logGroupNamePattern: part } = params;
       const named = params.logGroupIdentifiers?.map((one) => toGroupName(one, caller));
-      const isStandard = (params.logGroupClass ?? 'STANDARD') === 'STANDARD';
-      const streams = isStandard ? await listStreams(parts, caller) : [];
-      const names = [...new Set(streams.map(({ group }) => group))]
+      const streams = await listStreams(parts, caller);
+      const records = await listRecords(parts.store, caller);
+      const settings = new Map(
+        records.map((one) => [one.logGroupName, { ...one, tags: undefined }]),
+      );
+      const hasClass = (name: string): boolean =>
+        [undefined, settings.get(name)?.logGroupClass ?? 'STANDARD'].includes(params.logGroupClass);
+      const names = [...new Set([...streams.map(({ group }) => group), ...settings.keys()])]
+        .filter(hasClass)
         .filter((name) => name.startsWith(prefix) && name.includes(part ?? ''))
         .filter((name) => named?.includes(name) ?? true);
       const { items, next } = takePage(names, params, { order: 'groups', getKey: (name) => name });
       const logGroups = items.map((name) => {
-        const group = describeGroup(name, streams, caller);
+        const group = { ...describeGroup(name, streams, caller), ...settings.get(name) };
         const { logGroupName, creationTime, arn } = group;
         return part === undefined ? group : { logGroupName, creationTime, arn };
       });

@@ -1,16 +1,18 @@
 // Each cluster has a log group, and each of its HSMs a stream. Both exist from the first entry on.
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
-import { pattern, string } from '../../protocol/aws/shapes.js';
+import { oneOf, pattern, string } from '../../protocol/aws/shapes.js';
 import type { Permission } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { LogParts } from './action.js';
+import { listRecords, noSuchGroup } from './group-records.js';
 import type { StreamSummary } from './hsm-log.js';
 import type { LogHost } from './log-host.js';
 
 export const GROUP_NAME = string({ min: 1, max: 512, pattern: pattern('[\\.\\-_/#A-Za-z0-9]+') });
 export const GROUP_IDENTIFIER = string({ min: 1, max: 2_048, pattern: pattern('[\\w#+=/:,.@-]*') });
 export const STREAM_NAME = string({ min: 1, max: 512, pattern: pattern('[^:*]*') });
+export const GROUP_CLASS = oneOf('STANDARD', 'INFREQUENT_ACCESS', 'DELIVERY');
 export const NEXT_TOKEN = string({ min: 1 });
 /** A request names its group in one of these fields. */
 export const GROUP = { logGroupName: GROUP_NAME, logGroupIdentifier: GROUP_IDENTIFIER };
@@ -107,7 +109,9 @@ export async function requireGroup(
   params: GroupParams,
   caller: AwsCaller,
 ): Promise<LogStream[]> {
-  const streams = await listStreams(parts, caller, readGroupName(params, caller));
-  if (streams.length > 0) return streams;
-  throw new KeyspanError('ResourceNotFoundException', 'The specified log group does not exist.');
+  const name = readGroupName(params, caller);
+  const streams = await listStreams(parts, caller, name);
+  const records = streams.length > 0 ? undefined : await listRecords(parts.store, caller);
+  if (records?.every(({ logGroupName }) => logGroupName !== name)) throw noSuchGroup();
+  return streams;
 }

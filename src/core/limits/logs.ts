@@ -8,6 +8,8 @@ export const LOG_LIMITS = {
   log_search_turn_ms: 0.2,
   /** requests in progress, for each of the two services */
   log_requests_max: 16,
+  /** that users create, in each account and region */
+  log_groups_max: 1_000,
   /** the time that an HSM gets to write an entry that it has stamped */
   log_settle_ms: 20,
 } as const;

@@ -14,6 +14,7 @@ export function createLogParts(
   const local = createLocalHost(config.home, events);
   return {
     identities: callers.directory,
+    store,
     simulated,
     real: () => clock.real(),
     events,

@@ -215,3 +215,10 @@ output "network" {
     address   = data.aws_network_interface.client.private_ip
   }
 }
+
+resource "aws_cloudwatch_log_group" "hsms" {
+  name              = "/aws/cloudhsm/example"
+  retention_in_days = var.generation == 1 ? 365 : 0
+  kms_key_id        = var.generation == 1 ? "arn:aws:kms:us-west-2:123456789012:key/example" : null
+  tags              = { "generation-${var.generation}" = "yes" }
+}

@@ -19,7 +19,7 @@ import {
 } from '../../../protocol/schema.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
-import { decodeValue, encodeValue } from '../../../store/value.js';
+import { decodeValue, encodeValue, omitUndefined } from '../../../store/value.js';
 
 /**
  * The record of a custom key store. Version 2 has added `ca` and `credentialAt`, and is written
@@ -86,10 +86,6 @@ export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
 /** Whether two descriptions refer to the same location, ignoring undefined fields. */
 export const isSamePlace = (one: KeyStoreLocation, other: KeyStoreLocation): boolean =>
   isDeepStrictEqual(omitUndefined(one), omitUndefined(other));
-
-/** Drops undefined fields, so that they are not encoded. */
-const omitUndefined = (fields: object): object =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
 /** @throws StoreCorrupt */
 export function decodeKeyStore(entry: Entry): StoredKeyStore {
