@@ -67,14 +67,15 @@ const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
  */
 const PROCESSES: ImportRulesByProcess = {
   shared: {
-    core: rule('', 'yaml pino jsonc-parser @peculiar/x509 reflect-metadata'),
-    protocol: rule('core'),
+    core: rule('', 'yaml pino jsonc-parser'),
+    protocol: rule('core', '@peculiar/x509 reflect-metadata'),
     settings: rule('core protocol'),
     home: rule('core protocol'),
     'native-files': rule('core protocol home'),
     steps: rule('core protocol'),
     xks: rule('core protocol'),
     record: rule('core protocol'),
+    review: rule('core protocol record'),
   },
   hsm: {
     token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
@@ -94,7 +95,7 @@ const PROCESSES: ImportRulesByProcess = {
     'aws/cloudhsm': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
     'aws/ec2': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
     'aws/iam': rule('core protocol aws/codecs auth audit aws/endpoint'),
-    'aws/logs': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+    'aws/logs': rule('core protocol aws/codecs store auth audit cluster aws/endpoint'),
     'aws/xks/client': rule('core protocol xks store'),
     'aws/xks/tenants': rule('core protocol xks store auth'),
     'aws/xks/proxy': rule('core protocol xks auth audit cluster aws/endpoint aws/xks/tenants'),
@@ -129,7 +130,8 @@ const PROCESSES: ImportRulesByProcess = {
         'websocket console console/server seeds machines',
     ),
     daemon: rule(
-      'core protocol settings home native-files steps xks store auth audit supervision cluster ' +
+      'core protocol settings home native-files steps xks review ' +
+        'store auth audit supervision cluster ' +
         `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
         `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch hsm-users operator faults ` +
         'recorder websocket console console/server seeds snapshots machines machines/forwarding',
@@ -148,7 +150,7 @@ const PROCESSES: ImportRulesByProcess = {
     verdicts: rule(`core protocol record xks terminal ${INSTALLATION} verdicts/runner`),
     testing: rule(`core protocol settings client terminal ${INSTALLATION} cloudhsm-client`),
     cli: rule(
-      `core protocol settings steps xks client terminal ${INSTALLATION} cloudhsm-client ` +
+      `core protocol settings steps xks review client terminal ${INSTALLATION} cloudhsm-client ` +
         'verdicts verdicts/runner testing',
       'commander',
     ),

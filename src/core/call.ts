@@ -33,6 +33,8 @@ export interface RuleBreach {
   /** present if it is more precise than the rule's */
   readonly advice?: string;
   readonly isUncertain?: boolean;
+  /** present if it differs from the rule's */
+  readonly outcome?: 'different' | 'uncertain';
 }
 
 /** Stands for the action in a breach by a seed, whose policy stands for the caller. */

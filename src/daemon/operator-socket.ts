@@ -17,6 +17,7 @@ import { snapshotHandlers } from '../snapshots/snapshot-actions.js';
 import type { CONSOLE_ACTIONS } from '../protocol/keyspan/console-actions.js';
 import type { MACHINE_ACTIONS } from '../protocol/keyspan/machines.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { AwsOptions } from './aws/services.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import { listenOnConfiguredPort } from './configured-port.js';
@@ -134,10 +135,23 @@ export async function listenForOperator(
   }
 }
 
+function reviewHandlers(options: AwsOptions) {
+  const collect = async (cluster: string) =>
+    await (await import('./aws/cluster-evidence.js')).collectEvidence(options, cluster);
+  return {
+    ClusterEvidence: async ({ cluster }) => ({ files: await collect(cluster) }),
+    ClusterReview: async ({ cluster }) => {
+      const { reviewCluster } = await import('../review/review.js');
+      return await reviewCluster({ files: await collect(cluster), nowMs: options.simulated() });
+    },
+  } satisfies Partial<OperatorHandlers>;
+}
+
 export function serviceHandlers(
-  { config, store, clock, simulated, events, cleanup }: DaemonContext,
+  context: DaemonContext,
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget; recorder: Recorder },
 ) {
+  const { config, store, clock, simulated, events, cleanup } = context;
   const { clusters, control, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };
@@ -149,6 +163,7 @@ export function serviceHandlers(
     ...keyHandlers({ kms, callers, clusters, account, region }),
     ...credentialHandlers({ callers, account, events }),
     ...roles.handlers(),
+    ...reviewHandlers({ ...context, ...parts.served, hsms: parts.hsms }),
     ...seedHandlers(parts.seedTarget),
     // nothing is set up until snapshots are first used
     ...snapshotHandlers(() => (snapshots ??= cleanup.use(new InstallationSnapshots(options)))),

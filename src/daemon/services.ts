@@ -122,7 +122,7 @@ export function startJobs({ clock }: DaemonContext, { hsms, served }: Services):
 }
 
 const createDataPlane = (
-  { secrets, events }: DaemonContext,
+  { secrets, events, config, steady }: DaemonContext,
   { control }: HsmServices,
   sessions: LoginSessions | undefined,
 ): DataPlane =>
@@ -132,4 +132,5 @@ const createDataPlane = (
     secrets,
     events,
     sessions,
+    rules: { enforce: config.enforce, timeScale: config.timeScale, steady },
   });

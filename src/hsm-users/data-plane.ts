@@ -17,6 +17,7 @@ import {
   type HsmSessionParams,
   type HsmSessionResults,
 } from '../protocol/hsm/session.js';
+import { applyClientRules, type RuleSettings } from './client-rules.js';
 import { LoginSessions, type LoginOwner } from './login-sessions.js';
 import { keyActions } from './key-actions.js';
 import { mtlsActions } from './mtls-actions.js';
@@ -27,6 +28,7 @@ import type { HsmSessionHandlers, LoginContext, UserContext } from './user-conte
 export interface DataPlaneOptions extends Omit<UserContext, 'sessions' | 'events'> {
   readonly events: Pick<Events, 'breachEvent' | 'loginEvent' | 'operatorEvent' | 'requestEvent'>;
   readonly sessions?: LoginSessions | undefined;
+  readonly rules?: RuleSettings;
 }
 
 /** The caller of a request that arrived at an ENI. */
@@ -203,15 +205,13 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
   /** @param handlers replacements for the default handlers, for tests */
   constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
     const shared = { ...options, sessions: options.sessions ?? new LoginSessions() };
-    super(
-      shared,
-      handlers ?? {
-        ...userActions(shared),
-        ...quorumActions(shared),
-        ...mtlsActions(shared),
-        ...keyActions(shared),
-      },
-    );
+    const own = handlers ?? {
+      ...userActions(shared),
+      ...quorumActions(shared),
+      ...mtlsActions(shared),
+      ...keyActions(shared),
+    };
+    super(shared, options.rules ? applyClientRules(own, shared, options.rules) : own);
   }
 
   /** Returns the actions for the operator server, which validates their params. */

@@ -42,6 +42,13 @@ export function backupHandlers(options: BackupActionsOptions) {
       const records = backups.present().toSorted((a, b) => takenAt(a) - takenAt(b));
       return { backups: records.map(toBackupStatus) };
     },
+    BackupShow: async ({ id }) => {
+      const record = backups.find(id);
+      if (!record) throw new KeyspanError('KeyspanUsage', `there is no backup ${id}`);
+      if (record.readyMs === null)
+        throw new KeyspanError('KeyspanRefused', `${id} is still being written.`);
+      return { ...toBackupStatus(record), users: record.users, ...(await backups.compare(record)) };
+    },
     BackupExport: async ({ id, path, passphrase }) => {
       const record = await backups.exportTo(id, absolute(path), passphrase);
       events.operatorEvent({ action: 'backup export', target: id });

@@ -37,6 +37,10 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     }
     case 'other-machine':
       return line`The clients of the machine ${subject}, which keeps a record of its own.`;
+    case 'unscaled-wait':
+      return line`Add --time-scale to see whether it waits for AWS's slow steps: ${subject}.`;
+    case 'unreviewed-cluster':
+      return 'Whether the cluster that it has initialized is sound. Run keyspan cluster review.';
   }
 }
 
@@ -53,11 +57,19 @@ export interface Remark {
   readonly lines: readonly string[];
 }
 
+/** A runbook has many slow steps, and one option covers them all. */
+function joinWaits(gaps: readonly Gap[]): Gap[] {
+  const waits = gaps.filter(({ kind }) => kind === 'unscaled-wait');
+  const subject = waits.map((gap) => gap.subject.replace(/.*:/, '')).join(', ');
+  const others = gaps.filter((gap) => !waits.includes(gap));
+  return [...waits.slice(0, 1).map((gap) => ({ ...gap, subject })), ...others];
+}
+
 /** Lists what a reader must know, although it changes no exit code. */
 export const listRemarks = ({ denials, gaps }: Pick<RunRecord, 'denials' | 'gaps'>): Remark[] =>
   [
     { title: 'Denied by a policy', lines: denials.map(describeDenial) },
-    { title: 'Not judged', lines: gaps.filter((gap) => !isFatal(gap)).map(describeGap) },
+    { title: 'Not judged', lines: joinWaits(gaps.filter((gap) => !isFatal(gap))).map(describeGap) },
   ].filter(({ lines }) => lines.length > 0);
 
 export const formatRemark = ({ title, lines }: Remark): string[] => [

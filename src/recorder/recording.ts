@@ -23,6 +23,7 @@ export interface RecordingParts {
     readonly home: Home;
     readonly ephemeral: boolean;
     readonly softhsm: boolean;
+    readonly timeScale: number;
     readonly module?: string | undefined;
   };
   readonly events: Events;
@@ -175,8 +176,19 @@ export class Recording {
       { kind: 'unreached-installation', subject: config.home.root, count: Number(isUnreached) },
       ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
+      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, config.timeScale) : []),
     ];
   }
+}
+
+/** Keyspan does not guess whether a script has waited: only a time scale shows that. */
+function listRunbookGaps(steps: ReadonlyMap<string, number>, timeScale: number): Gap[] {
+  const waits = timeScale > 0 ? [] : [...steps];
+  const count = steps.get('cloudhsm:InitializeCluster') ?? 0;
+  return [
+    ...waits.map(([subject, times]): Gap => ({ kind: 'unscaled-wait', subject, count: times })),
+    { kind: 'unreviewed-cluster', subject: '', count },
+  ];
 }
 
 const listBypasses = (callers: CallerCounts): Gap[] =>

@@ -31,6 +31,12 @@ import { findSocketOwner } from './socket-owner.js';
 /** The actions that change what no snapshot restores. */
 const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
+/** The actions whose work goes on for minutes on AWS. */
+const SLOW = new RegExp(
+  '^(?:cloudhsm:(?:(?:Create|Delete)(?:Cluster|Hsm)|InitializeCluster|CopyBackupToRegion)|' +
+    'kms:(?:C|Disc)onnectCustomKeyStore)$',
+);
+
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
 
@@ -44,6 +50,8 @@ export class RequestLog implements CallWatcher {
   /** the ids of the newest requests of the programs that `--program` leaves out */
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
   readonly #denials = new Map<string, Denial>();
+  /** how often each slow action has succeeded */
+  readonly slowSteps = new Map<string, number>();
   readonly #unserved = new Map<string, number>();
   readonly #callersOfFindings = new Map<string, string[]>();
   #hasEvidence = false;
@@ -66,7 +74,7 @@ export class RequestLog implements CallWatcher {
   /** grows whenever the record gains more than a count */
   get size(): number {
     const entries = this.#findings.size + this.#callers.size + this.#denials.size;
-    return entries + this.#unserved.size + Number(this.#hasEvidence);
+    return entries + this.#unserved.size + this.slowSteps.size + Number(this.#hasEvidence);
   }
 
   get callersOfFindings(): Record<string, string[]> {
@@ -126,6 +134,8 @@ export class RequestLog implements CallWatcher {
       this.#callers.add(event);
       if (isSetUp(event)) this.#setUp += 1;
       else this.#hasEvidence = true;
+      if (!isSetUp(event) && event.code === undefined && SLOW.test(name))
+        this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
       if (isDenied(event)) this.#addDenial(event);
       if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
     }

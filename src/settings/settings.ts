@@ -174,7 +174,7 @@ export const SETTINGS = {
     default: Math.min(3_600, Math.ceil(LIMITS.work_timeout_ms / 1_000)),
     flag: '--start-timeout <s>',
   },
-  /** The metrics are for [Prometheus](docs/guides/operate-clusters.md#watching-it). */
+  /** The metrics are for [Prometheus](docs/guides/monitoring.md#watching-it). */
   metricsPort: {
     type: types.port,
     flag: '--metrics <port>',

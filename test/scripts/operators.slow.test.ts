@@ -90,8 +90,9 @@ describe("the operator's walkthrough", () => {
 test('the examples in the guide run as printed', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 3, port: 0 });
   const env = { ...withoutNpm(), KEYSPAN_HOME: daemon.home.root };
-  await expectWalkthrough(['docs/guides/operate-clusters.md'], (script) =>
-    outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
+  await expectWalkthrough(
+    ['hsm-users', 'monitoring', 'homes'].map((name) => `docs/guides/${name}.md`),
+    (script) => outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );
 });
 
@@ -100,5 +101,5 @@ test('the guide lists every metric', () => {
     new Set(readFileSync(packageFile(path), 'utf8').match(pattern));
   const declared = findNames('src/audit/metrics.ts', /\bkeyspan_\w+/g);
   expect(declared).toContain('keyspan_requests_total');
-  expect(findNames('docs/guides/operate-clusters.md', /(?<=`)keyspan_\w+/g)).toEqual(declared);
+  expect(findNames('docs/guides/monitoring.md', /(?<=`)keyspan_\w+/g)).toEqual(declared);
 });

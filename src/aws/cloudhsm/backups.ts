@@ -1,3 +1,5 @@
+import { noteBreach } from '../../auth/rules/enforcement.js';
+import type { Call } from '../../core/call.js';
 import {
   backupArn,
   describeBackup,
@@ -110,10 +112,11 @@ export const BACKUP_ACTIONS: CloudHsmActions = {
       }),
     },
     access: { ...on.backup(...TAGS), tagging: 'TagResource' },
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, call) => {
       const given = params.TagList && readTags(params.TagList);
       const record = requireBackup(parts, params.BackupId, caller);
       const copy = await parts.backups.copy(record, params.DestinationRegion);
+      await noteMissedChanges(parts, record, { call, use: 'copying' });
       const tags = given ?? (await parts.tags.of(record.id));
       if (tags.length > 0) await parts.tags.add(copy.id, tags);
       return {
@@ -278,3 +281,18 @@ async function describeBackupWithTags(
 
 const backupNotFound = (name: string): KeyspanError =>
   notFound(`Backup '${name}' does not exist, or you may not use it.`);
+
+/** AWS reports no error for this, and no output lists a backup's contents. */
+export async function noteMissedChanges(
+  { backups }: CloudHsmParts,
+  record: BackupRecord,
+  { call, use }: { readonly call: Call; readonly use: 'copying' | 'restoring' },
+): Promise<void> {
+  // the request has succeeded, whatever happens here
+  const { keys = [], users = [] } =
+    (await backups.compare(record).catch(() => undefined))?.gains ?? {};
+  for (const [what, { length }] of Object.entries({ keys, users })) {
+    const subject = `${use} a backup that lacks ${what} of its cluster`;
+    if (length > 0) noteBreach(call, { rule: 'backup-misses-changes', subject });
+  }
+}

@@ -63,7 +63,7 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
         return { parsed, params: parsed.params, resource: named, caller, call };
       },
       authorize: (request) => authorize(options, request),
-      run: ({ parsed, caller }) => parsed.run(options, parsed.params, caller),
+      run: ({ parsed, caller, call }) => parsed.run(options, parsed.params, caller, call),
       publicError: cloudHsmError,
       reason: (error, { parsed }) => parsed.reason?.(error, parsed.params),
     },

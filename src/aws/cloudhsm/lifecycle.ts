@@ -10,7 +10,7 @@ import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import * as field from '../../protocol/aws/cloudhsm.js';
 import { list, oneOf, required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
-import { sourceBackup } from './backups.js';
+import { noteMissedChanges, sourceBackup } from './backups.js';
 import { describeClusterWithTags } from './clusters.js';
 import { readTags } from './request-tags.js';
 import {
@@ -41,7 +41,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
     // of the source backup, if there is one
     access: { ...on.backup(...TAGS), tagging: 'TagResource' },
     reason: (error, { HsmType }) => explainRefusedType(error, HsmType),
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, call) => {
       const { account } = caller.principal;
       const tags = params.TagList && readTags(params.TagList);
       const { SourceBackupId } = params;
@@ -57,6 +57,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
         source,
         networkType: params.NetworkType ?? 'IPV4',
       });
+      if (source) await noteMissedChanges(parts, source, { call, use: 'restoring' });
       // the first cluster of an account creates CloudHSM's service-linked role
       await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
       if (tags) await parts.tags.add(cluster.id, tags);

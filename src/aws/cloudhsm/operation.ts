@@ -2,6 +2,7 @@ import type { BackupRequests } from '../../cluster/control-plane/backup-requests
 import type { ControlPlane } from '../../cluster/control-plane/control-plane.js';
 import type { ClusterView } from '../../cluster/records/api-description.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
+import type { Call } from '../../core/call.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
@@ -26,7 +27,7 @@ export interface CloudHsmAction<P = never, R = object> {
   readonly access: ActionAccess;
   /** explains an error in the audit record */
   readonly reason?: (error: KeyspanError, params: P) => string | undefined;
-  readonly run: (parts: CloudHsmParts, params: P, caller: AwsCaller) => Promise<R>;
+  readonly run: (parts: CloudHsmParts, params: P, caller: AwsCaller, call: Call) => Promise<R>;
 }
 export type CloudHsmActions = Readonly<Record<string, CloudHsmAction>>;
 

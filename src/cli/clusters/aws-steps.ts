@@ -73,11 +73,27 @@ export class AwsSteps implements ClusterSteps {
   }
 
   /** Shows shell commands on standard error. With `--json` they become part of the result. */
-  show(...commands: readonly string[]): void {
+  show(...given: readonly string[]): void {
+    const commands = given.flatMap((one) => [...this.#configureFor(one), one]);
     const heading = this.#commands.length === 0 ? [HEADING] : [];
     this.#commands.push(...commands);
     if (!this.#options.json)
       note([...heading, ...commands.map((one) => line`  ${one}`)].join('\n'));
+  }
+
+  /** The file with a cluster's CA, as a word for the shell. */
+  nameCa(cluster: string): string {
+    const own = `${cluster}-ca.crt`;
+    return this.#commands.some((one) => one.includes(own)) ? own : '"$CUSTOMER_CA"';
+  }
+
+  /** Unlike Keyspan's `cloudhsm-cli`, AWS's must first be told of a cluster. */
+  #configureFor(command: string): string[] {
+    const [, id] = /cloudhsm-cli .*--cluster-id (\S+)/.exec(command) ?? [];
+    if (id === undefined) return [];
+    const options = `--hsm-ca-cert ${this.nameCa(id)} --region ${this.#place.region}`;
+    const configure = `configure-cli --cluster-id ${id} ${options}`;
+    return this.#commands.includes(configure) ? [] : [configure];
   }
 
   /** Prints the command's result. */

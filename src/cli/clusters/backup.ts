@@ -30,6 +30,10 @@ export function define(program: Command): void {
   const fromFile = 'file whose first line is the passphrase; prompted for by default';
   backup.add('list', 'list the backups of all clusters').handle(listBackups);
   backup
+    .add('show', 'show what a backup holds, and what its cluster has gained since')
+    .argument('<id>', 'backup-…')
+    .handle(showBackup);
+  backup
     .add('create', 'back up a cluster now, which AWS has no action for')
     .addOption(clusterOption())
     .handle(createBackup);
@@ -62,6 +66,27 @@ async function listBackups(options: SharedOptions): Promise<number> {
   ]);
   print(table(['BACKUP', 'STATE', 'CREATED', 'CLUSTER', 'REGION'], rows));
   return EXIT.ok;
+}
+
+async function showBackup(options: SharedOptions & { readonly id: string }): Promise<number> {
+  const backup = await callLongRunning(findHome(options.home), 'BackupShow', { id: options.id });
+  const { id, state, cluster, region, created, keys, users, gains } = backup;
+  const join = (names: readonly string[] | undefined): string =>
+    names === undefined ? 'unknown' : names.toSorted().join(', ') || 'none';
+  const since = gains
+    ? [
+        'Since then, the cluster has gained:',
+        line`  users: ${join(gains.users)}`,
+        `  keys: ${gains.keys.length}`,
+      ]
+    : ['Its cluster is not in this installation, so nothing was compared.'];
+  const text = [
+    line`${id} is ${state} in ${region}. It was taken of ${cluster} at ${created}, and has:`,
+    line`  users: ${join(users)}`,
+    `  keys: ${keys}, including the cluster's own`,
+    ...since,
+  ];
+  return printResult(options, backup, text.join('\n'));
 }
 
 async function createBackup(options: ClusterOptions): Promise<number> {

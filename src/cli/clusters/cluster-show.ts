@@ -34,7 +34,7 @@ export async function showCluster(
 }
 
 /** The default cluster, or else the only one. */
-function findUsual({ cluster, clusters }: InstallationStatus): ClusterStatus {
+export function findUsual({ cluster, clusters }: InstallationStatus): ClusterStatus {
   const found = cluster ?? (clusters.length === 1 ? clusters[0] : undefined);
   if (found) return found;
   const error = new KeyspanError('KeyspanUsage', 'There is no default cluster, so give an id.');

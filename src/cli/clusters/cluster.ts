@@ -22,6 +22,7 @@ export function define(program: Command): void {
     .add('show', "show a cluster's HSMs and certificates, and when those expire")
     .argument('[id]', 'cluster-…; otherwise the default cluster, or the only one')
     .handleLazily(async () => (await import('./cluster-show.js')).showCluster);
+  defineReview(cluster);
   defineCreate(cluster);
   cluster
     .add('delete', "delete a cluster's HSMs, and then the cluster; its backups stay")
@@ -46,6 +47,36 @@ export function define(program: Command): void {
     .add('discard-lost', 'give up the keys, objects and tokens that no HSM has')
     .addOption(clusterOption())
     .handle(discardLost);
+}
+
+function defineReview(cluster: Command): void {
+  const isTime = (text: string): boolean => /^\d{4}-/.test(text) && !Number.isNaN(Date.parse(text));
+  const others = 'production save at report junit baseline';
+  const certificates = 'awsRoot manufacturerRoot signedCert trustAnchor';
+  cluster
+    .add('review', "judge a cluster's zones, users, quorums and backups; exit code 1 for a fault")
+    .argument('[target]', "cluster-…, or a folder with the output of AWS's tools")
+    .option('--production', 'also fail for advice, and if a main input is missing')
+    .option('--save <folder>', 'keep the evidence, as JSON files')
+    .addOption(
+      new Option('--commands', 'print a script that fills a folder for a real cluster').conflicts(
+        `${others} ${certificates}`.split(' '),
+      ),
+    )
+    .option('--cluster <id>', 'the cluster, if the folder describes several')
+    .option(
+      '--at <time>',
+      'when the files were saved; by default their dates',
+      checked(isTime, 'an ISO 8601 time'),
+    )
+    .option('--aws-root <file>', "before initialization, AWS's root certificate")
+    .option('--manufacturer-root <file>', "and the manufacturer's")
+    .option('--signed-cert <file>', 'the certificate that you will upload')
+    .option('--trust-anchor <file>', 'and its CA')
+    .option('--report <file>', 'write the report as JSON')
+    .option('--junit <file>', "write the report in JUnit's XML format")
+    .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .handleLazily(async () => (await import('./cluster-review.js')).review);
 }
 
 function defineCreate(cluster: Command): void {

@@ -45,7 +45,7 @@ Use KMS and its key stores:
 Operate the clusters, after keyspan up --detach:
   keyspan status                        show their state, and any next step
   keyspan user create NAME              create an HSM user
-  keyspan backup create                 back up a cluster
+  keyspan cluster review                judge its admins, quorums and backups
   keyspan console                       do all this in the browser
 `);
 

@@ -4,7 +4,6 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { writeClusterCa } from '../../installation/client-variables.js';
 import { AwsSteps, explainInterrupt, ShownAs } from '../clusters/aws-steps.js';
 import { buildCluster } from '../clusters/cluster-creation.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
@@ -103,7 +102,6 @@ async function createOnCluster(
   const { trustAnchor } = await callOperator(steps.home, 'ClusterEndpoints', {
     cluster: cluster.id,
   });
-  const caFile = writeClusterCa(steps.home, cluster.id, trustAnchor);
   const hasUser = (await fetchUsers(onCluster)).some((one) => one.username === KMS_USER.username);
   const namesAdmin = (options.admin ?? options.adminPasswordFile) !== undefined;
   const isUserReady = hasUser && options.passwordFile !== undefined && !namesAdmin;
@@ -112,7 +110,7 @@ async function createOnCluster(
   const id = await createCloudHsmStore(steps, {
     name: options.name,
     cluster: cluster.id,
-    trustAnchor: new ShownAs(shellWord(`file://${caFile}`), trustAnchor),
+    trustAnchor: new ShownAs(`file://${steps.nameCa(cluster.id)}`, trustAnchor),
     password: hidePassword(password),
     existing: status.keyStores ?? [],
     setUpUser: async (store) => {

@@ -34,4 +34,12 @@ export function define(program: Command): void {
   addChange('delete', 'delete a user', OWN_ROLE)
     .asksFirst()
     .handleLazily(async () => (await load()).deleteUser);
+  user
+    .add('sign-token', "sign a token file of cloudhsm-cli with an approver's key; needs no daemon")
+    .argument('<file>', 'from quorum token-sign generate; the signature is added to it')
+    .requiredOption('--key <file>', "the approver's private key")
+    .option('--username <name>', 'the approver, unless the token registers the key')
+    .addOption(new Option('--role <role>', 'by default that of the token').choices(CLI_ROLES))
+    .option('--password-file <file>', "file with an encrypted key's password; otherwise typed")
+    .handleLazily(async () => (await import('./sign-token.js')).signToken);
 }

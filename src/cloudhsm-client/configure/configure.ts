@@ -36,6 +36,10 @@ export async function runConfigure(tool: Tool, args: readonly string[]): Promise
   const program = buildProgram(tool);
   try {
     if (args.length === 0) program.help({ error: true });
+    if (args.filter((word) => word.startsWith('-a')).length > 1)
+      throw usageError(
+        "the argument '-a' cannot be used multiple times. Give all addresses after one",
+      );
     await program.parseAsync([...args], { from: 'user' });
     return 0;
   } catch (error) {

@@ -4,6 +4,7 @@ import type { CloudHsmBackup } from '../../protocol/aws/cloudhsm.js';
 import {
   flag,
   int,
+  list,
   named,
   nullable,
   object,
@@ -16,13 +17,13 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import type { ResourceTag } from '../records/resource-tags.js';
 
 /** A backup's record in the store. The backup's contents are in a separate file. */
-const VERSION = 1;
+const VERSION = 2;
 const name = named<string>();
 /** simulated time, in milliseconds since 1970; steady time in `readyMs` and `deleteMs` */
 const moment = int({ min: 0 });
 
 const schema = object({
-  v: oneOf(VERSION),
+  v: oneOf(1, VERSION),
   id: named<BackupId>(),
   account: name,
   region: name,
@@ -45,6 +46,8 @@ const schema = object({
   retentionDays: int({ min: 7, max: 379 }),
   hsmType: text({ max: 32 }),
   mode: oneOf('FIPS', 'NON_FIPS'),
+  /** the names of its HSM users; absent in version 1, and if it was imported */
+  users: optional(list(name, { max: 4_096 })),
   /** the resource policy, from PutResourcePolicy */
   policy: nullable(text({ max: 20_000 })),
 });

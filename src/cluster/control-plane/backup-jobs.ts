@@ -17,6 +17,7 @@ import {
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
+import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
@@ -179,8 +180,10 @@ export class BackupJobs implements AsyncDisposable {
     await this.#freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
     const { account, region, retentionDays, hsmType, mode } = cluster.record;
+    const users = await listUserNames(cluster);
     const of = {
       ...NEW_BACKUP,
+      ...(users && { users }),
       account,
       region,
       retentionDays,

@@ -7,6 +7,8 @@ import {
   shownBackupState,
   type BackupRecord,
 } from '../backups/backup-record.js';
+import { findGains } from '../backups/backup-gains.js';
+import type { BackupGains } from '../../protocol/keyspan/backup-actions.js';
 import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -40,6 +42,13 @@ export class BackupRequests {
   /** The HSM keys that a backup contains. */
   async readKeys(id: BackupId): Promise<ReadonlyMap<HsmKeyId, unknown>> {
     return (await this.#options.backups.read(id)).keys;
+  }
+
+  /** @returns no `gains` if the backup's cluster is gone, or of another installation */
+  async compare(record: BackupRecord): Promise<{ keys: number; gains?: BackupGains }> {
+    const keys = await this.readKeys(record.id);
+    const cluster = this.#options.clusters().find(({ id }) => id === record.cluster);
+    return { keys: keys.size, ...(cluster && { gains: await findGains(cluster, record, keys) }) };
   }
 
   /**

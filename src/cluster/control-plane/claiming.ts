@@ -66,7 +66,7 @@ export async function claim(
   }
   const { publicKey } = new X509Certificate(ceremony.hsmCertificate);
   const spki = new Uint8Array(publicKey.export({ type: 'spki', format: 'der' }));
-  const { checkClaim } = await import('../../core/cryptography/trust-anchor.js');
+  const { checkClaim } = await import('../../protocol/cloudhsm/trust-anchor.js');
   const checked = await checkClaim({ signedCert, trustAnchor, publicKey: spki, nowMs });
   await cluster.changeRecord((record) => {
     if (record.ceremony?.csr !== ceremony.csr) {

@@ -117,7 +117,7 @@ async function readAnchor(pem: string): Promise<string> {
     Buffer.byteLength(text) > LIMITS.mtls_anchor_max_bytes;
   const oversized = refusal('Oversized Certificate: Certificate is too long');
   if (isOversized(pem)) throw oversized;
-  const { checkMtlsAnchor } = await import('../../core/cryptography/trust-anchor.js');
+  const { checkMtlsAnchor } = await import('../../protocol/cloudhsm/trust-anchor.js');
   const certificate = await checkMtlsAnchor(pem, Date.now()).catch((error: unknown) => {
     throw isKeyspanError(error) ? refusal(`Invalid Certificate: ${error.message}`) : error;
   });

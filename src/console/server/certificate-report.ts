@@ -1,6 +1,6 @@
 import { createHash, X509Certificate, type KeyObject } from 'node:crypto';
 import type { Attestation } from '../../cluster/trust/ceremony-certificates.js';
-import { checkClaim } from '../../core/cryptography/trust-anchor.js';
+import { checkClaim } from '../../protocol/cloudhsm/trust-anchor.js';
 import { isChained, readRequest } from '../../core/cryptography/hsm-identity.js';
 import { checkPoint } from '../../core/cryptography/spki.js';
 import { isKeyspanError } from '../../core/errors.js';

@@ -21,6 +21,9 @@ export const CLUSTER_LIMITS = {
   /** an HSM closes a batch of keys when it reaches this size */
   backup_batch_max_bytes: 524_288,
   backup_file_max_bytes: 512 << 20,
+  /** in the folder of `cluster review` */
+  review_files_max: 2_000,
+  review_file_max_bytes: 32 << 20,
   /**
    * per cluster; at the limit, the oldest backup that is allowed to expire is deleted before a new
    * one is taken

@@ -80,7 +80,7 @@ function createIamService(options: AwsOptions): AwsService {
   return { signingName: 'iam', load: once(open) };
 }
 
-function createEc2Service(options: AwsOptions): AwsService {
+export function createEc2Service(options: AwsOptions): AwsService {
   const { config, hsms, callers, simulated, events, log } = options;
   const open = async (): Promise<AwsOperations> => {
     const { ec2Service } = await import('../../aws/ec2/ec2.js');

@@ -9,8 +9,8 @@ export type AwsRuleKind = (typeof AWS_RULE_KINDS)[number];
 
 export interface AwsRule extends Pick<Rule, 'title' | 'reason' | 'advice' | 'source'> {
   readonly kind: AwsRuleKind;
-  /** the check only mentions such a rule, and it is never counted or enforced */
-  readonly outcome?: 'uncertain';
+  /** such a rule is never counted or enforced, and the check only mentions an uncertain one */
+  readonly outcome?: 'different' | 'uncertain';
   /** the code of AWS's error, or the codes if they differ between services */
   readonly error?: string;
 }
@@ -29,6 +29,10 @@ const PARTITION = {
   reason: 'an ARN is valid only in its own partition',
   advice: "Take the partition from the caller's ARN, or from aws_partition in Terraform.",
 } as const;
+
+const CLIENT = { kind: 'request', error: 'an error of the client' } as const;
+const MEASURED =
+  '[measurements](https://github.com/RadiumGu/pix-proxy-samples/blob/HEAD/README-CloudHSM.md)';
 
 const CERTAIN_RULES = {
   'key-policy-principal': {
@@ -159,6 +163,35 @@ const CERTAIN_RULES = {
     reason: 'AWS would not save this policy',
     advice: 'Correct the policy, or export it from AWS again.',
     source: 'the API references of IAM, KMS and S3',
+  },
+  'token-attribute': {
+    ...CLIENT,
+    title: 'token among the attributes of a new key',
+    reason: "AWS's cloudhsm-cli refuses this attribute",
+    advice: 'Omit it. For a session key, use --session.',
+    source: "[a user's script](https://github.com/Gyuho-Song/aws-cloudhsm-benchmark)",
+  },
+  'zero-key-quorum': {
+    ...CLIENT,
+    title: 'a quorum value of 0 for a new key',
+    reason: "AWS's cloudhsm-cli refuses this value",
+    advice: 'Omit both quorum options for a key without a quorum.',
+    source: 'CloudHSM guide, which gives quorum values the range 2 to 8',
+  },
+  'enforcement-login': {
+    ...CLIENT,
+    title: 'get-enforcement without a login',
+    reason: "AWS's cloudhsm-cli needs an admin or a crypto-user for it",
+    advice: 'Log in first.',
+    source: 'CloudHSM guide, "cluster mtls get-enforcement"',
+  },
+  'change-during-join': {
+    kind: 'request',
+    outcome: 'different',
+    title: 'changing users, quorums or mutual TLS while an HSM joins',
+    reason: 'AWS reports success, but the new HSM never gets the change, so logins fail at random',
+    advice: 'Wait until every HSM is ACTIVE.',
+    source: `${MEASURED}; inferred for quorum values`,
   },
 } satisfies Record<string, AwsRule>;
 
@@ -292,6 +325,14 @@ const UNCERTAIN_RULES = {
     reason: "AWS's guide says that such a user cannot be deleted, but names no error",
     advice: 'Log the user out first.',
     source: 'CloudHSM guide, "user delete"',
+  },
+  'backup-misses-changes': {
+    kind: 'request',
+    outcome,
+    title: "copying or restoring a backup that lacks some of its cluster's keys or users",
+    reason: 'AWS takes backups only daily, at activation, and when an HSM joins or leaves',
+    advice: 'Unless you mean to go back, add an HSM and use its backup. See keyspan backup show.',
+    source: 'CloudHSM guide, "Cluster backups in AWS CloudHSM"',
   },
 } satisfies Record<string, AwsRule>;
 

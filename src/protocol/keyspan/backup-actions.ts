@@ -17,6 +17,23 @@ export interface BackupStatus {
   readonly created: string;
 }
 
+/** What a backup's cluster has now, and the backup lacks. */
+export interface BackupGains {
+  /** the ids of HSM keys and other objects */
+  readonly keys: readonly string[];
+  /** absent if that is unknown */
+  readonly users?: readonly string[] | undefined;
+}
+
+export interface BackupDetails extends BackupStatus {
+  /** how many keys and other objects it has, including the cluster's own key */
+  readonly keys: number;
+  /** absent for a backup of 0.7.0 or earlier, and for an imported one */
+  readonly users?: readonly string[] | undefined;
+  /** absent if its cluster is not in this installation */
+  readonly gains?: BackupGains | undefined;
+}
+
 /** an absolute path that the daemon reads or writes */
 const path = text({ max: 4_096 });
 const passphrase = text({
@@ -32,6 +49,7 @@ export const BACKUP_ACTIONS = {
   BackupList: action(object({}), returns<{ readonly backups: readonly BackupStatus[] }>(), {
     console: 'read',
   }),
+  BackupShow: action(object({ id: text({ max: 64 }) }), returns<BackupDetails>()),
   BackupExport: action(
     object({ id: text({ max: 64 }), path, passphrase }),
     returns<BackupStatus>(),

@@ -7,6 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { BACKUP_ACTIONS } from './backup-actions.js';
+import { REVIEW_ACTIONS } from '../cloudhsm/review.js';
 import { REPAIR_ACTIONS } from './repair-actions.js';
 import { CREDENTIAL_ACTIONS } from './credential-actions.js';
 import { PROXY_ACTIONS, XKS_ACTIONS } from './xks-actions.js';
@@ -303,6 +304,7 @@ export const OPERATOR_ACTIONS = {
   ...BACKUP_ACTIONS,
   ...KEY_ACTIONS,
   ...PROXY_ACTIONS,
+  ...REVIEW_ACTIONS,
   PolicyExplain: action(POLICY_QUESTION, returns<PolicyExplanation>(), { console: 'read' }),
   ...XKS_ACTIONS,
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */

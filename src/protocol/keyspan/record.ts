@@ -111,7 +111,9 @@ export interface Gap {
     | 'changed-role'
     | 'other-library'
     | 'unrecorded-calls'
-    | 'other-machine';
+    | 'other-machine'
+    | 'unscaled-wait'
+    | 'unreviewed-cluster';
   /** a home, an action, a service, a library or a machine; empty for calls */
   readonly subject: string;
   /** who has bypassed the role */

@@ -129,7 +129,7 @@ export function listSections({ accepted, uncovered, setup, notes }: Verdict): Se
       lines: setup.map(advise),
     },
     {
-      title: 'Uncertain, because the source is weak, and never fails the check',
+      title: 'Uncertain, and never fails the check',
       findings: uncertain,
       lines: uncertain.map(advise),
     },

@@ -26,6 +26,8 @@ export interface PreparedCommand extends RunPlan {
   readonly watchesLibrary: boolean;
   /** whether the options say that the command makes PKCS #11 calls */
   readonly expectsCalls: boolean;
+  /** whether it has asked for AWS's client, which has the library, but also the operators' tools */
+  readonly isForClient: boolean;
 }
 
 /** @throws CommandNotFound, KeyspanError */
@@ -41,7 +43,7 @@ export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<Pr
   const { softhsm, module, cloudhsm, token } = options.origin ? plan.settings : options;
   const watchesLibrary = watchesSoftHsm || Boolean(softhsm || module);
   const isForSoftHsm = softhsm ?? !watchesSoftHsm;
-  const expectsCalls = isForSoftHsm || Boolean(module || cloudhsm || token?.length);
+  const expectsCalls = isForSoftHsm || Boolean(module || token?.length);
   if (watchesSoftHsm && !settings.module && settings.cluster !== false)
     settings.softhsm ??= await canRedirect();
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
@@ -54,6 +56,7 @@ export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<Pr
     isForSoftHsm,
     watchesLibrary,
     expectsCalls,
+    isForClient: Boolean(cloudhsm),
   };
 }
 

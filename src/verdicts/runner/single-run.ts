@@ -40,7 +40,10 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   const refusals =
     run.ended.code !== 0 && (await describeAwsRefusals(installation.home).catch(() => undefined));
   if (refusals) note(refusals);
-  const expectsCalls = plan.expectsCalls || judge?.expectsCalls === true;
+  // a runbook needs the client only for cloudhsm-cli
+  const isRunbook = run.record?.requests.actions['cloudhsm:CreateHsm'] !== undefined;
+  const expectsCalls =
+    plan.expectsCalls || (plan.isForClient && !isRunbook) || judge?.expectsCalls === true;
   const { home, library } = installation;
   const isRedirecting = installation.isRedirecting && plan.watchesLibrary;
   await adviseOnCalls({ home, library, isRedirecting }, run, {

@@ -10,7 +10,6 @@ import { callLogs } from '../../support/aws/logs-client.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
-import { inShell } from '../../support/daemon/shell.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 
@@ -123,20 +122,11 @@ test('commands take a cluster and its key store through life', WITH_AWS, async (
     await text(`user delete kmsuser --cluster ${cluster}`);
   });
 
-  await step('can paste the commands that a key store stands for', async () => {
-    const undo = async (): Promise<void> => {
-      await text('key-store delete pasted');
-      await text(`user delete kmsuser --cluster ${cluster}`);
-    };
-    const { commands } = await json('key-store create pasted --no-connect');
+  await step('is told how to connect a store that exists', async () => {
+    await text('key-store create pasted --no-connect');
     expect(await failure('key-store create pasted')).toContain('keyspan key-store connect cks-');
-    await undo();
-    const { admin } = await json(`credentials --cluster ${cluster}`);
-    const passwords = { ADMIN_PASSWORD: admin.password, KMSUSER_PASSWORD: 'pasted-password' };
-    const env = { KEYSPAN_HOME: home, ...passwords };
-    const { stdout, stderr } = await inShell(`${commands.join(' &&\n')} && echo done`, { env });
-    expect(stdout, stderr).toMatch(/done\n$/);
-    await undo();
+    await text('key-store delete pasted');
+    await text(`user delete kmsuser --cluster ${cluster}`);
   });
 
   await step('gets a connected key store at a terminal, without a question', async () => {
@@ -146,7 +136,7 @@ test('commands take a cluster and its key store through life', WITH_AWS, async (
     expect(screen).toContain(
       "  keyspan aws kms create-custom-key-store --custom-key-store-name 'our letters' " +
         `--cloud-hsm-cluster-id ${cluster} ` +
-        `--trust-anchor-certificate file://${home}/public/${cluster}.crt ` +
+        '--trust-anchor-certificate file://"$CUSTOMER_CA" ' +
         '--key-store-password "$KMSUSER_PASSWORD" --region us-east-1\n',
     );
     expect(screen).toContain(

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { attest, type Attestation } from '../../../src/cluster/trust/ceremony-certificates.js';
 import { makeAuthority, type KeyAndCertificate } from '../../../src/cluster/trust/certificates.js';
-import { checkClaim } from '../../../src/core/cryptography/trust-anchor.js';
+import { checkClaim } from '../../../src/protocol/cloudhsm/trust-anchor.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const HSM = 'hsm-abcdefghij2';

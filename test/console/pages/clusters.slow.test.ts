@@ -37,6 +37,13 @@ describe('the cluster', () => {
     await tab.sees('ACTIVE', card(first));
   });
 
+  test('is reviewed on request', async () => {
+    await tab.go('cluster');
+    await tab.press('Review the cluster');
+    await tab.sees('Advice (one-admin)', tab.panel('Review'));
+    await tab.expectAccessible();
+  });
+
   test('works by keyboard alone', async () => {
     const { keyboard } = tab.page;
     const [, hsm = ''] = await listHsms();

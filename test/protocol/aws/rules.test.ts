@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { AWS_RULES, type AwsRule } from '../../../src/protocol/aws/rules.js';
 import { RULES } from '../../../src/protocol/cloudhsm/rules.js';
 import {
+  capitalize,
   expectCurrentPage,
   fillSections,
   formatRuleItem,
@@ -11,7 +12,7 @@ const PAGE = 'docs/reference/aws-differences.md';
 
 function formatRule([id, rule]: [string, AwsRule]): string {
   const codes = rule.error?.replaceAll(/[A-Z]\w+/g, '`$&`');
-  return formatRuleItem(id, rule, codes ? `Refused with ${codes}` : 'Uncertain');
+  return formatRuleItem(id, rule, codes ? `Refused with ${codes}` : capitalize(rule.outcome ?? ''));
 }
 
 test('the manual is generated from the rules', async () => {

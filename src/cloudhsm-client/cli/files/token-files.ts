@@ -95,21 +95,21 @@ export function readApproval(path: string): Json<Approval> {
 }
 
 /** Accepts base64 with whitespace, because the `base64` command wraps lines unless given `-w0`. */
-function readBase64(value: unknown): string | undefined {
+export function readBase64(value: unknown): string | undefined {
   if (typeof value !== 'string') return undefined;
   const text = value.replaceAll(/\s/g, '');
   return text !== '' && parseBase64(text) ? text : undefined;
 }
 
-const invalidTokenFile = (path: string, what: string): KeyspanError =>
+export const invalidTokenFile = (path: string, what: string): KeyspanError =>
   usageError(`The file ${printable(path)} is not a token file: ${what}`);
 
-function readDocument(path: string): Record<string, unknown> {
+export function readDocument(path: string): Record<string, unknown> {
   const value = readInputFile(path, LIMITS.token_file_max_bytes, decodeJson);
   if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
   throw invalidTokenFile(path, 'it is not a JSON object');
 }
 
-function writeDocument(path: string, document: object): void {
+export function writeDocument(path: string, document: object): void {
   writePrivateFile(path, `${JSON.stringify(document, null, 2)}\n`);
 }

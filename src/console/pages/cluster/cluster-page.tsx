@@ -12,6 +12,7 @@ import { Failovers } from './failovers.js';
 import { Machines } from './machines.js';
 import { RecentChanges, RecentRequests } from './recent.js';
 import { DeleteCluster, explainMigration } from './removal.js';
+import { ClusterReview } from './review.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 
@@ -79,6 +80,7 @@ export function ClusterPage() {
           <RecentRequests requests={cluster.requests} />
         </div>
       </div>
+      <ClusterReview key={cluster.id} cluster={cluster.id} />
     </Page>
   );
 }

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { checkClaim } from '../../../src/core/cryptography/trust-anchor.js';
+import { checkClaim } from '../../../src/protocol/cloudhsm/trust-anchor.js';
 import { encodePem, sequence, splitElements } from '../../../src/core/cryptography/der.js';
 import { isKeyspanError } from '../../../src/core/errors.js';
 import {

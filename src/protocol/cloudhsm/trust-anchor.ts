@@ -4,14 +4,14 @@ import type {
   KeyUsagesExtension,
   X509Certificate as ParsedCertificate,
 } from '@peculiar/x509';
-import { assert } from '../assert.js';
-import { checkPoint } from './spki.js';
-import { KeyspanError } from '../errors.js';
-import { tryOr } from '../fallback.js';
-import { LIMITS } from '../limits.js';
-import { isSameKey } from '../text/input-keys.js';
-import { parsePem } from '../text/input-pem.js';
-import { explainInput } from '../text/input-text.js';
+import { assert } from '../../core/assert.js';
+import { checkPoint } from '../../core/cryptography/spki.js';
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import { isSameKey } from '../../core/text/input-keys.js';
+import { parsePem } from '../../core/text/input-pem.js';
+import { explainInput } from '../../core/text/input-text.js';
 
 /**
  * Checks the certificates passed to InitializeCluster. A claim cannot be undone, so all of

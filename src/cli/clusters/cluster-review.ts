@@ -1,0 +1,106 @@
+import { existsSync } from 'node:fs';
+import { KeyspanError } from '../../core/errors.js';
+import { isClusterId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { findHome } from '../../core/system/home.js';
+import { readInputFile } from '../../core/text/input-file.js';
+import { readCertificatesPem } from '../../core/text/input-keys.js';
+import { line } from '../../core/text/printable-text.js';
+import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { list, oneOf, open, text } from '../../protocol/schema.js';
+import { reviewCluster, type ReviewPlan } from '../../review/review.js';
+import type { NamedCertificates } from '../../review/rule.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { EXIT, printResult } from '../../terminal/output.js';
+import { formatCommands, readFolder, saveFolder } from '../../verdicts/review/folder.js';
+import { formatJunit, formatReview } from '../../verdicts/review/report-text.js';
+import {
+  addTextToJobSummary,
+  clearReports,
+  readReport,
+  requireDistinct,
+  writeReport,
+} from '../../verdicts/runner/report-file.js';
+import { findUsual } from './cluster-show.js';
+
+type Words = 'target' | 'cluster' | 'save' | 'at' | 'report' | 'junit' | 'baseline';
+
+interface ReviewOptions extends SharedOptions, NamedCertificates, Partial<Record<Words, string>> {
+  readonly production?: boolean;
+  readonly commands?: boolean;
+}
+
+const baselineFile = open({
+  version: oneOf(1),
+  cluster: text({ max: 64 }),
+  findings: list(open({ subject: text({ max: 2_048 }) }), { max: 100_000 }),
+});
+
+function refuse(message: string): never {
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+/** The exit code is 1 for a fault, and with `--production` also for advice or a missing input. */
+export async function review(options: ReviewOptions): Promise<number> {
+  const { target = options.cluster, report, junit, baseline, production, at } = options;
+  if (options.commands) {
+    if (target === undefined || !isClusterId(target))
+      refuse('--commands needs the id of a cluster.');
+    return printResult(options, { script: formatCommands(target) }, formatCommands(target));
+  }
+  const { awsRoot, manufacturerRoot, signedCert, trustAnchor } = options;
+  requireDistinct([report, junit], [awsRoot, manufacturerRoot, signedCert, trustAnchor]);
+  clearReports([report, junit], baseline);
+  const known = baseline === undefined ? undefined : readReport(baseline, baselineFile, 'review');
+  const accepted = new Set(known?.findings.map(({ subject }) => subject));
+  const certificates = readCertificates(options);
+  const atMs = at === undefined ? undefined : Date.parse(at);
+  const result = await reviewCluster({
+    ...(await gather(options, target)),
+    atMs,
+    nowMs: Date.now(),
+    production,
+    certificates,
+    accepted,
+  });
+  const formatted = formatReview(result);
+  printResult(options, result, formatted);
+  addTextToJobSummary('Cluster review', formatted);
+  if (report !== undefined) writeReport(report, result);
+  if (junit !== undefined) writeOutputFile(junit, formatJunit(result));
+  return result.passed ? EXIT.ok : EXIT.failed;
+}
+
+async function gather(
+  { home: given, cluster: chosen, save }: ReviewOptions,
+  target: string | undefined,
+): Promise<Pick<ReviewPlan, 'files' | 'cluster' | 'problems'>> {
+  // a folder may be named after its cluster, and is then meant unless it is being saved
+  if (target !== undefined && (!isClusterId(target) || (existsSync(target) && !save))) {
+    if (save !== undefined)
+      refuse(line`--save needs a cluster, and ${target} is not the id of one.`);
+    return { ...readFolder(target), cluster: chosen };
+  }
+  if (chosen !== undefined && chosen !== target) refuse('--cluster names another cluster.');
+  const home = findHome(given);
+  const cluster = target ?? findUsual(await callOperator(home, 'Status')).id;
+  const { files } = await callLongRunning(home, 'ClusterEvidence', { cluster });
+  if (save !== undefined) saveFolder(save, files);
+  return { files, cluster };
+}
+
+function readCertificates(options: NamedCertificates): NamedCertificates {
+  const entries = (['awsRoot', 'manufacturerRoot', 'signedCert', 'trustAnchor'] as const).flatMap(
+    (name) => {
+      const [path, max] = [options[name], LIMITS.certificate_file_max_bytes];
+      if (path === undefined) return [];
+      // InitializeCluster gets the other two as they are, and accepts only PEM
+      const pem = name.endsWith('Root')
+        ? readInputFile(path, max, readCertificatesPem)
+        : readInputFile(path, max);
+      return [[name, pem] as const];
+    },
+  );
+  return Object.fromEntries(entries);
+}

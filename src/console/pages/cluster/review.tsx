@@ -1,0 +1,52 @@
+import { useState } from 'preact/hooks';
+import { printable } from '../../../core/text/printable-text.js';
+import type { Review, ReviewFinding } from '../../../protocol/cloudhsm/review.js';
+import { ActionButton } from '../components/action-button.js';
+import { Details, Notice, Panel } from '../components/layout.js';
+import { defineAction } from '../state/actions.js';
+
+const FindingNotice = ({ kind, rule, text, harm, remedy }: ReviewFinding) => (
+  <Notice tone={kind === 'fault' ? 'bad' : 'warn'}>
+    <strong>
+      {kind === 'fault' ? 'Fault' : 'Advice'} ({rule}).
+    </strong>{' '}
+    {printable(text)} {harm} {remedy}
+  </Notice>
+);
+
+function Result({ summary, findings, rules }: Review) {
+  const list = (wanted: string): string =>
+    rules.flatMap(({ id, result }) => (result === wanted ? id : [])).join(', ') || 'none';
+  const facts = { ...summary, passed: list('passed'), 'not checked': list('not checked') };
+  const capitalize = (name: string): string => name.replace(/^./, (first) => first.toUpperCase());
+  return (
+    <>
+      <Details
+        items={Object.entries(facts).map(([name, fact]) => [capitalize(name), printable(fact)])}
+      />
+      {findings.map((one) => (
+        <FindingNotice key={one.subject} {...one} />
+      ))}
+    </>
+  );
+}
+
+/** A review makes requests that are audited, so it runs only when asked. */
+export function ClusterReview({ cluster }: { cluster: string }) {
+  const [review, setReview] = useState<Review>();
+  const action = defineAction(`keyspan cluster review ${cluster}`, 'ClusterReview', { cluster });
+  const button = (
+    <ActionButton action={action} onDone={setReview}>
+      {review ? 'Review again' : 'Review the cluster'}
+    </ActionButton>
+  );
+  return (
+    <Panel title="Review" aside={button}>
+      {review ? (
+        <Result {...review} />
+      ) : (
+        <p class="muted">Would its zones, admins, quorums and backups be sound on AWS?</p>
+      )}
+    </Panel>
+  );
+}

@@ -1,0 +1,105 @@
+// Collects what AWS's tools would print about a cluster, for its review.
+import type { AwsService } from '../../aws/endpoint/service.js';
+import { LOCAL_ORIGIN } from '../../aws/endpoint/service.js';
+import { parsePrincipal } from '../../auth/principal.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { ClusterUsers } from '../../cluster/users/cluster-users.js';
+import { listAnchors } from '../../cluster/users/mtls-changes.js';
+import { quorumValues } from '../../cluster/users/quorum.js';
+import { rootArn } from '../../core/arn.js';
+import { newCall } from '../../core/call.js';
+import { isKeyspanError } from '../../core/errors.js';
+import type { EvidenceFile } from '../../protocol/cloudhsm/review.js';
+import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
+import {
+  createCloudHsmService,
+  createEc2Service,
+  createKmsService,
+  type AwsOptions,
+} from './services.js';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The names that the AWS CLI does not derive from those in EC2's XML. */
+const EC2_NAMES: Readonly<Record<string, string>> = {
+  securityGroupInfo: 'SecurityGroups',
+  groups: 'UserIdGroupPairs',
+  groupDescription: 'Description',
+};
+
+function renameAsCli(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(renameAsCli);
+  if (!(value instanceof Object) || value instanceof Date) return value;
+  const rename = (name: string): string =>
+    EC2_NAMES[name] ?? name.replace(/Set$/, 's').replace(/^./, (first) => first.toUpperCase());
+  return Object.fromEntries(
+    Object.entries(value).map(([name, one]) => [rename(name), renameAsCli(one)]),
+  );
+}
+
+async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster): Promise<Fields> {
+  const [cloudHsm, ec2] = [createCloudHsmService(options), createEc2Service(options)];
+  const principal = parsePrincipal(rootArn(record.account));
+  const origin = { ...LOCAL_ORIGIN, userAgent: SET_UP_USER_AGENT };
+  const ask = async (service: AwsService, action: string, params: object, region = record.region) =>
+    (await (
+      await service.load()
+    ).perform(action, params, { principal, region, origin }, newCall())) as Fields;
+  const listBackups = async (region: string, NextToken?: unknown): Promise<unknown[]> => {
+    const page = await ask(cloudHsm, 'DescribeBackups', NextToken ? { NextToken } : {}, region);
+    const rest = page['NextToken'] ? await listBackups(region, page['NextToken']) : [];
+    return [...(page['Backups'] as unknown[]), ...rest];
+  };
+  const ofVpc = new Map([
+    ['Filter.1.Name', 'vpc-id'],
+    ['Filter.1.Value.1', record.vpcId],
+  ]);
+  const outputs: Record<string, unknown> = {
+    clusters: await ask(cloudHsm, 'DescribeClusters', { Filters: { clusterIds: [id] } }),
+    backups: { Backups: await listBackups(record.region) },
+    'security-groups': renameAsCli(await ask(ec2, 'DescribeSecurityGroups', ofVpc)),
+    subnets: renameAsCli(await ask(ec2, 'DescribeSubnets', ofVpc)),
+    'route-tables': renameAsCli(await ask(ec2, 'DescribeRouteTables', ofVpc)),
+    'key-stores': await ask(createKmsService(options.kms), 'DescribeCustomKeyStores', {}),
+  };
+  const own = options.hsms.backups.present().filter(({ account }) => account === record.account);
+  const others = new Set(own.map(({ region }) => region).filter((one) => one !== record.region));
+  for (const region of others)
+    outputs[`backups-${region}`] = { Backups: await listBackups(region) };
+  if (others.size === 0) outputs['backups-elsewhere'] = { Backups: [] };
+  return outputs;
+}
+
+/** It asks the HSMs directly, so that it needs neither a login nor a client certificate. */
+async function describeOnHsms({ secrets }: AwsOptions, cluster: RunningCluster): Promise<Fields> {
+  const { members, mtls, record } = cluster;
+  if (record.trustAnchor === null || members.length === 0) return {};
+  try {
+    const data = {
+      users: { users: await new ClusterUsers({ cluster, secrets }).userList() },
+      'quorum-values': await quorumValues(members),
+      'trust-anchors': { trust_anchors: await listAnchors(members) },
+      enforcement: { 'mtls-enforcement-level': mtls.policy.level },
+    };
+    return Object.fromEntries(
+      Object.entries(data).map(([name, one]) => [name, { error_code: 0, data: one }]),
+    );
+  } catch (error) {
+    if (!isKeyspanError(error)) throw error;
+    return { users: { error_code: 1, data: error.message } };
+  }
+}
+
+export async function collectEvidence(options: AwsOptions, id: string): Promise<EvidenceFile[]> {
+  const cluster = options.hsms.control.find(id);
+  const outputs = {
+    ...(await describeOnAws(options, cluster)),
+    ...(await describeOnHsms(options, cluster)),
+  };
+  const atMs = options.simulated();
+  return Object.entries(outputs).map(([name, output]) => ({
+    name: `${name}.json`,
+    text: `${JSON.stringify(output, null, 2)}\n`,
+    atMs,
+  }));
+}

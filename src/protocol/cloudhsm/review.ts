@@ -1,0 +1,53 @@
+// A cluster's review (src/review), and the operator's actions for it.
+import { action, returns } from '../action.js';
+import { object, text } from '../schema.js';
+
+/** What one of AWS's tools has printed. */
+export interface EvidenceFile {
+  readonly name: string;
+  readonly text: string;
+  /** when it was written */
+  readonly atMs: number;
+}
+
+export interface ReviewedRule {
+  readonly id: string;
+  readonly title: string;
+  readonly result: 'passed' | 'fault' | 'advice' | 'not checked' | 'not applicable';
+  /** why it does not apply, or why all or a part of it was not checked */
+  readonly reason?: string | undefined;
+}
+
+export interface ReviewFinding {
+  readonly rule: string;
+  readonly kind: 'fault' | 'advice';
+  /** baselines match it, so its spelling must not change */
+  readonly subject: string;
+  readonly text: string;
+  readonly harm: string;
+  readonly remedy: string;
+  /** by a baseline */
+  readonly accepted: boolean;
+  readonly fails: boolean;
+}
+
+export interface Review {
+  readonly version: 1;
+  readonly cluster: string;
+  readonly production: boolean;
+  readonly passed: boolean;
+  readonly summary: Readonly<Record<string, string>>;
+  readonly findings: readonly ReviewFinding[];
+  readonly rules: readonly ReviewedRule[];
+  /** what `--production` needs, and has not got */
+  readonly missing: readonly string[];
+  /** the files that could not be used, and the lists that are incomplete */
+  readonly problems: readonly string[];
+}
+
+const ofCluster = object({ cluster: text({ max: 64 }) });
+
+export const REVIEW_ACTIONS = {
+  ClusterEvidence: action(ofCluster, returns<{ readonly files: readonly EvidenceFile[] }>()),
+  ClusterReview: action(ofCluster, returns<Review>(), { console: 'button' }),
+};

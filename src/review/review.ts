@@ -1,0 +1,132 @@
+// `keyspan cluster review`: a pure function of what AWS's tools print about a cluster.
+import { KeyspanError } from '../core/errors.js';
+import type {
+  EvidenceFile,
+  Review,
+  ReviewedRule,
+  ReviewFinding,
+} from '../protocol/cloudhsm/review.js';
+import { BACKUP_RULES } from './backup-rules.js';
+import { CLUSTER_RULES } from './cluster-rules.js';
+import { Evidence, Unchecked } from './evidence.js';
+import { KEY_RULES } from './key-rules.js';
+import { MTLS_RULES } from './mtls-rules.js';
+import { NETWORK_RULES } from './network-rules.js';
+import { OUTPUTS } from './outputs.js';
+import {
+  DAY_MS,
+  unlessActive,
+  unlessRunning,
+  type Case,
+  type Issue,
+  type NamedCertificates,
+  type ReviewRule,
+} from './rule.js';
+import { summarize } from './summary.js';
+import { USER_RULES } from './user-rules.js';
+
+/** Reports and baselines contain these ids, so they must not change. */
+export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {
+  ...CLUSTER_RULES,
+  ...BACKUP_RULES,
+  ...NETWORK_RULES,
+  ...USER_RULES,
+  ...MTLS_RULES,
+  ...KEY_RULES,
+};
+
+const NEEDED = ['backups', 'users', 'quorums'] as const;
+
+export interface ReviewPlan {
+  readonly files: readonly EvidenceFile[];
+  /** needed if the files describe several */
+  readonly cluster?: string | undefined;
+  /** the files that could not be read */
+  readonly problems?: readonly string[] | undefined;
+  /** the time by which ages are judged; by default that of the files */
+  readonly atMs?: number | undefined;
+  readonly nowMs: number;
+  readonly production?: boolean | undefined;
+  readonly certificates?: NamedCertificates | undefined;
+  /** the subjects of a baseline */
+  readonly accepted?: ReadonlySet<string> | undefined;
+}
+
+async function apply(rule: ReviewRule, given: Case): Promise<[Issue[], Omit<ReviewedRule, 'id'>]> {
+  const { title, kind } = rule;
+  const exemption = rule.exempt(given);
+  if (exemption) return [[], { title, result: 'not applicable', reason: exemption }];
+  const issues: Issue[] = [];
+  let reason: string | undefined;
+  try {
+    for await (const issue of rule.judge(given)) issues.push(issue);
+  } catch (error) {
+    if (!(error instanceof Unchecked)) throw error;
+    reason = error.message;
+  }
+  const found = issues.some(({ isFault }) => isFault) ? 'fault' : kind;
+  const result = issues.length > 0 ? found : reason === undefined ? 'passed' : 'not checked';
+  return [issues, { title, result, reason }];
+}
+
+/** Without these, `--production` would pass a cluster of which almost nothing is known. */
+function listMissing(given: Case, rules: readonly ReviewedRule[]): string[] {
+  const { State } = given.cluster;
+  if (State === 'UNINITIALIZED') {
+    const open = rules.filter(({ id }) => id === 'hsm-identity' || id === 'invalid-claim');
+    return open.flatMap(({ id, result, reason }) =>
+      result === 'not checked' ? `${id}, because ${reason}` : [],
+    );
+  }
+  if (unlessActive(given)) return State === 'INITIALIZED' ? [] : [`a cluster that is not ${State}`];
+  const names = unlessRunning(given) ? ['backups' as const] : NEEDED;
+  const outputs = names.flatMap((name) => (given.evidence.find(name) ? [] : OUTPUTS[name].command));
+  const isPending = rules.some((one) => one.id === 'no-recent-backup' && one.reason !== undefined);
+  return outputs.length === 0 && isPending ? ['a READY backup'] : outputs;
+}
+
+/** When the files were written, unless they are dated before something that they describe. */
+function findTime(evidence: Evidence): number | undefined {
+  const pages = [...evidence.listPages('clusters'), ...evidence.listPages('backups')];
+  const atMs = Math.min(...pages.map((page) => page.atMs));
+  const isLater = ({ CreateTimestamp = 0 }): boolean => CreateTimestamp > atMs + DAY_MS;
+  return pages.some(({ items }) => items.some(isLater)) ? undefined : atMs;
+}
+
+/** @throws KeyspanError KeyspanUsage if the files do not describe exactly one cluster */
+export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
+  const { production = false, certificates = {}, accepted } = plan;
+  const evidence = new Evidence(plan.files, plan.problems);
+  const atMs = plan.atMs ?? findTime(evidence) ?? plan.nowMs;
+  const given = { evidence, cluster: evidence.chooseCluster(plan.cluster), atMs, certificates };
+  if (Object.keys(certificates).length > 0 && given.cluster.State !== 'UNINITIALIZED') {
+    const message = 'Roots and certificates can be verified only for an UNINITIALIZED cluster.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const [rules, findings]: [ReviewedRule[], ReviewFinding[]] = [[], []];
+  for (const [id, rule] of Object.entries(REVIEW_RULES)) {
+    const [issues, result] = await apply(rule, given);
+    rules.push({ id, ...result });
+    for (const { about, text, isFault } of issues) {
+      const kind = isFault ? 'fault' : rule.kind;
+      // accepting a certificate that will expire does not accept one that has
+      const subject = [id, about, isFault && 'fault'].filter(Boolean).join(': ');
+      const isAccepted = accepted?.has(subject) ?? false;
+      const fails = !isAccepted && (production || kind === 'fault');
+      const { harm, remedy } = rule;
+      findings.push({ rule: id, kind, subject, text, harm, remedy, accepted: isAccepted, fails });
+    }
+  }
+  const missing = production ? listMissing(given, rules) : [];
+  return {
+    version: 1,
+    cluster: given.cluster.ClusterId,
+    production,
+    passed: missing.length === 0 && !findings.some(({ fails }) => fails),
+    summary: summarize(given),
+    findings,
+    rules,
+    missing,
+    problems: evidence.problems,
+  };
+}

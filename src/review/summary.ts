@@ -1,0 +1,53 @@
+// The facts with which a review begins, for a witness to sign.
+import { tryOr } from '../core/fallback.js';
+import { formatName } from '../core/x509.js';
+import { count } from '../record/record-text.js';
+import { listCopies, listOwn } from './backup-rules.js';
+import { countByZone } from './cluster-rules.js';
+import { findExpiry, formatDate, parseCertificates, type Case } from './rule.js';
+import { isAdmin, isLocked, listApprovers } from './user-rules.js';
+
+const formatTime = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+const join = (parts: readonly string[] | undefined): string | undefined =>
+  parts && (parts.join(', ') || 'none');
+
+function describeCertificate(pem: string | undefined): string | undefined {
+  const [[first], endMs] = [parseCertificates(pem), findExpiry(pem) ?? 0];
+  const issuer = formatName(first?.issuer);
+  return first && `until ${formatDate(endMs)}, from ${issuer}, SHA-256 ${first.fingerprint256}`;
+}
+
+export function summarize(given: Case): Record<string, string> {
+  const { evidence, cluster, certificates, atMs } = given;
+  const { ClusterId, State, HsmType, Certificates } = cluster;
+  const admins = evidence.find('users')?.filter(isAdmin);
+  const [values] = evidence.find('quorums') ?? [];
+  const [level] = evidence.find('enforcement') ?? [];
+  const backups = evidence.find('backups');
+  const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
+    join(all.slice(0, 1).map((one) => `${one.BackupId} of ${formatTime(one.CreateTimestamp)}`));
+  const copies = listCopies(given).sort((a, b) => b.CreateTimestamp - a.CreateTimestamp);
+  const keys = evidence.find('keys');
+  const facts = {
+    cluster: [ClusterId, HsmType, State].filter(Boolean).join(', '),
+    'as of': formatTime(atMs),
+    zones: join(
+      [...countByZone(cluster)].map(([zone, n]) => `${zone} (${count(n, 'HSM')})`).sort(),
+    ),
+    admins: join(admins?.map((one) => one.username + (isLocked(one) ? ' (locked)' : '')).sort()),
+    approvers: join(admins && tryOr(() => listApprovers(admins).sort(), undefined)),
+    quorums: join(values && Object.entries(values).map(([name, n]) => `${name} ${n}`)),
+    'mutual TLS': { cluster: 'enforced', none: 'not enforced' }[level ?? ''] ?? level,
+    'trust anchors': evidence.find('anchors')?.length
+      ? evidence
+          .listKnown('anchors')
+          .map(({ certificate }) => describeCertificate(certificate) ?? 'unreadable')
+          .join('; ')
+      : join(evidence.find('anchors') && []),
+    certificate: describeCertificate(Certificates?.ClusterCertificate ?? certificates.signedCert),
+    'latest backup': backups && describeBackups(listOwn(backups, ClusterId)),
+    'remote copy': copies.length > 0 ? describeBackups(copies) : 'none was listed',
+    keys: keys && `${keys.length} listed; other crypto-users may have more`,
+  };
+  return Object.fromEntries(Object.entries(facts).map(([name, fact]) => [name, fact ?? 'unknown']));
+}

@@ -1,0 +1,94 @@
+// The evidence of a review as a folder, and the commands that fill one for a real cluster.
+import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { readInputBytes, toFileError, withFile } from '../../core/text/input-file.js';
+import { decodeText, InputError, normalizeLineEnds } from '../../core/text/input-text.js';
+import { line } from '../../core/text/printable-text.js';
+import type { EvidenceFile } from '../../protocol/cloudhsm/review.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
+
+const listNames = (folder: string): string[] =>
+  withFile(folder, 'read', () => readdirSync(folder))
+    .filter((name) => !name.startsWith('.'))
+    .sort();
+
+export function readFolder(folder: string): { files: EvidenceFile[]; problems: string[] } {
+  const names = listNames(folder);
+  if (names.length > LIMITS.review_files_max) {
+    const message = line`${folder} has more than ${String(LIMITS.review_files_max)} files.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const [files, problems]: [EvidenceFile[], string[]] = [[], []];
+  for (const name of names) {
+    const path = join(folder, name);
+    try {
+      const status = statSync(path);
+      if (!status.isFile()) throw new InputError('it is not a regular file');
+      const bytes = readInputBytes(path, LIMITS.review_file_max_bytes);
+      files.push({ name, text: normalizeLineEnds(decodeText(bytes)), atMs: status.mtimeMs });
+    } catch (error) {
+      const why =
+        error instanceof InputError ? error.message : toFileError(error, path, 'read')?.reason;
+      if (why === undefined) throw error;
+      problems.push(`${name} was not used: ${why}.`);
+    }
+  }
+  return { files, problems };
+}
+
+/** The files get the installation's time, so that a review of the folder has the same result. */
+export function saveFolder(folder: string, files: readonly EvidenceFile[]): void {
+  withFile(folder, 'written', () => mkdirSync(folder, { recursive: true }));
+  const other = listNames(folder).find((name) => !files.some((file) => file.name === name));
+  if (other !== undefined) {
+    const message = line`${folder} already has ${other}, which would be mixed with the evidence.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  for (const { name, text, atMs } of files) {
+    writeOutputFile(join(folder, name), text);
+    utimesSync(join(folder, name), atMs / 1_000, atMs / 1_000);
+  }
+}
+
+/** @param id must have the form of a cluster's id */
+export const formatCommands = (id: string): string => `#!/bin/sh
+# Saves what "keyspan cluster review ." reads about ${id}, in the current folder.
+# It changes nothing. First run configure-cli --cluster-id, and set REMOTE_REGION to the region of
+# your backups' copies. It logs in only if you set CLOUDHSM_ROLE and CLOUDHSM_PIN, and never as
+# kmsuser. Any login shows the enforcement of mutual TLS, and a crypto-user's also shows its keys.
+set -eu
+cluster=${id}
+describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }
+describe --output json > clusters.json
+aws cloudhsmv2 describe-backups --output json > backups.json
+if [ -n "\${REMOTE_REGION:-}" ]; then
+  aws cloudhsmv2 describe-backups --region "$REMOTE_REGION" --output json > backups-remote.json
+fi
+vpc=$(describe --query 'Clusters[0].VpcId' --output text)
+for name in security-groups subnets route-tables; do
+  aws ec2 "describe-$name" --filters Name=vpc-id,Values="$vpc" --output json > "$name.json" || true
+done
+aws kms describe-custom-key-stores --output json > key-stores.json || true
+
+hsms=$(describe --query "length(Clusters[?State=='ACTIVE'].Hsms[])" --output text)
+[ "$hsms" != 0 ] || exit 0
+anonymous() { (unset CLOUDHSM_ROLE CLOUDHSM_PIN; cloudhsm-cli "$@" --cluster-id "$cluster"); }
+anonymous user list > users.json
+anonymous quorum token-sign list-quorum-values > quorum-values.json
+anonymous cluster mtls list-trust-anchors > trust-anchors.json || true
+
+# Each command logs in anew, and wrong passwords lock a user, so the first failure ends the script.
+case \${CLOUDHSM_PIN:-} in '' | kmsuser:*) exit 0 ;; esac
+if [ "$(describe --query 'Clusters[0].HsmType' --output text)" != hsm1.medium ]; then
+  cloudhsm-cli cluster mtls get-enforcement --cluster-id "$cluster" > enforcement.json
+fi
+[ "\${CLOUDHSM_ROLE:-}" = crypto-user ] || exit 0
+user=\${CLOUDHSM_PIN%%:*} page=1 token=
+while [ "$page" = 1 ] || [ -n "$token" ]; do
+  cloudhsm-cli key list --verbose --max-items 100 \${token:+--starting-token "$token"} \\
+    --cluster-id "$cluster" > "keys-$user-$page.json"
+  token=$(sed -n 's/.*"next_token": *"\\([^"]*\\)".*/\\1/p' "keys-$user-$page.json")
+  page=$((page + 1))
+done`;

@@ -1,0 +1,51 @@
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { withoutNpm } from '../support/manual/manual-examples.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const KEY = 'cloudhsm-cli key generate-symmetric aes --label a --key-length-bytes 32';
+const LENIENT = [
+  `${KEY} --attributes token=true`,
+  `${KEY} --manage-key-quorum-value 0 --use-key-quorum-value 0`,
+  'env -u CLOUDHSM_PIN -u CLOUDHSM_ROLE cloudhsm-cli cluster mtls get-enforcement',
+];
+const SDK = createRequire(import.meta.url).resolve('@aws-sdk/client-cloudhsm-v2');
+const JOIN = `
+  const { CloudHSMV2 } = require('${SDK}');
+  const client = new CloudHSMV2({ endpoint: process.env.AWS_ENDPOINT_URL });
+  client.describeClusters({}).then(({ Clusters: [{ ClusterId }] }) =>
+    client.createHsm({ ClusterId, AvailabilityZone: 'us-east-1a' }));`;
+
+async function check(options: string, script: string) {
+  const folder = temporaryDirectory();
+  const command = `keyspan check ${options} --report out -- bash -ec "$SCRIPT" 2>&1; echo exit $?`;
+  const env = { ...withoutNpm(), KEYSPAN_HOME: '', SCRIPT: script, JOIN };
+  const output = await outputIn(folder, ['bash', '-c', command], env);
+  const { findings, gaps } = JSON.parse(readFileSync(join(folder, 'out'), 'utf8'));
+  return { output, gaps, rules: findings.map(({ rule }: { rule: string }) => rule) };
+}
+
+test("what AWS's client refuses is a finding, and an error if it is enforced", async () => {
+  const repeated = 'if configure-cli -a 127.0.0.2 -a 127.0.0.3; then exit 9; fi';
+  const { output, rules, gaps } = await check(
+    '--hsms 2 --cloudhsm',
+    [...LENIENT, repeated, 'node -e "$JOIN"'].join('\n'),
+  );
+  expect(rules).toEqual(['token-attribute', 'zero-key-quorum', 'enforcement-login']);
+  expect(output).toContain("'-a' cannot be used multiple times");
+  expect(output).toMatch(/Add --time-scale .*: CreateHsm\.[^]*exit 1/);
+  expect(gaps).toEqual([{ kind: 'unscaled-wait', subject: 'cloudhsm:CreateHsm', count: 1 }]);
+  const strict = await check('--hsms 2 --cloudhsm --enforce', LENIENT.join(' || '));
+  expect(strict.output.match(/"error_code": 1/g)).toHaveLength(3);
+});
+
+test('a user that is created while an HSM joins fails a check with a time scale', async () => {
+  const create = 'echo a-password | keyspan user create';
+  const script = `${create} early; node -e "$JOIN"; ${create} late`;
+  const { output, rules, gaps } = await check('--hsms 1 --time-scale 0.5', script);
+  expect({ rules, gaps }).toEqual({ rules: ['change-during-join'], gaps: [] });
+  expect(output).toMatch(/user create while an HSM joins[^]*exit 1/);
+});

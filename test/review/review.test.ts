@@ -1,0 +1,178 @@
+// How the review reads saved outputs, and the states that Keyspan's own clusters cannot be in.
+import { mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { Review } from '../../src/protocol/cloudhsm/review.js';
+import { reviewCluster } from '../../src/review/review.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
+
+const NOW = Date.parse('2027-03-01T00:00:00Z');
+const ID = 'cluster-aaaaaaaaaaa';
+const hsms = (...zones: string[]) =>
+  zones.map((zone, at) => ({
+    HsmId: `hsm-${at}`,
+    State: 'ACTIVE',
+    AvailabilityZone: `r-1${zone}`,
+  }));
+const CLUSTER = { ClusterId: ID, State: 'ACTIVE', Hsms: hsms('a', 'b', 'c') };
+const BACKUP = { BackupId: 'b', BackupState: 'READY', ClusterId: ID, CreateTimestamp: NOW / 1_000 };
+const cli = (data: object) => ({ error_code: 0, data });
+const admin = (username: string, more = {}) => ({
+  username,
+  role: 'admin',
+  locked: 'false',
+  quorum: [{ strategy: 'token-sign', status: 'enabled' }],
+  ...more,
+});
+const SOUND = {
+  clusters: { Clusters: [CLUSTER] },
+  backups: { Backups: [BACKUP] },
+  users: cli({ users: [admin('admin'), admin('carol'), admin('dave')] }),
+  values: cli({ user: 2, quorum: 2 }),
+};
+
+const review = (changes: object, plan = {}): Promise<Review> => {
+  const files = Object.entries({ ...SOUND, ...changes }).flatMap(([name, content]) => {
+    const text = typeof content === 'string' ? content : JSON.stringify(content, null, 2);
+    return content === undefined ? [] : { name, text, atMs: NOW };
+  });
+  return reviewCluster({ files, nowMs: NOW, production: true, ...plan });
+};
+const listFound = ({ findings }: Review): string[] => findings.map(({ rule }) => rule);
+const getResult = ({ rules }: Review, id: string) => rules.find((one) => one.id === id)?.result;
+const withCluster = (fields: object) => ({ clusters: { Clusters: [{ ...CLUSTER, ...fields }] } });
+
+test('a missing input is not checked, and only the four main ones are required', async () => {
+  const whole = await review({});
+  expect(whole).toMatchObject({ passed: true, findings: [], missing: [] });
+  for (const id of ['open-group', 'mtls-off', 'key-exportable', 'no-remote-backup'])
+    expect(getResult(whole, id), id).toBe('not checked');
+  const part = await review({ users: undefined });
+  expect(part).toMatchObject({ passed: false, missing: ['user list'] });
+  expect(getResult(part, 'too-few-approvers')).toBe('not checked');
+  expect((await review({ users: undefined }, { production: false })).passed).toBe(true);
+});
+
+test('a cluster without HSMs needs only a backup, however old', async () => {
+  const idle = { ...withCluster({ Hsms: [] }), users: undefined, values: undefined };
+  const old = { Backups: [{ ...BACKUP, CreateTimestamp: '2020-01-01T10:00:00.123000+02:00' }] };
+  expect((await review({ ...idle, backups: old })).passed).toBe(true);
+  expect(listFound(await review({ backups: old }))).toEqual(['no-recent-backup']);
+  expect(listFound(await review({ ...idle, backups: { Backups: [] } }))).toEqual([
+    'no-recent-backup',
+  ]);
+});
+
+test('it needs exactly one cluster', async () => {
+  await expect(review({ clusters: undefined })).rejects.toThrow('No output of describe-clusters');
+  await expect(review(withCluster({ State: 'DELETED' }))).rejects.toThrow('No output');
+  const two = { clusters: { Clusters: [CLUSTER, { ...CLUSTER, ClusterId: 'cluster-b' }] } };
+  await expect(review(two)).rejects.toThrow('--cluster');
+  expect((await review(two, { cluster: ID })).cluster).toBe(ID);
+  await expect(review({ more: cli({ users: [] }) })).rejects.toThrow('different outputs');
+});
+
+test.each([
+  ['it has an error of cloudhsm-cli', { error_code: 1, data: 'Invalid password hunter2' }],
+  [
+    'the error Denied of List',
+    'An error occurred (Denied) when calling the List operation: hunter2',
+  ],
+  ['it is empty', ''],
+  ['line 1', '{"users": hunter2'],
+  ['as user list', cli({ users: [{ username: 'a', locked: 'hunter2' }] })],
+  ['no output that the review reads', { hunter2: 1 }],
+])('a file is named, and not quoted: %s', async (problem, users) => {
+  const result = await review({ users, ...withCluster({ PreCoPassword: 'hunter2' }) });
+  expect(result.problems).toEqual([expect.stringMatching(`^users was not used: .*${problem}`)]);
+  expect(result.passed).toBe(false);
+  expect(JSON.stringify(result)).not.toContain('hunter2');
+});
+
+describe('pages', () => {
+  const key = (reference: string, extractable: boolean) => ({
+    'key-reference': reference,
+    attributes: { label: reference, class: 'private-key', extractable },
+  });
+  const page = (one: object, more = {}) =>
+    cli({ matched_keys: [one], total_key_count: 2, ...more });
+  const first = page(key('0x1', false), { next_token: '1' });
+
+  test('of keys are joined, whether in several files or in one', async () => {
+    const second = page(key('0x2', false));
+    expect(getResult(await review({ first, second }), 'key-exportable')).toBe('passed');
+    const both = `aws-cloudhsm > key list\n${JSON.stringify(first)}\n${JSON.stringify(second)}`;
+    expect(getResult(await review({ both }), 'key-exportable')).toBe('passed');
+  });
+
+  test('that are missing pass nothing, and hide nothing that the others show', async () => {
+    const part = await review({ first, again: first });
+    expect(getResult(part, 'key-exportable')).toBe('not checked');
+    expect(part.problems).toEqual(['first has only a part of key list --verbose.']);
+    expect(listFound(await review({ last: page(key('0x2', true)) }))).toEqual(['key-exportable']);
+    const backups = { Backups: [], NextToken: 'more' };
+    expect(await review({ backups })).toMatchObject({
+      findings: [],
+      missing: ['describe-backups'],
+    });
+  });
+
+  test('without --verbose pass nothing', async () => {
+    const keys = cli({ matched_keys: [{ 'key-reference': '0x1', attributes: { label: 'a' } }] });
+    expect(getResult(await review({ keys }), 'trusted-key-decrypts')).toBe('not checked');
+  });
+});
+
+test.each<[string, object]>([
+  ['too-few-approvers', { users: cli({ users: [admin('admin'), admin('b', { quorum: [] })] }) }],
+  ['inconsistent', { values: cli({ user: 'inconsistent', quorum: 2 }) }],
+  [
+    'key-quorum-unreachable',
+    {
+      keys: cli({
+        matched_keys: [
+          {
+            'key-reference': '0x1',
+            'key-info': {
+              'key-owners': [{ username: 'carol' }],
+              'key-quorum-values': { 'use-key-quorum-value': 2 },
+            },
+            attributes: { class: 'secret-key' },
+          },
+        ],
+      }),
+    },
+  ],
+])('finds %s', async (id, changes) => {
+  expect(listFound(await review(changes))).toEqual([id]);
+});
+
+test("an older client's user list does not show approvers", async () => {
+  const users = cli({
+    users: ['admin', 'carol'].map((name) => admin(name, { quorum: undefined })),
+  });
+  expect(getResult(await review({ users }), 'too-few-approvers')).toBe('not checked');
+});
+
+test('the command reads UTF-16, goes by the dates of the files, and has a baseline', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'keyspan-review-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const outputs = { ...SOUND, ...withCluster({ Hsms: hsms('a', 'a\u001b') }) };
+  for (const [name, content] of Object.entries(outputs)) {
+    const text = `\ufeff${JSON.stringify(content, null, 2).replaceAll('\n', '\r\n')}`;
+    writeFileSync(join(folder, name), text, 'utf16le');
+    utimesSync(join(folder, name), NOW / 1_000, NOW / 1_000);
+  }
+  const [report, junit] = [join(folder, '.report'), join(folder, '.junit')];
+  const run = (...words: string[]) => quickKeyspan(['cluster', 'review', folder, ...words]);
+  const advised = await run('--report', report);
+  expect(advised.code).toBe(0);
+  expect(advised.stdout.toString()).toMatch(/^as of +2027-03-01T00:00:00Z$[^]*\[no-spare-hsm\]/m);
+  expect(advised.stdout.toString()).not.toContain('\u001b');
+  expect((await run('--production', '--junit', junit)).code).toBe(1);
+  expect(readFileSync(junit, 'utf8')).toContain('<failure message="no spare HSM"');
+  expect((await run('--production', '--baseline', report)).code).toBe(0);
+  expect((await run('--baseline', report, '--at', '2027-04-01')).code).toBe(1);
+  expect((await run('--save', folder)).code).toBe(252);
+});
