@@ -6,7 +6,7 @@
 #     bash docs/operators.sh                         # on the cluster that `up` created
 #     ADMIN_PASSWORD=… bash docs/operators.sh ID     # on your own, such as one from docs/ceremony.sh
 #
-# Files are written to the current folder. docs/guides/operate-clusters.md explains each task.
+# Files are written to the current folder. docs/guides/hsm-users.md explains each task.
 set -euo pipefail
 
 # Use the programs from the package that contains this script, wherever it is installed.
