@@ -93,7 +93,11 @@ export async function readVariables(
  * @param trustAnchor undefined for the default cluster, whose CA is the installation's
  * @returns the file's path
  */
-function writeClusterCa(home: Home, cluster: string, trustAnchor: string | undefined): string {
+export function writeClusterCa(
+  home: Home,
+  cluster: string,
+  trustAnchor: string | undefined,
+): string {
   if (trustAnchor === undefined) return home.customerCa;
   const path = join(home.public, `${cluster}.crt`);
   writeFileSync(path, trustAnchor);

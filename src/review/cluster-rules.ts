@@ -11,6 +11,7 @@ import {
   formatDate,
   guide,
   parseCertificates,
+  unlessHsms,
   unlessRunning,
   type Case,
   type Issue,
@@ -110,12 +111,12 @@ export const CLUSTER_RULES = {
     harm: 'It serves no clients, and one whose creation has failed never recovers.',
     remedy: 'Add another HSM, and then delete this one.',
     source: "a user's report",
-    exempt: ({ cluster }) => cluster.Hsms.length === 0 && 'the cluster has no HSMs',
-    judge: ({ cluster }) =>
-      cluster.Hsms.filter(({ State }) => State === 'DEGRADED').map(({ HsmId }) => ({
-        about: HsmId,
-        text: `${HsmId} is DEGRADED.`,
-      })),
+    exempt: (given) => given.cluster.State !== 'DEGRADED' && unlessHsms(given),
+    *judge({ cluster }) {
+      const degraded = cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
+      for (const { HsmId } of degraded) yield { about: HsmId, text: `${HsmId} is DEGRADED.` };
+      if (cluster.State === 'DEGRADED') yield { text: 'The cluster is DEGRADED.' };
+    },
   },
   'one-zone': {
     kind: 'advice',
@@ -150,7 +151,7 @@ export const CLUSTER_RULES = {
     remedy:
       'Before initialization, sign it for ten years. Afterwards, plan the move to a new cluster.',
     source: "inferred, because AWS's reaction is unknown",
-    exempt: ({ cluster }) => cluster.Hsms.length === 0 && 'the cluster has no HSMs',
+    exempt: unlessHsms,
     judge: judgeExpiry,
   },
   'hsm-identity': {

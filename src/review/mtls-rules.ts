@@ -26,7 +26,9 @@ export const MTLS_RULES = {
     source: guide('getting-started-setup-mtls'),
     exempt: (given) => unlessSupported(given) || (backsKeyStore(given) && 'a key store forbids it'),
     *judge({ evidence }) {
-      const [level] = evidence.need('enforcement');
+      // it cannot be enforced without a trust anchor
+      const isOff = !evidence.find('enforcement') && evidence.find('anchors')?.length === 0;
+      const [level] = isOff ? ['none'] : evidence.need('enforcement');
       if (level === 'cluster') return;
       // enforcing it would cut off a key store
       if (evidence.listKnown('users').some(({ username }) => username === 'kmsuser'))
@@ -51,8 +53,9 @@ export const MTLS_RULES = {
         .need('anchors')
         .map(({ certificate }) => findExpiry(certificate) ?? NaN);
       const lastMs = Math.max(...ends);
-      if (!Number.isFinite(lastMs)) throw new Unchecked('the trust anchors cannot be read');
-      if (lastMs < atMs + EXPIRY_DAYS * DAY_MS)
+      if (Number.isNaN(lastMs)) throw new Unchecked('the trust anchors cannot be read');
+      if (ends.length === 0) yield { about: 'anchors', text: 'There is no trust anchor.' };
+      else if (lastMs < atMs + EXPIRY_DAYS * DAY_MS)
         yield { about: 'anchors', text: `The last trust anchor ends on ${formatDate(lastMs)}.` };
     },
   },

@@ -1,7 +1,14 @@
 // The rules about a cluster's network, and about the key store that depends on it.
 import { Unchecked } from './evidence.js';
 import type { Item } from './outputs.js';
-import { guide, unlessRunning, type Case, type Issue, type ReviewRule } from './rule.js';
+import {
+  guide,
+  unlessHsms,
+  unlessRunning,
+  type Case,
+  type Issue,
+  type ReviewRule,
+} from './rule.js';
 import { hasStrategy, isLocked } from './user-rules.js';
 
 type Permission = Item<'groups'>['IpPermissions'][number];
@@ -72,7 +79,7 @@ export const NETWORK_RULES = {
     harm: 'Anyone who reaches an HSM can lock its users, and erasing it needs no login.',
     remedy: "Allow ports 2223 to 2225 only from your clients' security group.",
     source: guide('configure-sg'),
-    exempt: ({ cluster }) => cluster.Hsms.length === 0 && 'the cluster has no HSMs',
+    exempt: unlessHsms,
     *judge(given) {
       const { GroupId, IpPermissions } = needGroup(given);
       const ranges = PORTS.flatMap((port) => coverPort(IpPermissions, port)).flatMap((one) => [
@@ -89,7 +96,7 @@ export const NETWORK_RULES = {
     harm: 'The HSMs are more exposed than they need be, and KMS refuses such a cluster.',
     remedy: 'Give the subnet a route table without the gateway.',
     source: guide('bp-cluster-management'),
-    exempt: ({ cluster }) => cluster.Hsms.length === 0 && 'the cluster has no HSMs',
+    exempt: unlessHsms,
     *judge({ evidence, cluster }) {
       const tables = evidence.need('routeTables');
       const main = tables.find(

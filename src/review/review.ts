@@ -85,19 +85,24 @@ function listMissing(given: Case, rules: readonly ReviewedRule[]): string[] {
   return outputs.length === 0 && isPending ? ['a READY backup'] : outputs;
 }
 
-/** When the files were written, unless they are dated before something that they describe. */
-function findTime(evidence: Evidence): number | undefined {
+/**
+ * @throws KeyspanError KeyspanUsage if the given time is before something that the files describe
+ */
+function findTime(evidence: Evidence, { atMs, nowMs }: ReviewPlan): number {
   const pages = [...evidence.listPages('clusters'), ...evidence.listPages('backups')];
-  const atMs = Math.min(...pages.map((page) => page.atMs));
-  const isLater = ({ CreateTimestamp = 0 }): boolean => CreateTimestamp > atMs + DAY_MS;
-  return pages.some(({ items }) => items.some(isLater)) ? undefined : atMs;
+  const ms = atMs ?? Math.min(...pages.map((page) => page.atMs));
+  const isLater = ({ CreateTimestamp = 0 }): boolean => CreateTimestamp > ms + DAY_MS;
+  if (!pages.some(({ items }) => items.some(isLater))) return ms;
+  // the files have lost their dates, or the clock of an installation has moved back
+  if (atMs === undefined) return nowMs;
+  throw new KeyspanError('KeyspanUsage', 'The files describe something that is newer than --at.');
 }
 
 /** @throws KeyspanError KeyspanUsage if the files do not describe exactly one cluster */
 export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   const { production = false, certificates = {}, accepted } = plan;
   const evidence = new Evidence(plan.files, plan.problems);
-  const atMs = plan.atMs ?? findTime(evidence) ?? plan.nowMs;
+  const atMs = findTime(evidence, plan);
   const given = { evidence, cluster: evidence.chooseCluster(plan.cluster), atMs, certificates };
   if (Object.keys(certificates).length > 0 && given.cluster.State !== 'UNINITIALIZED') {
     const message = 'Roots and certificates can be verified only for an UNINITIALIZED cluster.';

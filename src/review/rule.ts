@@ -48,8 +48,11 @@ export const unlessActive = ({ cluster: { State } }: Case): string | false =>
   /INITIALIZE|^CREATE_IN|^DELETE/.test(State) && `the cluster is ${State}`;
 
 /** Root CAs are kept in clusters without HSMs, of which only the backups can be judged. */
+export const unlessHsms = ({ cluster }: Case): string | false =>
+  cluster.Hsms.length === 0 && 'the cluster has no HSMs';
+
 export const unlessRunning = (given: Case): string | false =>
-  unlessActive(given) || (given.cluster.Hsms.length === 0 && 'the cluster has no HSMs');
+  unlessActive(given) || unlessHsms(given);
 
 export const parseCertificates = (pem: string | undefined): X509Certificate[] =>
   tryOr(() => readCertificates(pem ?? ''), []);

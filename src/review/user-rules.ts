@@ -33,7 +33,10 @@ const compareApprovers = (isIssue: (approvers: number, needed: number) => boolea
   function* ({ evidence }: Case): Iterable<Issue> {
     const needed = Math.max(...Object.values(needValues(evidence)));
     if (needed <= 1) return;
-    const { length } = listApprovers(needUsers(evidence).filter(isAdmin));
+    const admins = needUsers(evidence).filter(isAdmin);
+    // too few admins are too few approvers, even if the list does not show their keys
+    const isUnknown = admins.some(({ quorum }) => quorum === undefined);
+    const { length } = isUnknown && admins.length < needed ? admins : listApprovers(admins);
     const text = `A quorum needs ${needed} approvals, and ${count(length, 'admin')} can approve.`;
     if (isIssue(length, needed)) yield { text };
   };

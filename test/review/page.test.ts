@@ -1,6 +1,11 @@
 import { test } from 'vitest';
 import { REVIEW_RULES } from '../../src/review/review.js';
-import { capitalize, expectCurrentPage, fillSections } from '../support/manual/generated-page.js';
+import {
+  capitalize,
+  expectCurrentPage,
+  fillSections,
+  wrap,
+} from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/review-rules.md';
 
@@ -9,9 +14,12 @@ test('the manual is generated from the rules', async () => {
     Object.entries(REVIEW_RULES)
       .filter(([, { kind }]) => kind === wanted)
       .map(([id, { title, harm, remedy, source }]) =>
-        [`- **${capitalize(title)}** (\`${id}\`).`, harm, remedy, `*Source: ${source}.*`].join(
-          '\n  ',
-        ),
+        [
+          `- **${capitalize(title)}** (\`${id}\`).`,
+          harm,
+          remedy,
+          wrap(`*Source: ${source}.*`, { indent: 2, columns: 135 }),
+        ].join('\n  '),
       ),
   );
   await expectCurrentPage(PAGE, page);

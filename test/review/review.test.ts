@@ -126,6 +126,15 @@ describe('pages', () => {
 
 test.each<[string, object]>([
   ['too-few-approvers', { users: cli({ users: [admin('admin'), admin('b', { quorum: [] })] }) }],
+  [
+    'too-few-approvers',
+    {
+      users: cli({ users: ['admin', 'b'].map((name) => admin(name, { quorum: undefined })) }),
+      values: cli({ user: 3, quorum: 3 }),
+    },
+  ],
+  ['hsm-degraded', withCluster({ State: 'DEGRADED' })],
+  ['mtls-off', { anchors: cli({ trust_anchors: [] }) }],
   ['inconsistent', { values: cli({ user: 'inconsistent', quorum: 2 }) }],
   [
     'key-quorum-unreachable',
@@ -174,5 +183,6 @@ test('the command reads UTF-16, goes by the dates of the files, and has a baseli
   expect(readFileSync(junit, 'utf8')).toContain('<failure message="no spare HSM"');
   expect((await run('--production', '--baseline', report)).code).toBe(0);
   expect((await run('--baseline', report, '--at', '2027-04-01')).code).toBe(1);
+  expect((await run('--at', '2020-01-01')).code).toBe(252);
   expect((await run('--save', folder)).code).toBe(252);
 });

@@ -77,6 +77,8 @@ function checkKey(arn: string | undefined): string | undefined {
 
 function addTags(group: GroupRecord, added: Iterable<readonly [string, string]>): GroupRecord {
   const tags = { ...group.tags, ...Object.fromEntries(added) };
+  if (Object.keys(tags).some((key) => key.startsWith('aws:')))
+    throw invalidParameter('A tag key cannot begin with aws:.');
   if (Object.keys(tags).length <= TAGS_MAX) return { ...group, tags };
   throw invalidParameter(`A log group can have at most ${TAGS_MAX} tags.`);
 }

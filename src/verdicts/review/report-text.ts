@@ -5,6 +5,7 @@ import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 
 const NAME_COLUMNS = 15;
+const UNCHECKED = 'Not checked, or only in part';
 
 function formatFindings(findings: readonly ReviewFinding[]): string {
   const [first] = findings;
@@ -28,7 +29,7 @@ function listRemarks({ rules, problems }: Review): Remark[] {
   const unchecked = rules.filter((one) => one.reason && one.result !== 'not applicable');
   return [
     { title: 'Problems with the input', lines: problems.map((one) => line`${one}`) },
-    { title: 'Not checked', lines: unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
+    { title: UNCHECKED, lines: unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
   ].filter(({ lines }) => lines.length > 0);
 }
 
@@ -71,6 +72,6 @@ export function formatJunit(review: Review): string {
   });
   const failure = { message: describeMissing(review), text: '' };
   const inputs = review.missing.length > 0 ? [{ name: 'inputs', failure }] : [];
-  const remarks = listRemarks(review).filter(({ title }) => title !== 'Not checked');
+  const remarks = listRemarks(review).filter(({ title }) => title !== UNCHECKED);
   return formatJunitSuite('cluster review', [...inputs, ...rules, ...remarks.map(toSkippedCase)]);
 }

@@ -27,7 +27,7 @@ describe('the help', () => {
 
   test('with --all begins with a first command for each kind of user', async () => {
     const [introduction] = (await piped('--help --all')).split('\nUsage:');
-    expect(introduction).toMatch(/run --softhsm [^]*key-store create [^]*backup create /);
+    expect(introduction).toMatch(/run --softhsm [^]*key-store create [^]*cluster review /);
     expect(await piped('hsm --help')).toMatch(/^Usage: keyspan hsm/);
   });
 

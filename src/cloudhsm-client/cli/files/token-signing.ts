@@ -50,6 +50,8 @@ export function signTokenFile(
   const signature = sign(document['token'], document['approval_data']);
   const own = { username, role: role ?? (reference ? 'crypto-user' : 'admin'), signature };
   const others = (signatures as (Fields | null)[]).filter((one) => one?.['username'] !== username);
+  const twin = others.find((one) => one?.['signature'] === signature);
+  if (twin) throw usageError(`This key has already signed as ${String(twin['username'])}.`);
   const all = [...others, own];
   writeDocument(path, { ...document, signatures: all });
   return { approvers: all.map((one) => String(one?.['username'])) };
