@@ -124,6 +124,12 @@ export const HSM_LIMITS = {
   /** a run may take this many times as long as the normal run, plus `drill_grace_ms` */
   drill_slowdown_factor: 3,
   drill_grace_ms: 20_000,
+  /** in a row. A pool that picks one of 16 sessions at random hides a dead one once in 400,000 */
+  drill_probes: 200,
+  /** how long a server gets to start and to recover, and how long a probe may take */
+  drill_ready_s: 60,
+  drill_recovery_s: 30,
+  drill_probe_s: 10,
   /** how much of the end of a run's output is kept, and how much of that is shown */
   drill_output_max_bytes: 8_192,
   drill_shown_lines: 10,

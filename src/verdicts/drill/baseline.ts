@@ -31,7 +31,7 @@ const NEWER_SITES = /(?:En|De)capsulate|^kms:(?:GenerateDataKey|Decrypt)$/;
  */
 export function readDrillBaseline(
   path: string | undefined,
-  { mustRecover }: DrillPlan = {},
+  { mustRecover, probe }: DrillPlan = {},
 ): (row: DrillRow) => boolean {
   if (path === undefined) return () => false;
   const { rows, gaps } = readReport(path, reportFile, 'drill');
@@ -49,7 +49,7 @@ export function readDrillBaseline(
         one.injected?.call === injected?.call &&
         one.result === result &&
         one.run?.code === run?.code &&
-        !(mustRecover && one.recovery?.recovered && recovery?.recovered === false),
+        !((mustRecover ?? probe) && one.recovery?.recovered && recovery?.recovered === false),
     );
   return (row) => hadFailed(row) || isNewer(row);
 }

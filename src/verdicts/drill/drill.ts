@@ -21,7 +21,8 @@ import { FAILURES, planFailure } from './failures.js';
 import { explainLoss, observe, type ObservedRun } from './observed-run.js';
 import { chooseLimit, watchProgress } from './time-limit.js';
 import { formatRepetition, isSevere, validateDrillPlan, type DrillPlan } from './plan.js';
-import { formatExit, formatJunit, formatReport } from './report-text.js';
+import { Prober } from './probing.js';
+import { formatExit, formatJunit, formatLastProbe, formatReport } from './report-text.js';
 import {
   describeFailure,
   hasFailed,
@@ -71,11 +72,17 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
 
 /** @param struck undefined for the normal run */
 async function runWith(
-  { runner, programs, timeout }: Drill,
+  drill: Drill,
   struck?: { readonly failure: PlannedFailure; readonly normal: ObservedRun },
 ): Promise<ObservedRun> {
-  const limitMs = timeout ? timeout * 1_000 : struck && chooseLimit(struck.failure, struck.normal);
+  const { runner, programs, timeout } = drill;
   const request = { programs, drill: { failure: struck?.failure } };
+  if (drill.probe) {
+    const prober = new Prober(drill, struck?.failure);
+    const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });
+    return { ...observe(run), probes: prober.result };
+  }
+  const limitMs = timeout ? timeout * 1_000 : struck && chooseLimit(struck.failure, struck.normal);
   const isBusy = timeout || !struck ? undefined : watchProgress(struck.normal);
   return observe(await runner.runCaptured(request, { limitMs, isBusy }));
 }
@@ -196,7 +203,8 @@ function findObstacle(
     installation,
   }: { readonly wanted: string | undefined; readonly installation: Installation | undefined },
 ): string | undefined {
-  if (normal.loss) return normal.loss;
+  const problem = normal.loss ?? explainUselessProbe(normal);
+  if (problem) return problem;
   if (normal.code !== 0) {
     const how = normal.isHung ? 'it reached the time limit' : formatExit(normal);
     return `The command fails without any injected failure (${how}), so the drill stops.`;
@@ -213,6 +221,18 @@ function findObstacle(
   const list = [...new Set(known)].filter(Boolean).join(', ');
   const place = wanted === undefined ? '' : `${printable(wanted)} among `;
   return `None of the failures applies to ${place}the command's calls: ${list}.`;
+}
+
+function explainUselessProbe({ probes, calls, ...ended }: ObservedRun): string | undefined {
+  if (!probes) return undefined;
+  const stop = (why: string): string =>
+    [`${why}, so the drill stops.`, ...formatLastProbe(probes)].join('\n');
+  if (probes.ending === 'server exited')
+    return stop(`The server exited (${formatExit(ended)}), but must stay in the foreground`);
+  if (probes.ending === 'never ready') return stop('The probe never passed');
+  if (probes.ending !== 'passed') return stop('The probe fails without any injected failure');
+  const isIdle = Object.entries(calls).every(([call, n]) => n === probes.startUpCalls[call]);
+  return isIdle && Object.keys(calls).length > 0 ? stop('The probe causes no call') : undefined;
 }
 
 /** The rows of KMS must not let a drill pass that was meant for a library. */

@@ -13,8 +13,10 @@ import {
   PKCS11_WORK,
   type Kind,
 } from '../../protocol/keyspan/call-kinds.js';
+import type { ObservedRun } from './observed-run.js';
 import { takesDuration, type DrillPlan } from './plan.js';
 
+type Normal = DrillObservation & Pick<ObservedRun, 'probes'>;
 type Site = Omit<PlannedFailure, 'name'>;
 
 interface Failure {
@@ -26,18 +28,28 @@ interface Failure {
   /** how long it lasts, if that is a fixed time */
   readonly ms?: number;
   /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
-  readonly findSites: (normal: DrillObservation) => readonly (readonly Site[])[];
+  readonly findSites: (normal: Normal) => readonly (readonly Site[])[];
 }
 
-/** Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in. */
-function listSites({ calls, peakCalls = calls }: DrillObservation, kinds: readonly Kind[]): Site[] {
-  const made = Object.entries(calls).sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
+/**
+ * Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in, which for a
+ * server that is probed is counted from its first answer.
+ */
+function listSites({ calls, peakCalls = calls, probes }: Normal, kinds: readonly Kind[]): Site[] {
+  const countEarly = (call: string): number => probes?.startUpCalls[call] ?? 0;
+  const made = Object.entries(calls)
+    .map(([call, count]) => [call, count - countEarly(call)] as const)
+    .filter(([, count]) => count > 0)
+    .sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
   const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
-  return [...matching].map(([call]) => ({ call, nth: Math.ceil((peakCalls[call] ?? 1) / 4) }));
+  return [...matching].map(([call]) => ({
+    call,
+    nth: countEarly(call) + Math.ceil(Math.max(1, (peakCalls[call] ?? 1) - countEarly(call)) / 4),
+  }));
 }
 
-const atPkcs11 = (normal: DrillObservation) => [listSites(normal, PKCS11_WORK)];
-const atKms = (normal: DrillObservation) => [listSites(normal, KMS_WORK)];
+const atPkcs11 = (normal: Normal) => [listSites(normal, PKCS11_WORK)];
+const atKms = (normal: Normal) => [listSites(normal, KMS_WORK)];
 const atFirst = (call: string | undefined) => (call === undefined ? [] : [[{ call }]]);
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
@@ -159,7 +171,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
 /** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
 export function planFailure(
   name: FailureName,
-  normal: DrillObservation,
+  normal: Normal,
   { eachCall, call: wanted, duration }: DrillPlan,
 ): PlannedFailure[] {
   const isWanted = ({ call }: Site): boolean =>

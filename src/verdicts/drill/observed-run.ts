@@ -3,12 +3,14 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { CommandRun } from '../runner/command-run.js';
 import { describeFatalGaps } from '../../record/record-text.js';
 import type { CapturedRun } from '../runner/runner.js';
+import type { Probes } from './probing.js';
 
 /** One run of a drill. */
 export interface ObservedRun extends CommandRun, DrillObservation {
   readonly record?: RunRecord | undefined;
   /** why the run shows nothing, and the drill must stop */
   readonly loss?: string | undefined;
+  readonly probes?: Probes | undefined;
 }
 
 const NOTHING: DrillObservation = {

@@ -17,6 +17,14 @@ export interface DrillPlan {
   readonly strict?: boolean | undefined;
   /** fails a row whose program never recovered, even if the command exited with 0 */
   readonly mustRecover?: boolean | undefined;
+  /** makes the command a server; a shell command that exits with 0 if it was served correctly */
+  readonly probe?: string | undefined;
+  /** how many must pass in a row */
+  readonly probes?: number | undefined;
+  /** how many seconds after the failure the first of those may pass */
+  readonly recoverWithin?: number | undefined;
+  /** in seconds */
+  readonly probeTimeout?: number | undefined;
   /** adds the failures that last */
   readonly severe?: boolean | undefined;
   /** how many seconds `kms-hangs` and `kms-away` last */
@@ -36,7 +44,12 @@ export const isSevere = (name: FailureName): boolean =>
   takesDuration(name) || name === 'library-stuck';
 
 /** @throws KeyspanError KeyspanUsage if an option would have no effect */
-export function validateDrillPlan({ only, duration, severe }: DrillPlan): void {
+export function validateDrillPlan(plan: DrillPlan): void {
+  const { only, duration, severe, probe } = plan;
+  if (probe?.trim() === '') refuse('--probe needs a command.');
+  if (!probe && (plan.probes ?? plan.recoverWithin ?? plan.probeTimeout))
+    refuse('--probes, --recover-within and --probe-timeout need --probe.');
+  if (probe && plan.mustRecover) refuse('--probe always demands recovery. Omit --must-recover.');
   if (!only && duration && !severe) refuse('--duration needs --severe.');
   if (only && duration && !only.some(takesDuration))
     refuse('--duration applies only to kms-hangs and kms-away, and --only names neither.');

@@ -48,6 +48,7 @@ function formatRecovery(row: DrillRow): string | undefined {
   if (!row.recovery || !(needsAttention(row) || row.failure === 'kms-away')) return undefined;
   const { recovered, restarted, failedCalls } = row.recovery;
   if (!recovered) return 'never recovered';
+  if (row.probes) return 'recovered';
   const calls = `${failedCalls} failed call${failedCalls === 1 ? '' : 's'}`;
   return `recovered ${restarted ? 'in a new process ' : ''}after ${calls}`;
 }
@@ -56,6 +57,7 @@ const formatResult = (row: DrillRow): string =>
   [
     formatOutcome(row),
     formatRecovery(row),
+    row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,
     row.required && 'which --strict fails',
     row.accepted && 'as in the baseline',
   ]
@@ -100,6 +102,14 @@ function formatOutput({ output, excerpt, outputFile }: NonNullable<DrillRow['run
   ];
 }
 
+export const formatLastProbe = ({ lastFailure }: DrillRow['probes'] & object): string[] =>
+  lastFailure === undefined
+    ? []
+    : [
+        '  The last probe that failed:',
+        ...listLastLines(lastFailure).map((one) => `    ${printable(one)}`),
+      ];
+
 function explainMiss({ run, required }: DrillRow): string[] {
   if (!run) return [];
   const what = required
@@ -134,6 +144,7 @@ function formatDetails(row: DrillRow): string {
   return [
     `${row.description}: ${formatResult(row)}`,
     ...explanation.map(printable),
+    ...(row.probes ? formatLastProbe(row.probes) : []),
     ...(run ? formatOutput(run) : []),
     `  To repeat: ${printableLines(repeat)}`,
   ].join('\n');

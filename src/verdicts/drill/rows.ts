@@ -11,6 +11,7 @@ import type { DrillPlan } from './plan.js';
 import { nameOperation, PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
+import type { Probes } from './probing.js';
 import { countOperations, judgeRecovery } from './recovery.js';
 import { findVerdict, type Verdict } from './verdict.js';
 
@@ -40,6 +41,8 @@ export interface DrillRow extends Verdict {
   };
   /** set if the command exited with 0, but never made up for the call that failed */
   readonly unfinished?: true | undefined;
+  /** with `--probe` */
+  readonly probes?: Pick<Probes, 'sent' | 'failed' | 'lastFailure'> | undefined;
   /** set if it was not reached or is inconclusive, and `--strict` fails it for that */
   readonly required?: true | undefined;
   /** set if it failed, and did so in the baseline too */
@@ -96,8 +99,8 @@ interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
 
 /** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
 function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
-  const { fired, code, hasContinued } = run;
-  if (code !== 0 || fired?.error === undefined || name === 'kms-away') return undefined;
+  const { fired, code, hasContinued, probes } = run;
+  if (probes || code !== 0 || fired?.error === undefined || name === 'kms-away') return undefined;
   // the change was made, so looking for its result or using it is as good as repeating it
   if (name === 'response-lost' && hasContinued) return undefined;
   const [done = 0, needed = 0] = [run, normal].map(
@@ -142,7 +145,7 @@ function advise(name: FailureName, { recovery, result }: Verdict, run: ObservedR
 export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { name, call } = failure;
   const { run, normal, repeat } = runs;
-  const { fired, later, hasStruckJce: isJava } = run;
+  const { fired, later, probes, hasStruckJce: isJava } = run;
   const missing = findUnfinished(name, runs);
   const recovery = judgeRecovery(run, normal, failure.ms);
   const isUnfinished = missing !== undefined;
@@ -160,6 +163,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     advice: advise(name, verdict, run),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: summarizeRun(run),
+    probes: probes && { sent: probes.sent, failed: probes.failed, lastFailure: probes.lastFailure },
     unfinished: unfinished === undefined ? undefined : true,
     java: isJava || undefined,
     later,
@@ -183,11 +187,11 @@ function warnOfLastingError(verdict: Verdict, isJava: boolean | undefined): stri
 }
 
 /** A command that fails before the failure strikes has shown nothing, which must not look good. */
-export const hasFailed = ({ run, result, required }: DrillRow): boolean =>
+export const hasFailed = ({ run, result, required, probes }: DrillRow): boolean =>
   result === 'failed' ||
   result === 'hung' ||
   required === true ||
-  (result === 'not reached' && run !== undefined && run.code !== 0);
+  (result === 'not reached' && ((run?.code ?? 0) !== 0 || (probes?.failed ?? 0) > 0));
 
 export const showsNothing = ({ result }: DrillRow): boolean =>
   result === 'not reached' || result === 'inconclusive';

@@ -2,6 +2,7 @@
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
+import type { Probes } from './probing.js';
 import type { Recovery } from './recovery.js';
 
 export interface Verdict {
@@ -31,6 +32,8 @@ const STILL_WAITING =
 export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
   const { name, ms = 0 } = failure;
   if (!run.fired) return { result: 'not reached' };
+  if (run.probes && run.unansweredRequest !== 'overdue')
+    return judgeProbes(run, run.probes, demands);
   if (name === 'kms-away') return judgeOutage(failure, run, demands);
   if (run.unansweredRequest === 'overdue') {
     const reason = `It was still waiting after ${ms / 1_000} s, so Keyspan closed the connection.`;
@@ -45,6 +48,13 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
   const isEarly = isBroken && run.code === 0 && name !== 'kms-hangs' && hasEndedEarly(failure, run);
   const result = run.code === 0 && !isRefused ? 'passed' : 'failed';
   return { result, recovery, reason: isEarly ? ENDED_EARLY : undefined };
+}
+
+function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: Demands): Verdict {
+  if (ending === 'server exited') return { result: 'failed', reason: 'The server exited.' };
+  const recovered = ending === 'passed';
+  const recovery = { recovered, failedCalls: run.aftermath?.failedCalls ?? 0 };
+  return { result: recovered && !(strict && failed > 0) ? 'passed' : 'failed', recovery };
 }
 
 function findRecovery(

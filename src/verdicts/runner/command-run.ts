@@ -35,12 +35,14 @@ export interface CaptureOptions {
   readonly mark: string;
   /** lets the command go on beyond its time limit */
   readonly isBusy: (() => Promise<boolean>) | undefined;
+  /** uses a command that is a server, which is stopped afterwards. It replaces the time limit */
+  readonly drive?: ((ended: AbortSignal) => Promise<void>) | undefined;
   readonly beforeKill: () => Promise<void>;
 }
 
 /** Runs the command once, and then ends all its processes, which would disturb the next run. */
 export async function runCommand(launch: Launch, options: CaptureOptions): Promise<CommandRun> {
-  const { signal, echoes, mark, beforeKill } = options;
+  const { signal, echoes, mark, drive, beforeKill } = options;
   signal.throwIfAborted();
   const beganMs = monotonic();
   // output that waits in a buffer could not be matched with the moment of the failure
@@ -55,16 +57,19 @@ export async function runCommand(launch: Launch, options: CaptureOptions): Promi
   for (const stream of streams) stream?.on('data', take);
   const [closed, exit] = [abortWhenSettled(once(child, 'close')), waitForExit(child)];
   try {
-    const isHung = await reachesLimit(AbortSignal.any([signal, abortWhenSettled(exit)]), options);
+    const stop = AbortSignal.any([signal, abortWhenSettled(exit)]);
+    await drive?.(stop);
+    const isStopped = drive !== undefined && !stop.aborted;
+    const isHung = !drive && (await reachesLimit(stop, options));
     const [ms, endedAtMs] = [Math.round(monotonic() - beganMs), Date.now()];
     if (!signal.aborted) await beforeKill();
     // the calls of a server that shuts down gracefully would count as the command's
-    if (!signal.aborted && !isHung) await drainFilters(mark, child.pid);
+    if (!signal.aborted && !isHung && !isStopped) await drainFilters(mark, child.pid);
     await killProcesses(mark, child.pid);
     const ended = await exit;
     await pause(LAST_OUTPUT_MS, closed);
     signal.throwIfAborted();
-    return { ...ended, isHung, ms, endedAtMs, output: log.end, log };
+    return { ...(isStopped ? { code: 0 } : ended), isHung, ms, endedAtMs, output: log.end, log };
   } finally {
     for (const stream of streams) stream?.destroy();
   }

@@ -37,6 +37,14 @@ export type CapturedRun = CommandRun & Recorded;
 interface RepeatOptions extends Pick<CaptureOptions, 'limitMs' | 'echoes'> {
   /** is asked at the time limit, and again each second for as long as it returns true */
   readonly isBusy?: ((records: readonly RunRecord[]) => boolean) | undefined;
+  /** see `CaptureOptions` */
+  readonly drive?: ((server: RunningServer) => Promise<void>) | undefined;
+}
+
+export interface RunningServer {
+  /** aborted when it exits, or when this process is interrupted */
+  readonly ended: AbortSignal;
+  readonly peek: () => Promise<readonly RunRecord[]>;
 }
 
 interface Opened {
@@ -110,7 +118,7 @@ export class Runner implements AsyncDisposable {
    */
   async runCaptured(
     request: RecordRequest,
-    { isBusy, ...options }: RepeatOptions,
+    { isBusy, drive, ...options }: RepeatOptions,
   ): Promise<CapturedRun> {
     const { home, launch } = await this.#reset();
     using recording = new RunRecording(home);
@@ -120,6 +128,7 @@ export class Runner implements AsyncDisposable {
       signal: this.signal,
       mark: recording.folder,
       isBusy: isBusy && (async () => isBusy(await recording.peek())),
+      drive: drive && ((ended) => drive({ ended, peek: () => recording.peek() })),
       beforeKill: async () => {
         this.#installation?.wake();
         await recording.finishOthers();

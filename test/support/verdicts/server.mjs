@@ -1,7 +1,9 @@
 // A signing server whose design is an argument. It runs against a simulated token in
 // simulated-token.ts, and as a program against a real one:
 //   node server.mjs LIBRARY DESIGN ANSWERS_FILE
+// If that file's name ends in .sock, it is a socket on which the server waits for HTTP requests.
 import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 
 const LOST = new Set(['CKR_SESSION_HANDLE_INVALID', 'CKR_DEVICE_REMOVED']);
@@ -47,6 +49,11 @@ class Server {
     let threads = Array.from({ length: this.design.threads }, () => this.#work());
     while (threads.length > 0) threads = threads.filter((thread) => !thread.next().done);
     return this.answers;
+  }
+
+  answerNext() {
+    const steps = this.#serve(this.requests[this.#next++ % this.requests.length]);
+    for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
   }
 
   *#work() {
@@ -156,5 +163,8 @@ function openLibrary(path) {
 
 if (process.argv[1]?.endsWith('server.mjs')) {
   const [path, design, file] = process.argv.slice(2);
-  writeFileSync(file, JSON.stringify(serve(JSON.parse(design), openLibrary(path))));
+  const server = new Server(JSON.parse(design), openLibrary(path));
+  const answer = (_, response) => response.writeHead(server.answerNext() ? 200 : 500).end();
+  if (file.endsWith('.sock')) createServer(answer).listen(file);
+  else writeFileSync(file, JSON.stringify(server.run()));
 }

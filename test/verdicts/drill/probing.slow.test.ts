@@ -1,0 +1,73 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
+import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { drill } from '../../support/faults/drill-command.js';
+import { fuzzSeed } from '../../support/faults/mutation.js';
+import { sample } from '../../support/sample.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { findTruth, sampleDrills } from '../../support/verdicts/server-designs.js';
+import { serve } from '../../support/verdicts/server.mjs';
+import { SimulatedToken } from '../../support/verdicts/simulated-token.js';
+
+const COUNT = 30 * Number(process.env['FUZZ_SCALE'] ?? 1);
+const SERVER = `${process.execPath} ${packageFile('test/support/verdicts/server.mjs')}`;
+const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
+const CREATE = `${TOOL} --keypairgen --key-type EC:prime256v1`;
+const CORRECT = { seed: 1, requests: 9, pool: 16, keys: 1, order: 'random', sessions: 'each' };
+const QUICK = '--only session-lost --probes 8';
+
+/** @param probe has `%` for a request to the server */
+function probeServer(options: string, design: object = {}, probe = '%') {
+  const folder = temporaryDirectory();
+  const [made, socket] = [join(folder, 'made'), join(folder, 'server.sock')];
+  const whole = JSON.stringify({ ...CORRECT, attempts: 1, handles: 'each', ...design });
+  const script = `[ -e ${made} ] || for key in 0 1 2; do ${CREATE} --label key$key; done
+    touch ${made}; rm -f ${socket}; exec ${SERVER} ${findModuleLibrary()} '${whole}' ${socket}`;
+  const request = `curl -fsS --unix-socket ${socket} http://localhost/`;
+  return drill(options, script, '--probe', probe.replaceAll('%', request));
+}
+
+/** The truth comes from a long run of the same design on a simulated token. */
+const SERVERS = sampleDrills(COUNT, fuzzSeed()).flatMap(([given, name]) => {
+  const design = { ...given, threads: 1, health: given.health.replace('probe', 'none') };
+  const token = new SimulatedToken({ name, nth: 50 });
+  const truth = findTruth(serve({ ...design, requests: 3_000 }, token.call));
+  return truth === undefined ? [] : [[design, name, truth] as const];
+});
+
+test.each(sample(SERVERS, 2))('the verdict on server %# is right', async (design, name, truth) => {
+  const { code, stdout } = await probeServer(`--only ${name} --recover-within 3`, design);
+  expect(code, `${JSON.stringify(design)}\n${stdout}`).toBe(truth ? 0 : 1);
+});
+
+test('one dead session in a pool of 16 fails the row, which shows the last probe', async () => {
+  const options = '--only session-lost --recover-within 1';
+  const { code, stdout } = await probeServer(options, { sessions: 'none' });
+  expect(stdout).toMatch(/FAILED, never recovered, \d+ of \d+ probes failed/);
+  expect(stdout).toMatch(/The last probe that failed:\n.*500\n +\(exit code 22\)/);
+  expect(code).toBe(1);
+});
+
+test('a lost request fails only with --strict, and a baseline can accept it', async () => {
+  const { report, file } = await probeServer(`${QUICK} --strict`);
+  const row = { result: 'failed', recovery: { recovered: true }, probes: { failed: 1 } };
+  expect(report.rows).toMatchObject([row]);
+  expect((await probeServer(`${QUICK} --strict --baseline ${file}`)).code).toBe(0);
+});
+
+test.each([
+  ['The probe never passed', '--timeout 1 --probe-timeout 1', 'sleep 60'],
+  ['The probe causes no call', '', `[ -S "$(echo % | cut -d' ' -f4)" ]`],
+])('%s, so the drill stops', async (reason, options, probe) => {
+  const { code, report } = await probeServer(`${QUICK} ${options}`.trim(), {}, probe);
+  expect({ code, stopped: report.stopped }).toEqual({
+    code: 1,
+    stopped: expect.stringContaining(reason),
+  });
+});
+
+test('a server that exits is named as that', async () => {
+  const { report } = await drill(QUICK, 'exit 0', '--probe', 'false');
+  expect(report.stopped).toContain('The server exited (exit code 0)');
+});
