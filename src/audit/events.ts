@@ -188,6 +188,8 @@ interface RequestSeries {
  * metrics, so that neither can be forgotten.
  */
 export class Events {
+  /** called whenever a verdict's record begins */
+  readonly onRecordStart: (() => void)[] = [];
   /** by their place; kept for the records that start after the seed */
   readonly seedBreaches = new BoundedMap<BreachEvent[]>(LIMITS.p11_check_findings_max);
   readonly #log: AuditLog;

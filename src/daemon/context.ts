@@ -62,6 +62,8 @@ export interface DaemonContext extends SimulatedTime {
   readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */
   readonly faults?: CallFaults | undefined;
+  /** whether another daemon has served this home before */
+  readonly isRestarted: boolean;
   readonly state: () => DaemonState;
   /** aborted to stop the daemon */
   readonly ending: AbortController;

@@ -7,7 +7,7 @@ import { reportRefusedConnections } from '../core/system/refused-connections.js'
 import { setAwsPartition } from '../core/arn.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
-import { describeStart, saveLastStart } from '../settings/last-start.js';
+import { describeStart, readLastStart, saveLastStart } from '../settings/last-start.js';
 import { warnOfMisspelledVariables } from '../settings/variables.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
@@ -75,7 +75,6 @@ export async function startDaemon(
     const events = new Events(audit, clock);
     const tests = new RunningTests();
     events.watchFailures((record) => tests.noteRefusal(record));
-    const leniencies = config.closingLine ? countLeniencies(events) : undefined;
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
@@ -95,13 +94,14 @@ export async function startDaemon(
         tellOwner?.(text);
       },
       warnings: listWarnings(config, store.isShared),
-      leniencies,
+      leniencies: config.closingLine ? countLeniencies(events) : undefined,
       faults: new CallFaults({
         events,
         isFollower: store.isShared,
         isForTests: config.faults,
         isWatching: config.softhsm,
       }),
+      isRestarted: !config.ephemeral && readLastStart(config.home) !== undefined,
       state: () => state,
       ending,
       cleanup,
@@ -116,7 +116,7 @@ export async function startDaemon(
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
     const warnings = [...context.warnings, ...(seedWarning ? [seedWarning] : [])];
-    return { warnings, leniencies, status, stop };
+    return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();
     throw error;

@@ -12,8 +12,13 @@ export const UNANSWERED =
   'so some calls went on without their injected failures';
 
 /** The other gaps are only listed. */
-export const isFatal = ({ kind }: Gap): boolean =>
-  kind === 'lost-calls' || kind === 'missed-failures' || kind === 'unreached-installation';
+const FATAL: readonly Gap['kind'][] = [
+  'lost-calls',
+  'missed-failures',
+  'unreached-installation',
+  'unlisted-callers',
+];
+export const isFatal = ({ kind }: Gap): boolean => FATAL.includes(kind);
 
 export function describeGap({ kind, subject, caller = '', count: times }: Gap): string {
   switch (kind) {
@@ -37,6 +42,12 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     }
     case 'other-machine':
       return line`The clients of the machine ${subject}, which keeps a record of its own.`;
+    case 'earlier-start':
+      return 'What happened before Keyspan was restarted. To keep that, start it with --reports.';
+    case 'unlisted-denials':
+      return `${count(times, 'more denied request')}, for which the list had no room.`;
+    case 'unlisted-callers':
+      return 'There were more roles and users than a record tells apart, so omit --as.';
     case 'unscaled-wait':
       return line`Add --time-scale to see whether it waits for AWS's slow steps: ${subject}.`;
     case 'unreviewed-cluster':

@@ -1,7 +1,7 @@
 import type { ApiCallEvent } from '../audit/api-call.js';
 import { LIMITS } from '../core/limits.js';
 import { DIRECT_USER_AGENT, SET_UP_USER_AGENT } from '../protocol/keyspan/key-actions.js';
-import type { CallerCounts } from '../protocol/keyspan/record.js';
+import { OTHERS, type CallerCounts } from '../protocol/keyspan/record.js';
 
 export const nameAction = ({ service, action }: ApiCallEvent): string => `${service}:${action}`;
 
@@ -20,8 +20,21 @@ export const isDenied = ({ code, message }: ApiCallEvent): boolean =>
   !message?.startsWith('injected by');
 
 /** Once a list is full, all new names share one entry. */
-export const findPlace = (list: ReadonlyMap<string, unknown>, name: string): string =>
-  list.has(name) || list.size < LIMITS.record_entries_max ? name : 'others';
+export const findPlace = (
+  list: Pick<ReadonlySet<string>, 'has' | 'size'>,
+  name: string,
+  max: number = LIMITS.record_entries_max,
+): string => (list.has(name) || list.size < max ? name : OTHERS);
+
+/** The name of all sessions of a role. SDKs name each session anew, so they would fill any list. */
+export const joinSessions = (arn: string): string =>
+  arn.replace(/(:assumed-role\/[^/]+\/).+/, '$1*');
+
+/** Sessions have entries of their own while there is room, and as many more are kept for roles. */
+export function findCallerPlace(list: ReadonlyMap<string, unknown>, name: string): string {
+  if (findPlace(list, name) === name) return name;
+  return findPlace(list, joinSessions(name), 2 * LIMITS.record_entries_max);
+}
 
 /** Counts requests by caller and action. All unknown actions of a service share one name. */
 export class CallerCounter {
@@ -35,7 +48,7 @@ export class CallerCounter {
 
   add(event: ApiCallEvent): void {
     const [caller, action] = [
-      findPlace(this.#callers, event.caller.principal.arn),
+      findCallerPlace(this.#callers, event.caller.principal.arn),
       nameAction(event),
     ];
     const counts = this.#callers.get(caller) ?? {};

@@ -3,7 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { line } from '../core/text/printable-text.js';
 import type { CheckReport } from '../protocol/keyspan/pkcs11-trace.js';
-import type { OwnRecord, RecordSummary, RunRecord } from '../protocol/keyspan/record.js';
+import type { Gap, OwnRecord, RecordSummary, RunRecord } from '../protocol/keyspan/record.js';
 import { RecordFile } from '../record/record-file.js';
 import type { PermissionLog } from './permission-log.js';
 import { Recording, type RecordingParts } from './recording.js';
@@ -13,6 +13,7 @@ export interface OwnRecordingParts extends RecordingParts {
     readonly reports?: string | undefined;
     readonly recordCalls: boolean;
   };
+  readonly isRestarted: boolean;
   /** those of all callers */
   readonly permissions: PermissionLog;
   /** aborted to stop the daemon */
@@ -51,10 +52,13 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
   #file: RecordFile | undefined;
   #stops: (() => unknown)[] = [];
   #publishedSize = 0;
+  /** whether an earlier daemon has served this home, and nobody has asked for a new record since */
+  #hasPredecessor: boolean;
   #restarting: Promise<unknown> = Promise.resolve();
 
   constructor(parts: OwnRecordingParts) {
     this.#parts = parts;
+    this.#hasPredecessor = parts.isRestarted;
   }
 
   /** @throws KeyspanError KeyspanConfig if the folder of `--reports` cannot be written */
@@ -66,7 +70,11 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
   async read(): Promise<OwnRecord> {
     await this.#restarting;
     await this.#recording?.read();
-    return this.#content;
+    const { record, permissions } = this.#content;
+    const gaps: Gap[] = this.#hasPredecessor
+      ? [{ kind: 'earlier-start', subject: '', count: 1 }]
+      : [];
+    return { record: { ...record, gaps: [...record.gaps, ...gaps] }, permissions };
   }
 
   async summarize(): Promise<RecordSummary> {
@@ -91,6 +99,8 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#stops.length === 0) return;
+    // the earlier daemon has left a file of its own
+    this.#hasPredecessor = false;
     if (this.#file) this.#file.finish((await this.read()).record);
     await this.#stop();
   }
@@ -100,6 +110,7 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
     const plan = { id: 'own', check: config.recordCalls ? ('cloudhsm' as const) : undefined };
     const recording = await Recording.start(plan, this.#parts);
     const stopping = this.#stop();
+    if (this.#recording) this.#hasPredecessor = false;
     this.#recording = recording;
     this.#publishedSize = 0;
     this.#announced.clear();

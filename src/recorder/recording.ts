@@ -65,6 +65,7 @@ export class Recording {
     this.#programs = plan.programs && new ProgramFilter(plan.programs);
     this.#requests = new RequestLog(tests, this.#programs);
     this.#stops = [events.watchCalls(this.#requests)];
+    for (const listener of events.onRecordStart) listener();
     if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
     for (const event of [...events.seedBreaches.values()].flat()) this.#requests.noteBreach(event);
     this.#check = code && this.#startCheck(code);

@@ -8,7 +8,7 @@ import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { FindingList } from '../pkcs11/check/finding-list.js';
 import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
-import type { Denial, Gap } from '../protocol/keyspan/record.js';
+import { OTHERS, type Denial, type Gap } from '../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
   RequestFinding,
@@ -17,10 +17,12 @@ import type {
 import type { RunningTests } from './running-tests.js';
 import {
   CallerCounter,
+  findCallerPlace,
   findPlace,
   INTERNAL,
   isDenied,
   isSetUp,
+  joinSessions,
   nameAction,
 } from './caller-counts.js';
 import { discloseDenial, shortenName } from './disclosure.js';
@@ -53,7 +55,10 @@ export class RequestLog implements CallWatcher {
   /** how often each slow action has succeeded */
   readonly slowSteps = new Map<string, number>();
   readonly #unserved = new Map<string, number>();
-  readonly #callersOfFindings = new Map<string, string[]>();
+  readonly #callersOfFindings = new Map<string, Set<string>>();
+  /** the sum of the sizes of those sets */
+  #namedCallers = 0;
+  #unlistedDenials = 0;
   #hasEvidence = false;
   #failed = 0;
   #setUp = 0;
@@ -74,11 +79,12 @@ export class RequestLog implements CallWatcher {
   /** grows whenever the record gains more than a count */
   get size(): number {
     const entries = this.#findings.size + this.#callers.size + this.#denials.size;
-    return entries + this.#unserved.size + this.slowSteps.size + Number(this.#hasEvidence);
+    const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#unlistedDenials);
+    return entries + gaps + this.#namedCallers + Number(this.#hasEvidence);
   }
 
   get callersOfFindings(): Record<string, string[]> {
-    return Object.fromEntries(this.#callersOfFindings);
+    return Object.fromEntries([...this.#callersOfFindings].map(([key, all]) => [key, [...all]]));
   }
 
   get denials(): Denial[] {
@@ -86,11 +92,10 @@ export class RequestLog implements CallWatcher {
   }
 
   get gaps(): Gap[] {
-    return [...this.#unserved].map(([subject, count]) => ({
-      kind: 'unserved-request',
-      subject,
-      count,
-    }));
+    const unserved = [...this.#unserved].map(([subject, count]): Gap => {
+      return { kind: 'unserved-request', subject, count };
+    });
+    return [...unserved, { kind: 'unlisted-denials', subject: '', count: this.#unlistedDenials }];
   }
 
   noteArrival(requestId: string, socket: ClientSocket): void {
@@ -148,10 +153,14 @@ export class RequestLog implements CallWatcher {
 
   #addDenial(event: ApiCallEvent): void {
     const [action, caller] = [nameAction(event), event.caller.principal.arn];
-    const place = findPlace(this.#denials, `${action} ${caller}`);
+    const place = findCallerPlace(this.#denials, `${action} ${caller}`);
+    if (place === OTHERS) {
+      this.#unlistedDenials += 1;
+      return;
+    }
     const known = this.#denials.get(place) ?? {
       action,
-      caller,
+      caller: place.slice(`${action} `.length),
       ...discloseDenial(event),
       count: 0,
     };
@@ -169,13 +178,15 @@ export class RequestLog implements CallWatcher {
     } = { ...AWS_RULES[rule], ...breach };
     this.#findings.add({ subject, outcome }, () => {
       // a seed's policies concern every caller
-      if (request.function !== SEED_ACTION) this.#callersOfFindings.set(subject, []);
+      if (request.function !== SEED_ACTION) this.#callersOfFindings.set(subject, new Set());
       const test = request.test?.slice(0, LIMITS.p11_check_test_name_max_chars);
       const firstCall = { time: new Date().toISOString(), ...request, test };
       return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
     });
     const callers = this.#callersOfFindings.get(subject);
-    const hasRoom = callers && callers.length < LIMITS.record_entries_max;
-    if (hasRoom && !callers.includes(request.caller)) callers.push(request.caller);
+    if (!callers) return;
+    const caller = findPlace(callers, joinSessions(request.caller));
+    if (!callers.has(caller)) this.#namedCallers += 1;
+    callers.add(caller);
   }
 }

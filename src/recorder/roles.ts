@@ -26,8 +26,6 @@ interface RoleParts {
 
 /** The role as which `keyspan permissions` learns. A root could not assume other roles. */
 const LEARNER = 'keyspan-permissions';
-/** The part of an audit record that tells one failure from another. */
-const FAILURE = /"errorCode":.*?,"requestParameters":/;
 
 const TWO_ROLES =
   'Another run has joined this installation with another role, and --auth any could not tell ' +
@@ -141,8 +139,9 @@ export class Roles {
   }
 
   #noteFailure(record: string): void {
-    const [failure] = FAILURE.exec(record) ?? [];
-    if (failure === undefined) return;
+    const { errorCode, errorMessage } = JSON.parse(record) as Record<string, unknown>;
+    if (errorCode === undefined) return;
+    const failure = JSON.stringify([errorCode, errorMessage]);
     this.#failures.delete(failure);
     this.#failures.set(failure, record);
   }

@@ -81,12 +81,8 @@ export class S3Service implements AsyncDisposable {
       events,
       log,
     });
-    // each run of a drill must make the same calls to KMS
-    let drill = faults?.drill;
-    faults?.onArmed.push(() => {
-      if (drill !== faults.drill) s3.bucketKeys.forgetAll();
-      drill = faults.drill;
-    });
+    // a record must see the calls to KMS, although earlier requests have cached their results
+    events.onRecordStart.push(() => s3.bucketKeys.forgetAll());
     return s3;
   }
 

@@ -112,6 +112,9 @@ export interface Gap {
     | 'other-library'
     | 'unrecorded-calls'
     | 'other-machine'
+    | 'earlier-start'
+    | 'unlisted-denials'
+    | 'unlisted-callers'
     | 'unscaled-wait'
     | 'unreviewed-cluster';
   /** a home, an action, a service, a library or a machine; empty for calls */
@@ -120,6 +123,9 @@ export interface Gap {
   readonly caller?: string | undefined;
   readonly count: number;
 }
+
+/** Stands for all the names that no longer fit into one of a record's lists. */
+export const OTHERS = 'others';
 
 /** How often each caller, by its ARN, has asked for each action. */
 export type CallerCounts = Readonly<Record<string, ActionCounts>>;

@@ -54,7 +54,7 @@ export async function learnPolicy(runs: RecordedRuns): Promise<number> {
     ...formatCounts(first.counts, uses),
     ...listKeyStatements(uses, first.arn.replace(/[^/]+$/, 'YOUR-ROLE')),
     ...listOtherPolicies(all.filter(({ holder }) => holder !== first.arn)),
-    ...(first.hasOtherDenials
+    ...(first.hasOtherDenials || first.denials.length > 0
       ? [...first.refusals, 'The command passed anyway, so the policy leaves them out.']
       : []),
     ...reviewPolicy(policy, needed),

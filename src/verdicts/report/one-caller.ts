@@ -1,7 +1,7 @@
 // `keyspan report --as`. Pure.
 import { shortenArn } from '../../core/arn.js';
 import { sum, sumCounts } from '../../core/counts.js';
-import type { RunRecord } from '../../protocol/keyspan/record.js';
+import { OTHERS, type Gap, type RunRecord } from '../../protocol/keyspan/record.js';
 import { isRoot } from '../../record/used-policies.js';
 
 /** Leaves out the path, and names a session by its role. */
@@ -27,6 +27,10 @@ export function selectCaller(record: RunRecord, who: string): RunRecord {
   const count = sum(Object.values(actions));
   const isOwn = ({ subject }: { readonly subject: string }): boolean =>
     callersOfFindings[subject]?.some((arn) => isCaller(arn, who)) ?? true;
+  const isCrowded = [Object.keys(requests.callers), ...Object.values(callersOfFindings)].some(
+    (names) => names.includes(OTHERS),
+  );
+  const gaps: Gap[] = isCrowded ? [{ kind: 'unlisted-callers', subject: '', count: 1 }] : [];
   const hasRoot = own.some(([arn]) => isRoot(arn));
   const none = { calls: 0, findings: [], notes: [], omitted: 0, programs: {}, mechanisms: {} };
   return {
@@ -42,6 +46,7 @@ export function selectCaller(record: RunRecord, who: string): RunRecord {
       findings: requests.findings.filter(isOwn),
       notes: requests.notes.filter(isOwn),
     },
+    gaps: [...record.gaps, ...gaps],
     denials: denials.filter(({ caller }) => isCaller(caller, who)),
   };
 }

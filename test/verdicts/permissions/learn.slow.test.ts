@@ -135,14 +135,18 @@ cluster = hsm.create_cluster(HsmType='hsm2m.medium', SubnetIds=['subnet-0aaaaaaa
 hsm.list_tags(ResourceId=cluster['ClusterId'])
 role = 'arn:aws:iam::123456789012:role/lister'
 key = client('sts').assume_role(RoleArn=role, RoleSessionName='job')['Credentials']
-client('kms', aws_access_key_id=key['AccessKeyId'], aws_secret_access_key=key['SecretAccessKey'],
-       aws_session_token=key['SessionToken']).list_keys()
+keys = dict(aws_access_key_id=key['AccessKeyId'], aws_secret_access_key=key['SecretAccessKey'],
+            aws_session_token=key['SessionToken'])
+client('kms', **keys).list_keys()
+try: client('cloudhsmv2', **keys).describe_backups()
+except Exception: pass
 END`;
   const seed = { accounts: { '123456789012': { roles } } };
   const { stdout, stderr } = await runScript('permissions', seed, script);
   expect(stderr).toMatch(
     /acted as role\/lister, which needs:\n.*kms:ListKeys[^]*ec2:DescribeSubnets/,
   );
+  expect(stderr).toMatch(/DescribeBackups[^]*passed anyway/);
   expect(JSON.parse(stdout).Statement).toMatchObject([
     {
       Action: expect.arrayContaining(['cloudhsm:CreateCluster', 'ec2:CreateSecurityGroup']),

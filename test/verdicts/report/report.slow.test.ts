@@ -91,6 +91,31 @@ test('a running installation is judged by all that it has seen', MANY_STEPS, asy
   });
 });
 
+test('a reset does not hide the calls to KMS behind a bucket key', async () => {
+  await using scene = await start();
+  const s3 = new S3(scene.config);
+  const encryption = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'alias/app' };
+  const put = () =>
+    s3.putObject({ Bucket: 'files', Key: 'a', Body: 'a', ...encryption, BucketKeyEnabled: true });
+  await s3.createBucket({ Bucket: 'files' });
+  await put();
+  await report(['--reset'], scene.daemon);
+  await put();
+  expect(listActions(await report(['--policy'], scene.daemon))).toContain('kms:GenerateDataKey');
+});
+
+test('a restart is mentioned until the next reset', async () => {
+  await using scene = await start();
+  const isMentioned = async () => (await report([], scene.daemon)).stdout.includes('restarted');
+  await scene.kms.listKeys();
+  expect(await isMentioned()).toBe(false);
+  await scene.daemon.down();
+  await scene.daemon.launch({ hsms: 1 });
+  expect(await isMentioned()).toBe(true);
+  await report(['--reset'], scene.daemon);
+  expect(await isMentioned()).toBe(false);
+});
+
 test('with --record-calls, it has the findings about PKCS #11 calls', async () => {
   await using scene = await start({ recordCalls: true, pkcs11Profile: 'softhsm' });
   const home = scene.daemon.home.root;
