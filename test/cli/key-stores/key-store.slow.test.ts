@@ -99,6 +99,7 @@ test('commands take a cluster and its key store through life', WITH_AWS, async (
       'openssl req',
       'openssl x509',
       'cloudhsmv2 initialize-cluster',
+      'configure-cli --cluster-id',
       'cluster activate',
       'cloudhsmv2 create-hsm',
     ]);
