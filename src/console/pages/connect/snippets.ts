@@ -118,6 +118,7 @@ const terraform = ({ endpoint, region }: Target): Snippet => ({
     ec2        = "${endpoint}"
     iam        = "${endpoint}"
     kms        = "${endpoint}"
+    logs       = "${endpoint}"
     s3         = "${endpoint}"
     sts        = "${endpoint}"
   }
