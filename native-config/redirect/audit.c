@@ -290,8 +290,7 @@ EXPORTED unsigned la_version(unsigned version) {
    * (src/native-files/watch-support.ts). Keyspan sets no LD_AUDIT there, but a program may bring
    * an older glibc with it. For 0, the loader leaves this library out.
    */
-  if (version < 2)
-    return 0;
+  if (version < 2) return 0;
 #endif
   return version;
 }

@@ -16,7 +16,7 @@ test('everything that a role lacks is listed, and no condition is bypassed', asy
     code: 1,
     passed: false,
     lacking: [{ Action: ['kms:GenerateDataKey'], Condition }, { Action: ['kms:ListKeys'] }],
-    unmetConditions: [expect.stringContaining('"carol": the request has no value')],
+    unmetConditions: [expect.stringContaining('EncryptionContext:to: the request has no value')],
   });
 });
 

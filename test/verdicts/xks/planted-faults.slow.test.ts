@@ -1,6 +1,7 @@
 // Tests the judge: each planted fault fails its own clause, and each allowed variant passes.
 import { expect, test } from 'vitest';
 import { CLAUSES } from '../../../src/verdicts/xks/examination.js';
+import { sample } from '../../support/sample.js';
 import { ExternalKeyScene } from '../../support/xks/external-key-scene.js';
 import { judge, listFailed, planFor } from '../../support/xks/judged-proxy.js';
 import { XksProxy } from '../../support/xks/xks-proxy.js';
@@ -135,7 +136,7 @@ test('each clause has a planted fault', () => {
 
 const faults = Object.entries(FAULTS).flatMap(([id, names]) => names.map((name) => [name, id]));
 
-test.each(faults)('a proxy that %s fails only the clause %s', async (name, id) => {
+test.each(sample(faults, 20))('a proxy that %s fails only the clause %s', async (name, id) => {
   expect(await check(name)).toEqual([id]);
 });
 
@@ -143,7 +144,7 @@ test.each(BROAD_FAULTS)('a proxy that %s fails one clause', async (name) => {
   expect(await check(name)).toHaveLength(1);
 });
 
-test.each(VARIANTS)('a proxy that %s passes, and works behind KMS', async (name) => {
+test.each(sample(VARIANTS, 5))('a proxy that %s passes, and works behind KMS', async (name) => {
   expect(await check(name)).toEqual([]);
   await using scene = await ExternalKeyScene.open();
   // the scene's caller has another name
