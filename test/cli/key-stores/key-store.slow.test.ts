@@ -230,6 +230,7 @@ test('commands take a cluster and its key store through life', WITH_AWS, async (
     const { commands } = await json(/^ {2}keyspan (.*)/m.exec(status)?.[1] ?? '');
     expect(listSteps(commands)).toEqual([
       'kms disconnect-custom-key-store',
+      'configure-cli --cluster-id',
       'user change-password',
       'kms update-custom-key-store',
       'kms connect-custom-key-store',
