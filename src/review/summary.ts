@@ -1,4 +1,4 @@
-// The facts with which a review begins, for a witness to sign.
+// The summary with which a review begins, for a witness to sign.
 import { tryOr } from '../core/fallback.js';
 import { formatName } from '../core/x509.js';
 import { count } from '../record/record-text.js';
@@ -28,7 +28,7 @@ export function summarize(given: Case): Record<string, string> {
     join(all.slice(0, 1).map((one) => `${one.BackupId} of ${formatTime(one.CreateTimestamp)}`));
   const copies = listCopies(given).sort((a, b) => b.CreateTimestamp - a.CreateTimestamp);
   const keys = evidence.find('keys');
-  const facts = {
+  const entries = {
     cluster: [ClusterId, HsmType, State].filter(Boolean).join(', '),
     'as of': formatTime(atMs),
     zones: join(
@@ -49,5 +49,7 @@ export function summarize(given: Case): Record<string, string> {
     'remote copy': copies.length > 0 ? describeBackups(copies) : 'none was listed',
     keys: keys && `${keys.length} listed; other crypto-users may have more`,
   };
-  return Object.fromEntries(Object.entries(facts).map(([name, fact]) => [name, fact ?? 'unknown']));
+  return Object.fromEntries(
+    Object.entries(entries).map(([name, value]) => [name, value ?? 'unknown']),
+  );
 }

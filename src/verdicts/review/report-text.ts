@@ -51,8 +51,8 @@ function formatVerdict(review: Review): string {
 }
 
 export function formatReview(review: Review): string {
-  const facts = Object.entries(review.summary).map(
-    ([name, fact]) => line`${name.padEnd(NAME_COLUMNS)}${fact}`,
+  const entries = Object.entries(review.summary).map(
+    ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );
   const findings = ['fault', 'advice'].flatMap((result) =>
     review.rules
@@ -60,7 +60,7 @@ export function formatReview(review: Review): string {
       .map(({ id }) => formatFindings(listOf(review, id))),
   );
   const remarks = listRemarks(review).map((one) => formatRemark(one).join('\n'));
-  return [facts.join('\n'), ...findings, ...remarks, formatVerdict(review)].join('\n\n');
+  return [entries.join('\n'), ...findings, ...remarks, formatVerdict(review)].join('\n\n');
 }
 
 export function formatJunit(review: Review): string {

@@ -17,12 +17,12 @@ const FindingNotice = ({ kind, rule, text, harm, remedy }: ReviewFinding) => (
 function Result({ summary, findings, rules }: Review) {
   const list = (wanted: string): string =>
     rules.flatMap(({ id, result }) => (result === wanted ? id : [])).join(', ') || 'none';
-  const facts = { ...summary, passed: list('passed'), 'not checked': list('not checked') };
+  const entries = { ...summary, passed: list('passed'), 'not checked': list('not checked') };
   const capitalize = (name: string): string => name.replace(/^./, (first) => first.toUpperCase());
   return (
     <>
       <Details
-        items={Object.entries(facts).map(([name, fact]) => [capitalize(name), printable(fact)])}
+        items={Object.entries(entries).map(([name, value]) => [capitalize(name), printable(value)])}
       />
       {findings.map((one) => (
         <FindingNotice key={one.subject} {...one} />
