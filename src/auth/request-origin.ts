@@ -17,6 +17,9 @@ export interface RequestOrigin {
   readonly sourceArn?: string | undefined;
   /** aws:SourceVpc */
   readonly sourceVpc?: string | undefined;
-  /** whether it comes from a hook, and so shows nothing of the program under test */
+  /**
+   * whether it comes from a hook or a set-up command, and so shows nothing of the program under
+   * test
+   */
   readonly isSetUp?: boolean | undefined;
 }

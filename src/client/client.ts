@@ -73,6 +73,8 @@ export interface ConnectOptions extends LookupOptions {
   readonly silenceMs?: number;
   /** the exact common name that the cluster's certificate must have */
   readonly hsmName?: string;
+  /** @internal */
+  readonly isSetUp?: boolean;
   /**
    * With `credentials`: a certificate chain from one of the cluster's trust anchors, and its key.
    * A cluster that enforces mutual TLS accepts no client without them.
@@ -110,6 +112,7 @@ export class KeyspanClient {
     this.#options = {
       tls: readTlsOptions({ ...options, ...options.mtls }),
       identity: options,
+      isSetUp: options.isSetUp,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,
       ...(options.hsmName === undefined ? {} : { hsmName: options.hsmName }),

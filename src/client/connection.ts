@@ -7,6 +7,7 @@ import {
   decodeMessage,
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
+  SET_UP_HEADER,
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
 import { createMessageWriter } from '../core/streams/message-writer.js';
@@ -41,6 +42,7 @@ export interface ConnectionOptions {
   readonly hsmName?: string;
   /** the connection is dropped if the peer is silent for this long */
   readonly silenceMs: number;
+  readonly isSetUp?: boolean | undefined;
 }
 
 /** The callbacks of a connection. */
@@ -113,7 +115,8 @@ export class Connection {
   ): Promise<Connection> {
     const { credentials } = options.identity;
     const signed = credentials && (await signUpgrade(endpoint, credentials));
-    const headers = { ...signed, [FOLLOW_HEADER]: ENDPOINTS_EVENT };
+    const marks = options.isSetUp && { [SET_UP_HEADER]: 'yes' };
+    const headers = { ...signed, ...marks, [FOLLOW_HEADER]: ENDPOINTS_EVENT };
     const settings = { ...socketOptions(options), headers };
     const socket = new WebSocket(endpoint, options.subprotocol, settings);
     const setup = { endpoint, options, owner };

@@ -1,9 +1,8 @@
 import { readFile } from 'node:fs/promises';
-import type { KeyspanClient, KmsActions } from '../client/client.js';
+import type { ConnectOptions, KeyspanClient, KmsActions } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import { findHome, type Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import { callOperator } from './operator-client.js';
 import { getCredentialSource, type CallerOptions } from './caller.js';
 import { openInput } from '../terminal/file-stream.js';
@@ -16,7 +15,7 @@ import { withProgress } from '../terminal/progress.js';
  */
 export async function connectToCluster(
   options: CallerOptions,
-  subprotocol: Subprotocol = 'keyspan.v1.cbor',
+  how: Pick<ConnectOptions, 'subprotocol' | 'isSetUp'>,
 ): Promise<KeyspanClient> {
   const home = findHome(options.home);
   const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
@@ -32,7 +31,7 @@ export async function connectToCluster(
     endpoints: named?.websocket ?? orderEndpoints(status),
     ca: named?.trustAnchor ?? ca,
     ...(credentials ? { credentials } : certificate),
-    subprotocol,
+    ...how,
     connectTimeoutMs: 0,
   });
 }
@@ -46,7 +45,7 @@ export async function sendFile<T>(
   work: (kms: KmsActions, content: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
   const input = await openInput(options.file);
-  const client = await connectToCluster(options);
+  const client = await connectToCluster(options, { isSetUp: true });
   try {
     return await work(client.kms, withProgress(input.stream, input.totalBytes));
   } finally {

@@ -2,6 +2,7 @@
 import type { OwnRecord, RecordSummary } from '../protocol/keyspan/record.js';
 import type { PermissionUse } from '../protocol/keyspan/role-actions.js';
 import { buildPolicy, groupBy, nameUses } from './learned-policy.js';
+import { findEvidence, formatFailures } from './evidence.js';
 import { describeGap } from './record-text.js';
 
 export const isRoot = (arn: string): boolean => arn.endsWith(':root');
@@ -17,6 +18,8 @@ export const listUsedPolicies = (all: readonly PermissionUse[]) =>
 export const summarize = ({ record, permissions }: OwnRecord): RecordSummary => ({
   record,
   gaps: record.gaps.map(describeGap),
+  failures: formatFailures(record.requests),
+  hasSeen: findEvidence(record).hasCalls || findEvidence(record).hasRequests,
   isTruncated: permissions.isTruncated,
   policies: listUsedPolicies(permissions.isTruncated ? [] : permissions.uses).map(
     ({ holder, policy }) => ({ holder, text: JSON.stringify(policy, null, 2) }),

@@ -21,7 +21,9 @@ import type {
 } from '../protocol/keyspan/drill.js';
 import type { Drill, DrillStep } from '../faults/call-faults.js';
 import { CLEANS_UP, isOperation } from '../protocol/keyspan/call-kinds.js';
+import { OTHERS } from '../protocol/keyspan/record.js';
 import { AftermathLog, type Relation } from './aftermath.js';
+import { findPlace } from './caller-counts.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from './program-filter.js';
@@ -75,6 +77,7 @@ export class DrillRun implements Drill, Disposable {
   readonly #counts = new Map<string, number>();
   readonly #completed = new Map<string, number>();
   readonly #jceCalls = new Set<string>();
+  readonly #programNames = new Set<string>();
   readonly #later = new Map<string, LaterCalls>();
   /** the calls in progress, because KMS tells `DrilledKeys` only the action */
   readonly #running = new Set<ApplicationCall>();
@@ -118,6 +121,7 @@ export class DrillRun implements Drill, Disposable {
       completed: Object.fromEntries(this.#completed),
       timeline: [...this.#timeline.samples, [Date.now(), this.#countOperations()]],
       processes: this.#processes.size,
+      programs: [...this.#programNames],
       jceCalls: [...this.#jceCalls],
       keyStoreUse,
       newResourceUse,
@@ -212,9 +216,12 @@ export class DrillRun implements Drill, Disposable {
     return sum([...this.#completed].map(([name, count]) => (isOperation(name) ? count : 0)));
   }
 
-  /** Whether `--program` selects the call's program. */
+  /** Notes the call's program, and says whether `--program` selects it. */
   #isDrilled(call: ApplicationCall): boolean {
-    return this.#programs?.admits(findCaller(call).programName) ?? true;
+    if (this.#programs?.admits(findCaller(call).programName) === false) return false;
+    if (isPkcs11Call(call.name))
+      this.#programNames.add(findPlace(this.#programNames, call.programName ?? OTHERS));
+    return true;
   }
 
   /** Finds the request behind a KMS action. It has another name if it only refers to a key. */

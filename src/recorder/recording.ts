@@ -8,7 +8,7 @@ import type { CallFaults } from '../faults/call-faults.js';
 import type { CloudHsmCheck } from '../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../pkcs11/trace/tracer.js';
 import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
-import { countEvidence } from '../protocol/keyspan/request-check.js';
+import { findEvidence } from '../record/evidence.js';
 import type { RunningTests } from './running-tests.js';
 import type { DrillRun } from './drill-run.js';
 import type { HsmTrouble } from './hsm-trouble.js';
@@ -108,7 +108,7 @@ export class Recording {
   /** Unlike `read`, it does not wait for the calls that programs have sent. */
   get content(): RunRecord {
     const { tracer, config } = this.#parts;
-    return {
+    const record: RunRecord = {
       version: 1,
       library: config.module ?? (config.softhsm ? 'SoftHSM2' : undefined),
       callCount: tracer.total - this.#before.total,
@@ -116,13 +116,14 @@ export class Recording {
       requests: this.#requests.report,
       callersOfFindings: this.#requests.callersOfFindings,
       denials: this.#requests.denials,
-      gaps: this.#listGaps().filter(({ count }) => count > 0),
+      gaps: [],
       running: (tracer.source?.listPrograms() ?? []).map(({ program }) => program),
       hasLastingChange: this.#requests.hasLastingChange,
       selection: this.#programs?.selection,
       role: this.#role?.observation,
       drill: this.#drill?.observation,
     };
+    return { ...record, gaps: this.#listGaps(record).filter(({ count }) => count > 0) };
   }
 
   async stop(): Promise<void> {
@@ -165,10 +166,10 @@ export class Recording {
     return drill;
   }
 
-  #listGaps(): Gap[] {
+  #listGaps(record: RunRecord): Gap[] {
     const { tracer, config } = this.#parts;
-    const calls = tracer.total - this.#before.total + countEvidence(this.#requests.report);
-    const isUnreached = this.#plan.drill !== undefined && !this.#drill && calls > 0;
+    const { hasCalls, hasRequests } = findEvidence(record);
+    const isUnreached = this.#plan.drill !== undefined && !this.#drill && (hasCalls || hasRequests);
     const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
     const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
     return [

@@ -11,6 +11,7 @@ import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
 import { OTHERS, type Denial, type Gap } from '../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
+  FailedRequests,
   RequestFinding,
   RequestReport,
 } from '../protocol/keyspan/request-check.js';
@@ -52,6 +53,9 @@ export class RequestLog implements CallWatcher {
   /** the ids of the newest requests of the programs that `--program` leaves out */
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
   readonly #denials = new Map<string, Denial>();
+  readonly #failures = new Map<string, FailedRequests>();
+  /** the callers whose requests have succeeded */
+  readonly #answered = new Set<string>();
   /** how often each slow action has succeeded */
   readonly slowSteps = new Map<string, number>();
   readonly #unserved = new Map<string, number>();
@@ -59,7 +63,6 @@ export class RequestLog implements CallWatcher {
   /** the sum of the sizes of those sets */
   #namedCallers = 0;
   #unlistedDenials = 0;
-  #hasEvidence = false;
   #failed = 0;
   #setUp = 0;
 
@@ -73,14 +76,15 @@ export class RequestLog implements CallWatcher {
     const actions = sumCounts(Object.values(callers));
     const requests = sum(Object.values(actions));
     const counts = { requests, failedRequests: this.#failed, setUpRequests: this.#setUp };
-    return { ...counts, actions, callers, ...this.#findings.content };
+    const failures = [...this.#failures.values()];
+    return { ...counts, failures, actions, callers, ...this.#findings.content };
   }
 
   /** grows whenever the record gains more than a count */
   get size(): number {
     const entries = this.#findings.size + this.#callers.size + this.#denials.size;
     const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#unlistedDenials);
-    return entries + gaps + this.#namedCallers + Number(this.#hasEvidence);
+    return entries + gaps + this.#namedCallers + this.#failures.size + this.#answered.size;
   }
 
   get callersOfFindings(): Record<string, string[]> {
@@ -137,18 +141,36 @@ export class RequestLog implements CallWatcher {
     const name = nameAction(event);
     if (!INTERNAL.has(event.door)) {
       this.#callers.add(event);
+      const hasFailed = event.code !== undefined && event.code !== 'DryRunOperationException';
       if (isSetUp(event)) this.#setUp += 1;
-      else this.#hasEvidence = true;
+      else if (hasFailed) this.#addFailure(event);
+      else this.#answered.add(findPlace(this.#answered, joinSessions(caller)));
       if (!isSetUp(event) && event.code === undefined && SLOW.test(name))
         this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
       if (isDenied(event)) this.#addDenial(event);
-      if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
+      if (hasFailed) this.#failed += 1;
     }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];
     for (const breach of [...breaches, ...uncertainties]) {
       const test = this.#tests.findNameByAccount(account);
       this.#add(breach, { function: name, caller, resource, requestId, test });
     }
+  }
+
+  /** A full list drops the action and the error first, because `report --as` needs the caller. */
+  #addFailure(event: ApiCallEvent): void {
+    const { size } = this.#failures;
+    const caller = joinSessions(event.caller.principal.arn);
+    const unnamed = { action: OTHERS, error: OTHERS, caller: OTHERS };
+    const entries = [
+      { action: nameAction(event), error: shortenName(event.code) ?? '', caller },
+      { ...unnamed, caller },
+    ];
+    const fits = (one: object, at: number): boolean =>
+      this.#failures.has(JSON.stringify(one)) || size < (at + 1) * LIMITS.record_failures_max;
+    const entry = entries.find(fits) ?? unnamed;
+    const id = JSON.stringify(entry);
+    this.#failures.set(id, { ...entry, count: (this.#failures.get(id)?.count ?? 0) + 1 });
   }
 
   #addDenial(event: ApiCallEvent): void {

@@ -98,6 +98,7 @@ export interface ConnectionOptions extends WebSocketEndpointOptions {
   readonly subprotocol: Subprotocol;
   /** whether the upgrade request subscribed to changes of the cluster's ENIs */
   readonly isFollowing: boolean;
+  readonly isSetUp: boolean;
 }
 
 type Result = Readonly<Record<string, unknown>>;
@@ -123,7 +124,7 @@ export class Connection {
     this.hsm = options.hsm;
     const { webSocket, socket, principal, region } = options;
     const origin = { sourceIp: socket.remoteAddress, isSecure: true };
-    const marks = options.isFromHook?.(socket) && { isSetUp: true };
+    const marks = (options.isSetUp || options.isFromHook?.(socket)) && { isSetUp: true };
     this.#caller = { principal, region, origin: { ...origin, ...marks } };
     this.#write = createMessageWriter(webSocket, socket);
     this.#listener = (event) =>

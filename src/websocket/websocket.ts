@@ -13,6 +13,7 @@ import type { Principal } from '../auth/principal.js';
 import {
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
+  SET_UP_HEADER,
   P11_RESUMABLE_SUBPROTOCOL,
   P11_SUBPROTOCOL,
   SUBPROTOCOLS,
@@ -96,6 +97,7 @@ export class WebSocketEndpoint {
         hsm,
         load: this.#load,
         subprotocol: webSocket.protocol as Subprotocol,
+        isSetUp: SET_UP_HEADER in request.headers,
         isFollowing: request.headers[FOLLOW_HEADER] === ENDPOINTS_EVENT,
       });
       this.#connections.add(connection);

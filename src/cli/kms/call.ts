@@ -62,7 +62,7 @@ async function callThroughHsm(
   options: CallOptions,
   params: Record<string, unknown>,
 ): Promise<void> {
-  const client = await connectToCluster(options, 'keyspan.v1.json');
+  const client = await connectToCluster(options, { subprotocol: 'keyspan.v1.json' });
   try {
     const { result, hsm } = await client.call(options.action, params);
     printJson(result);

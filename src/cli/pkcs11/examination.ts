@@ -7,6 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
 import { provideArtifact } from '../../native-files/lookup.js';
 import { packageFile } from '../../core/package-file.js';
+import { OWN_PROGRAM } from '../../record/evidence.js';
 import { ownNode } from '../../core/system/distribution.js';
 import type {
   ModuleMessage,
@@ -39,6 +40,7 @@ export async function examine(
 ): Promise<unknown> {
   await provideArtifact('binding');
   const child = spawn(ownNode(), [packageFile('dist/token/examination.cjs')], {
+    argv0: OWN_PROGRAM,
     env: { ...process.env, ...findDependencies(question.library), ...variables },
     // keep anything that the module prints out of our stdout
     stdio: ['pipe', process.stderr, process.stderr, 'pipe'],

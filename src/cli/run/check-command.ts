@@ -3,7 +3,7 @@ import type { Command } from '../command.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { runCheck } from '../../verdicts/check/check.js';
 import type { Words } from '../../verdicts/runner/plan.js';
-import { programOption } from './program-option.js';
+import { expectErrorsOption, programOption } from './verdict-options.js';
 import {
   addRunningCommand,
   handleRun,
@@ -20,6 +20,7 @@ interface Options extends RunOptions {
   readonly report?: string;
   readonly junit?: string;
   readonly baseline?: string;
+  readonly expectErrors?: boolean;
 }
 
 /** `keyspan check` */
@@ -32,15 +33,16 @@ export function define(program: Command): void {
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .addOption(expectErrorsOption())
     .addOption(new Option('--fail').hideHelp())
     .option('--no-fail', "exit with the command's code, even if there are findings");
-  handleRun(withWatchingOptions(command, ['junit']), check);
+  handleRun(withWatchingOptions(command, ['junit', 'expect-errors']), check);
 }
 
 async function check(options: Options, command: Words): Promise<ExitStatus> {
   const { fips, fail: fails = true, program: programs, ...others } = options;
-  const { all, report, junit, baseline, ...rest } = others;
+  const { all, report, junit, baseline, expectErrors, ...rest } = others;
   const target = fips ? 'cloudhsm-fips' : 'cloudhsm';
-  const plan = { target, fails, programs, all, report, junit, baseline } as const;
+  const plan = { target, fails, programs, all, report, junit, baseline, expectErrors } as const;
   return await runCheck(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }

@@ -5,7 +5,7 @@ import type { Words } from '../../verdicts/runner/plan.js';
 import { integer } from '../../terminal/option-values.js';
 import type { Command } from '../command.js';
 import { parseNames, parseTimeout } from './drill-options.js';
-import { programOption } from './program-option.js';
+import { expectErrorsOption, programOption } from './verdict-options.js';
 import {
   addRunningCommand,
   handleRun,
@@ -36,19 +36,20 @@ export function define(program: Command): void {
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the rows that failed in an earlier --report')
+    .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
   const rare = ['duration', 'call', 'must-recover', 'junit', 'baseline', 'timeout'];
-  rare.push('probes', 'recover-within', 'probe-timeout');
+  rare.push('probes', 'recover-within', 'probe-timeout', 'expect-errors');
   handleRun(withWatchingOptions(command, rare), drill);
 }
 
 async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const { only, report, junit, timeout, eachCall, call, strict, baseline, ...others } = options;
   const { mustRecover, severe, duration, program: programs, ...more } = others;
-  const { probe, probes, recoverWithin, probeTimeout, ...rest } = more;
+  const { probe, probes, recoverWithin, probeTimeout, expectErrors, ...rest } = more;
   const probing = { probe, probes, recoverWithin, probeTimeout };
   const rows = { only, eachCall, call, severe, duration, programs, timeout };
-  const plan = { ...rows, ...probing, strict, mustRecover, baseline, report, junit };
+  const plan = { ...rows, ...probing, strict, mustRecover, baseline, report, junit, expectErrors };
   const { runDrill } = await import('../../verdicts/drill/drill.js');
   return await runDrill(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }

@@ -6,21 +6,23 @@ import {
   withInstallationOptions,
   type RunOptions,
 } from './running-command.js';
+import { expectErrorsOption } from './verdict-options.js';
+
+type Options = RunOptions & { readonly json?: boolean; readonly expectErrors?: boolean };
 
 /** `keyspan permissions` */
 export function define(program: Command): void {
   const description = 'run a command, and print the IAM policy that it needs';
-  const command = addRunningCommand(program, 'permissions', description).option(
-    '--json',
-    'print the comparison of --as as JSON',
-  );
+  const command = addRunningCommand(program, 'permissions', description)
+    .option('--json', 'print the comparison of --as as JSON')
+    .addOption(expectErrorsOption());
   withInstallationOptions(command, {
     as: 'compare instead: print what role/NAME or a user lacks, and what it does not use',
     common: 'as include-test-key json seed account region keep-logs',
   });
-  handleRun(command, async ({ json, ...rest }: RunOptions & { readonly json?: boolean }, words) => {
+  handleRun(command, async ({ json, expectErrors, ...rest }: Options, words) => {
     const { runPermissions } = await import('../../verdicts/permissions/permissions.js');
     const run = toRunPlan(rest, { command: words, watchesSoftHsm: false });
-    return await runPermissions(run, { json });
+    return await runPermissions(run, { json, expectErrors });
   });
 }

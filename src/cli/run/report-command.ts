@@ -6,6 +6,7 @@ import { EXIT, note } from '../../terminal/output.js';
 import type { ReportPlan } from '../../verdicts/report/report.js';
 import { refuse } from '../../verdicts/runner/plan.js';
 import type { Command } from '../command.js';
+import { expectErrorsOption } from './verdict-options.js';
 
 interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly dir?: string;
@@ -13,7 +14,7 @@ interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly reset?: boolean;
 }
 
-const FILES = ['report', 'junit', 'baseline'];
+const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors'];
 
 /** `keyspan report` */
 export function define(program: Command): void {
@@ -22,12 +23,13 @@ export function define(program: Command): void {
   program
     .add('report', 'check all that the installation has seen, or print the policy that was used')
     .argument('[dir]', 'judge the records in this folder of --reports instead')
-    .addOption(policy.conflicts(FILES))
+    .addOption(policy.conflicts(OF_CHECK))
     .option('--as <who>', 'only the requests of role/NAME, a user, an ARN, or root')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the findings of an earlier --report')
-    .addOption(reset.conflicts([...FILES, 'policy', 'as']))
+    .addOption(expectErrorsOption())
+    .addOption(reset.conflicts([...OF_CHECK, 'policy', 'as']))
     .handle(report);
 }
 

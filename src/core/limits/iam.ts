@@ -47,6 +47,8 @@ export const IAM_LIMITS = {
   record_file_max_bytes: 256 << 20,
   /** the callers, the denials and the gaps that one record lists */
   record_entries_max: 100,
+  /** combinations of an action, an error and a caller that a record names */
+  record_failures_max: 500,
   /** the combinations of an action and a resource that `keyspan permissions` records in one run */
   recorded_permissions_max: 20_000,
   /** the same as JSON. One with 50 long tags has 20 KiB */

@@ -80,6 +80,8 @@ export interface ClientEvent {
  */
 export const ENDPOINTS_EVENT = 'endpoints';
 export const FOLLOW_HEADER = 'keyspan-follow';
+/** Marks the connections of commands such as `keyspan encrypt`, which no verdict is about. */
+export const SET_UP_HEADER = 'keyspan-set-up';
 
 export type ServerMessage = ClientResult | ClientError | ClientEvent;
 

@@ -100,7 +100,9 @@ export interface DrillObservation {
   readonly timeline?: readonly (readonly [atMs: number, operations: number])[] | undefined;
   /** how many processes made calls, as far as they are known */
   readonly processes: number;
-  /** the names of those that the JCE provider made */
+  /** the names of the programs that made PKCS #11 calls */
+  readonly programs: readonly string[];
+  /** the names of the calls that the JCE provider made */
   readonly jceCalls: readonly string[];
   /** the first action that used a key in a custom key store */
   readonly keyStoreUse?: string | undefined;

@@ -59,6 +59,9 @@ export interface RecordSummary extends Pick<OwnRecord, 'record'> {
   readonly isTruncated: boolean;
   /** those of the record, in words */
   readonly gaps: readonly string[];
+  readonly failures: readonly string[];
+  /** whether the record has more than set-up */
+  readonly hasSeen: boolean;
 }
 
 export interface RunRecord {

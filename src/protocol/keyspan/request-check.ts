@@ -30,11 +30,22 @@ export const isAboutRequest = (finding: AnyFinding): finding is RequestFinding =
 export const isAboutSeed = (finding: AnyFinding): boolean =>
   finding.firstCall.function === SEED_ACTION;
 
+/** The requests of one caller for one action that have ended with the same error. */
+export interface FailedRequests {
+  readonly action: string;
+  readonly error: string;
+  /** all sessions of a role share one name */
+  readonly caller: string;
+  readonly count: number;
+}
+
 export interface RequestReport {
   /** how many AWS requests were checked */
   readonly requests: number;
   /** how many of them failed, and so could not break a rule */
   readonly failedRequests: number;
+  /** those, without the ones of set-up commands. The records of 0.7.0 lack it */
+  readonly failures?: readonly FailedRequests[] | undefined;
   /** how many of them came from Keyspan's own set-up commands, and show nothing of the program */
   readonly setUpRequests: number;
   /** how many of them each action had */
@@ -45,10 +56,6 @@ export interface RequestReport {
   readonly notes: readonly RequestFinding[];
   readonly omitted: number;
 }
-
-/** The requests that show that the program under test has reached Keyspan. */
-export const countEvidence = (report: Pick<RequestReport, 'requests' | 'setUpRequests'>): number =>
-  report.requests - report.setUpRequests;
 
 /** How much has succeeded that would have failed on AWS, and has not been reported yet. */
 export interface Leniencies {

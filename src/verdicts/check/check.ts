@@ -11,7 +11,7 @@ import { addToJobSummary, clearReports, writeReport } from '../runner/report-fil
 import type { AttachedRun } from '../runner/runner.js';
 import { runOnce } from '../runner/single-run.js';
 import { toReport, type WholeReport } from './report.js';
-import { isClean, judgeReport, readBaseline, type Demands, type Verdict } from './verdict.js';
+import { isClean, judgeRecord, readBaseline, type Demands, type Verdict } from './verdict.js';
 
 export interface CheckPlan {
   readonly target: CheckTarget;
@@ -26,6 +26,7 @@ export interface CheckPlan {
   readonly programs?: readonly string[] | undefined;
   /** an earlier report, whose findings are accepted */
   readonly baseline?: string | undefined;
+  readonly expectErrors?: boolean | undefined;
 }
 
 export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatus> {
@@ -34,7 +35,8 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
   return await runOnce(run, {
     request: { check: plan.target, programs: plan.programs },
     expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,
-    conclude: (finished, expectsCalls) => conclude(finished, plan, { baseline, expectsCalls }),
+    conclude: (finished, expectsCalls) =>
+      conclude(finished, plan, { baseline, expectsCalls, expectErrors: plan.expectErrors }),
   });
 }
 
@@ -55,7 +57,7 @@ async function conclude(
       return failed;
     }
     const report = toReport(record);
-    const verdict = judgeReport(report, demands);
+    const verdict = judgeRecord(record, demands);
     const { calls, requests, gaps, selection, running } = report;
     if (calls + requests + gaps.length + running.length > 0 || selection)
       await printReport(verdict, plan);

@@ -7,6 +7,7 @@ import {
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
+import { formatFailures } from '../../record/evidence.js';
 import { AWS_RULES } from '../../protocol/aws/rules.js';
 import { formatCall, formatCaller } from '../../terminal/trace-text.js';
 import { nameForJava } from '../runner/java-names.js';
@@ -20,7 +21,7 @@ type Block = readonly string[];
 const RUNNING_SHOWN = 8;
 const REMARK_LINES_SHOWN = 2;
 const NEVER_CUT =
-  /^ *(?:Refused|Why|First request|Instead|In the test|AWS requests|Not checked): |^\S.*\.$/;
+  /^ *(?:Refused|Why|First request|Instead|In the test|\w+ requests|Not checked): |^\S.*\.$/;
 const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 export const nameOutcome = ({ outcome }: Finding): string =>
@@ -177,6 +178,7 @@ export function listCoverage(verdict: Verdict): string[] {
   return [
     ...(calls > 0 || requests === 0 ? ofCalls : []),
     ...(requests > 0 ? [`AWS requests: ${formatCounts(actions)}`] : []),
+    ...formatFailures(verdict),
     `Not checked: ${unjudged.filter(Boolean).join('; ')}.`,
   ];
 }

@@ -2,14 +2,15 @@
 import { LIMITS } from '../../core/limits.js';
 import { flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import {
-  countEvidence,
   isAboutRequest,
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { readReport } from '../runner/report-file.js';
 import { count, describeFatalGaps, describeSilent } from '../../record/record-text.js';
-import type { WholeReport } from './report.js';
+import { explainMissingEvidence, type Expectations } from '../../record/evidence.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
+import { toReport, type WholeReport } from './report.js';
 
 interface Baseline {
   /** the subjects of the findings that a team has accepted */
@@ -53,16 +54,16 @@ export interface Verdict extends Omit<WholeReport, 'findings'> {
   /** the findings about AWS requests or seeds, if the baseline does not cover those */
   readonly uncovered: readonly Finding[];
   readonly hasBaseline: boolean;
-  /** whether AWS requests alone are not enough to pass */
-  readonly expectsCalls: boolean;
+  /** see `explainMissingEvidence` */
+  readonly missingEvidence: string | undefined;
 }
 
-export interface Demands extends Pick<Verdict, 'expectsCalls'> {
+export interface Demands extends Expectations {
   readonly baseline: Baseline | undefined;
 }
 
-export function judgeReport(report: WholeReport, { baseline, expectsCalls }: Demands): Verdict {
-  const { findings, ...rest } = report;
+export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demands): Verdict {
+  const { findings, ...rest } = toReport(record);
   const setup = findings.filter(({ kind }) => kind === 'token');
   const isCovered = (one: Finding): boolean =>
     (baseline?.coversRequests !== false || !isAboutRequest(one)) &&
@@ -77,20 +78,16 @@ export function judgeReport(report: WholeReport, { baseline, expectsCalls }: Dem
     accepted,
     setup,
     uncovered,
-    expectsCalls,
+    missingEvidence: explainMissingEvidence(record, expected),
     hasBaseline: baseline !== undefined,
   };
 }
 
 /** Says why a check cannot pass even without findings. */
 export function findObstacle(verdict: Verdict): string | undefined {
-  const { calls, requests, omitted, expectsCalls } = verdict;
-  const known = describeFatalGaps(verdict) ?? describeSilent(verdict.selection);
+  const { selection, missingEvidence, omitted } = verdict;
+  const known = describeFatalGaps(verdict) ?? describeSilent(selection) ?? missingEvidence;
   if (known) return known;
-  if (calls + requests === 0) return 'No call reached Keyspan, so nothing was checked.';
-  if (calls === 0 && expectsCalls) return 'PKCS #11 calls were expected, so the check fails.';
-  if (calls + countEvidence(verdict) === 0)
-    return "Only Keyspan's own set-up commands were seen, so the program was not checked.";
   // a finding that did not fit into the list may be a new one
   if (omitted > 0) return `The list is full, so ${count(omitted, 'more finding')} went unlisted.`;
   return undefined;

@@ -1,8 +1,8 @@
 // `keyspan drill`: runs the command normally, and then once for each failure.
-import { isPkcs11Call } from '../../core/faults/application-faults.js';
 import { printable } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { FAILURE_NAMES, type PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { explainMissingEvidence, findEvidence, formatFailures } from '../../record/evidence.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, print } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../runner/aws-refusals.js';
@@ -13,6 +13,7 @@ import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
 import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
 import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
+import { isForPkcs11 } from '../runner/prepared-command.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
 import { describeSilent, isFatal } from '../../record/record-text.js';
@@ -45,8 +46,7 @@ const SEVERE = FAILURE_NAMES.filter(isSevere);
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
   - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
 
-const IDLE_LIBRARY = `The library of --module got no call, so the drill stops. Either:
-  - the command uses only AWS. Leave out --module, or name the failures with --only.`;
+const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
 
 export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatus> {
   validateDrillPlan(plan);
@@ -110,7 +110,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const planned = plans.flatMap(({ runs }) => runs);
   const obstacle =
     findObstacle(normal, planned, { wanted: drill.call, installation }) ??
-    (chosen || drill.call ? undefined : explainIdleLibrary(normal, installation));
+    explainUnseenProgram(normal, drill);
   if (obstacle) return { ...base, stopped: obstacle, rows: [], notApplicable: [], notHit: [] };
 
   const rows: DrillRow[] = [];
@@ -235,13 +235,17 @@ function explainUselessProbe({ probes, calls, ...ended }: ObservedRun): string |
   return isIdle && Object.keys(calls).length > 0 ? stop('The probe causes no call') : undefined;
 }
 
-/** The rows of KMS must not let a drill pass that was meant for a library. */
-function explainIdleLibrary(
-  { calls }: ObservedRun,
-  installation: Installation | undefined,
-): string | undefined {
-  if (!installation?.library || Object.keys(calls).some(isPkcs11Call)) return undefined;
-  return `${IDLE_LIBRARY}\n${listCausesOfSilence(installation)}`;
+/** The rows of KMS must not let a drill pass that was meant for PKCS #11. */
+function explainUnseenProgram({ record }: ObservedRun, drill: Drill): string | undefined {
+  const { runner, only, call, expectErrors } = drill;
+  const { plan, installation } = runner;
+  const expectsCalls = !only && !call && isForPkcs11(plan, record);
+  const missing = record && explainMissingEvidence(record, { expectsCalls, expectErrors });
+  if (!missing) return undefined;
+  const lacksCalls = expectsCalls && installation && !findEvidence(record).hasCalls;
+  return lacksCalls
+    ? `${missing} The drill stops. Either:\n${ONLY_AWS}\n${listCausesOfSilence(installation)}`
+    : [missing, ...formatFailures(record.requests), 'The drill stops.'].join('\n');
 }
 
 /** Replaces the line of progress in a terminal. An empty text removes it. */

@@ -19,6 +19,7 @@ const NOTHING: DrillObservation = {
   calls: {},
   completed: {},
   processes: 0,
+  programs: [],
   jceCalls: [],
   hasContinued: false,
   later: [],

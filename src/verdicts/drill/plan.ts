@@ -33,6 +33,7 @@ export interface DrillPlan {
   readonly programs?: readonly string[] | undefined;
   /** an earlier report, whose failed rows are accepted */
   readonly baseline?: string | undefined;
+  readonly expectErrors?: boolean | undefined;
 }
 
 /** Whether `--duration` sets how long a failure lasts. */

@@ -8,7 +8,7 @@ import { RecordedRuns } from './recorded-runs.js';
 /** `keyspan permissions` */
 export async function runPermissions(
   run: RunPlan,
-  plan: { readonly json?: boolean | undefined },
+  plan: { readonly json?: boolean | undefined; readonly expectErrors?: boolean | undefined },
 ): Promise<ExitStatus> {
   validatePlan(run, { hasRole: true });
   refuseInside(
@@ -19,6 +19,6 @@ export async function runPermissions(
     ...run,
     settings: { ...run.settings, faults: true },
   });
-  const runs = new RecordedRuns(runner);
+  const runs = new RecordedRuns(runner, plan);
   return { code: await (run.as === undefined ? learnPolicy(runs) : compareWithRole(runs, plan)) };
 }

@@ -3,6 +3,11 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
+import {
+  explainMissingEvidence,
+  formatFailures,
+  type Expectations,
+} from '../../record/evidence.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../runner/aws-refusals.js';
@@ -13,7 +18,7 @@ import type { Runner } from '../runner/runner.js';
 
 export interface RecordedRun
   extends UsedPermissions, Pick<RoleObservation, 'arn'>, Pick<RunRecord, 'denials' | 'gaps'> {
-  /** the command's exit code, or 1 if it succeeded without any request as the role */
+  /** the command's exit code, or 1 if it succeeded without showing anything about the role */
   readonly code: number;
   /** explains the requests that were refused */
   readonly refusals: readonly string[];
@@ -29,9 +34,11 @@ const TRUNCATED =
 /** Runs a command several times from the same state, and records its permissions each time. */
 export class RecordedRuns {
   readonly #runner: Runner;
+  readonly #expectErrors: boolean | undefined;
   #count = 0;
 
-  constructor(runner: Runner) {
+  constructor(runner: Runner, { expectErrors }: Pick<Expectations, 'expectErrors'>) {
+    this.#expectErrors = expectErrors;
     this.#runner = runner;
   }
 
@@ -54,7 +61,7 @@ export class RecordedRuns {
     const { arn, permissions } = record.role;
     if (permissions.isTruncated) throw new KeyspanError('KeyspanRefused', TRUNCATED);
     const others = warnOfOtherCallers(record);
-    const idle = code === 0 && explainIdleRole(record);
+    const idle = code === 0 && (explainIdleRole(record) ?? this.#explainIdleRun(record));
     if (idle) note(idle);
     if (this.#count === 1) await printClosingLine(home);
     const refusals = await describeAwsRefusals(home);
@@ -72,5 +79,12 @@ export class RecordedRuns {
         ...listRemarks({ denials: [], gaps: listed }).flatMap(formatRemark),
       ],
     };
+  }
+
+  #explainIdleRun(record: RunRecord): string | undefined {
+    // to this verdict, a denial is an answer. Later runs are judged by how they differ
+    const expectErrors = this.#expectErrors ?? (record.denials.length > 0 || this.#count > 1);
+    const missing = explainMissingEvidence(record, { expectsRequests: true, expectErrors });
+    return missing && [missing, ...formatFailures(record.requests)].join('\n');
   }
 }

@@ -40,6 +40,7 @@ export function selectCaller(record: RunRecord, who: string): RunRecord {
       ...requests,
       requests: count,
       failedRequests: Math.min(requests.failedRequests, count),
+      failures: requests.failures?.filter(({ caller }) => isCaller(caller, who)),
       setUpRequests: hasRoot ? Math.min(requests.setUpRequests, count) : 0,
       actions,
       callers: Object.fromEntries(own),

@@ -8,12 +8,12 @@ import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Gap, OwnRecord } from '../../protocol/keyspan/record.js';
-import { countEvidence } from '../../protocol/keyspan/request-check.js';
+import { findEvidence } from '../../record/evidence.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { writeReports, type CheckPlan } from '../check/check.js';
 import { formatReport } from '../check/report-text.js';
 import { toReport } from '../check/report.js';
-import { isClean, judgeReport, readBaseline } from '../check/verdict.js';
+import { isClean, judgeRecord, readBaseline } from '../check/verdict.js';
 import { listKeyStatements, listUnknowns, reviewPolicy, section } from '../permissions/remarks.js';
 import { mergeRecords } from '../runner/merge-records.js';
 import { refuse } from '../runner/plan.js';
@@ -23,7 +23,10 @@ import { isCaller, selectCaller } from './one-caller.js';
 import { joinPermissions, readRecordFile, RECORD_SUFFIX } from '../../record/record-file.js';
 import { listUsedPolicies } from '../../record/used-policies.js';
 
-export interface ReportPlan extends Pick<CheckPlan, 'report' | 'junit' | 'baseline'> {
+export interface ReportPlan extends Pick<
+  CheckPlan,
+  'report' | 'junit' | 'baseline' | 'expectErrors'
+> {
   /** the folder of `--reports`, or else a running installation */
   readonly source: string | Home;
   readonly as?: string | undefined;
@@ -44,7 +47,7 @@ export async function reportFindings(plan: ReportPlan): Promise<number> {
   const { record } = await readRecords(plan);
   const report = toReport(record);
   const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
-  const verdict = judgeReport(report, { baseline, expectsCalls });
+  const verdict = judgeRecord(record, { baseline, expectsCalls, expectErrors: plan.expectErrors });
   if (plan.json) printJson(report);
   else print(formatReport(verdict));
   await writeReports({ report, verdict, ended: { code: EXIT.ok } }, plan);
@@ -125,7 +128,7 @@ function readFolder(folder: string): OwnRecord {
     throw new KeyspanError('KeyspanRefused', message);
   }
   const idle = [first, ...others].filter(
-    ({ record }) => record.callCount + countEvidence(record.requests) === 0,
+    ({ record }) => record.callCount === 0 && !findEvidence(record).hasRequests,
   );
   if (others.length > 0)
     note(`Read ${others.length + 1} records, of which ${idle.length} saw no application.`);

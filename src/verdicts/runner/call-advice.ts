@@ -5,7 +5,7 @@ import { findCacheInUse } from '../../core/system/module-profile.js';
 import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
-import { countEvidence } from '../../protocol/keyspan/request-check.js';
+import { findEvidence } from '../../record/evidence.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -25,7 +25,9 @@ interface Installation {
 
 const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
-const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
+const NOT_REACHED = 'No PKCS #11 call reached Keyspan.';
+const ONLY_TOOLS = 'Only set-up tools made PKCS #11 calls.';
+const SKIPPED = 'The command may have skipped its tests, or';
 const WATCH_IT = 'If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.';
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
     ${CAN_WATCH ? WATCH_IT : 'Watching another library needs Linux.'}
@@ -90,14 +92,18 @@ export async function adviseOnCalls(
   const problems = hasFailed ? findDirectoryProblems(seen, library) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
   const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
-  const usesOnlyAws = !options.expectsCalls && record && countEvidence(record.requests) > 0;
-  const missesCalls = expectsCalls && (record?.callCount ?? seen?.total) === 0 && !usesOnlyAws;
+  const { hasCalls, hasRequests } = record ? findEvidence(record) : { hasCalls: true };
+  const total = record?.callCount ?? seen?.total;
+  const isOnlySetUp = !hasCalls && !!total && ended.code === 0 && !record?.selection;
+  const usesOnlyAws = !options.expectsCalls && hasRequests;
+  const missesCalls = expectsCalls && (total === 0 || isOnlySetUp) && !usesOnlyAws;
   if (missesCalls && problems.length === 0 && !isInterrupted) {
     if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);
     note(
       hasFailed && !library
         ? explainEarlyFailure()
-        : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
+        : `${isOnlySetUp ? ONLY_TOOLS : NOT_REACHED} ` +
+            `${SKIPPED}:\n${listCausesOfSilence(installation)}`,
     );
   }
   if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);

@@ -92,6 +92,10 @@ function mergeRequests(all: readonly RequestReport[]): RequestReport {
   return {
     requests: sum(all.map((one) => one.requests)),
     failedRequests: sum(all.map((one) => one.failedRequests)),
+    failures: mergeEntries(
+      all.flatMap((one) => one.failures ?? []),
+      ({ action, error, caller }) => `${action} ${error} ${caller}`,
+    ),
     setUpRequests: sum(all.map((one) => one.setUpRequests)),
     actions: sumCounts(all.map((one) => one.actions)),
     callers: Object.fromEntries(callers.map((arn) => [arn, countFor(arn)])),
@@ -150,6 +154,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     completed: sumCounts(all.map((one) => one.completed)),
     timeline: used.length === 1 ? used[0]?.timeline : undefined,
     processes: sum(all.map((one) => one.processes)),
+    programs: unite(all.map((one) => one.programs)),
     jceCalls: unite(all.map((one) => one.jceCalls)),
     keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
     newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,

@@ -9,6 +9,7 @@ import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../native-files/redirect-variables.js';
 import { CAN_WATCH, findAuditHazard } from '../../native-files/watch-support.js';
 import { planNesting, type InnerKind } from '../../installation/nesting.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { note } from '../../terminal/output.js';
 import { directoryFor } from './kept-logs.js';
 import type { RunPlan } from './plan.js';
@@ -24,7 +25,7 @@ export interface PreparedCommand extends RunPlan {
   readonly isForSoftHsm: boolean;
   /** false if only the surrounding command wants a library to be watched */
   readonly watchesLibrary: boolean;
-  /** whether the options say that the command makes PKCS #11 calls */
+  /** whether an option besides `--cloudhsm` is only of use for PKCS #11 calls */
   readonly expectsCalls: boolean;
   /** whether it has asked for AWS's client, which has the library, but also the operators' tools */
   readonly isForClient: boolean;
@@ -58,6 +59,13 @@ export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<Pr
     expectsCalls,
     isForClient: Boolean(cloudhsm),
   };
+}
+
+/** Whether the options say that the command makes PKCS #11 calls. */
+export function isForPkcs11(plan: PreparedCommand, record: RunRecord | undefined): boolean {
+  // a runbook needs the client only for cloudhsm-cli
+  const isRunbook = record?.requests.actions['cloudhsm:CreateHsm'] !== undefined;
+  return plan.expectsCalls || (plan.isForClient && !isRunbook);
 }
 
 async function canRedirect(): Promise<boolean> {

@@ -15,7 +15,7 @@ import { JoinedInstallation } from '../../installation/joining.js';
 import type { InnerKind } from '../../installation/nesting.js';
 import { OUTER_ROLE } from '../../installation/role-variables.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
-import { countEvidence } from '../../protocol/keyspan/request-check.js';
+import { findEvidence } from '../../record/evidence.js';
 import { note } from '../../terminal/output.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 import { runCommand, type CaptureOptions, type CommandRun } from './command-run.js';
@@ -161,7 +161,7 @@ export class Runner implements AsyncDisposable {
   }
 
   #adviseOnSilence(record: RunRecord | undefined): void {
-    const isSilent = record && record.callCount + countEvidence(record.requests) === 0;
+    const isSilent = record && record.callCount === 0 && !findEvidence(record).hasRequests;
     if (isSilent && CONTAINER_TOOLS.test(this.plan.command.join(' '))) warnOnce(IN_CONTAINER);
   }
 

@@ -6,6 +6,7 @@ import { describeAwsRefusals } from './aws-refusals.js';
 import { adviseOnCalls } from './call-advice.js';
 import { toExitStatus } from './exit-status.js';
 import { validatePlan, type RunPlan } from './plan.js';
+import { isForPkcs11 } from './prepared-command.js';
 import { explainIdleRole, warnOfOtherCallers } from './role-report.js';
 import type { RecordRequest } from './run-recording.js';
 import { Runner, type AttachedRun } from './runner.js';
@@ -40,10 +41,7 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   const refusals =
     run.ended.code !== 0 && (await describeAwsRefusals(installation.home).catch(() => undefined));
   if (refusals) note(refusals);
-  // a runbook needs the client only for cloudhsm-cli
-  const isRunbook = run.record?.requests.actions['cloudhsm:CreateHsm'] !== undefined;
-  const expectsCalls =
-    plan.expectsCalls || (plan.isForClient && !isRunbook) || judge?.expectsCalls === true;
+  const expectsCalls = isForPkcs11(plan, run.record) || judge?.expectsCalls === true;
   const { home, library } = installation;
   const isRedirecting = installation.isRedirecting && plan.watchesLibrary;
   await adviseOnCalls({ home, library, isRedirecting }, run, {

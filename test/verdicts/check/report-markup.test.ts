@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { formatJobSummary, formatLostSummary } from '../../../src/verdicts/check/report-markup.js';
-import { judgeReport } from '../../../src/verdicts/check/verdict.js';
+import { judgeRecord } from '../../../src/verdicts/check/verdict.js';
 
 const TEXT = '<h1>[a](https://www.example.com)|*b*';
 const ESCAPED = String.raw`\<h1\>\[a\](https\://www\.example.com)\|\*b\*`;
@@ -36,7 +36,9 @@ test("nothing that a program has named becomes markup in GitHub's summary", () =
     })),
     selection: { silent: [TEXT], ignored: [TEXT] },
   };
-  const verdict = judgeReport(report as never, { baseline: undefined, expectsCalls: false });
+  const failures = [{ action: TEXT, error: TEXT, caller: TEXT, count: 1 }];
+  const record = { ...report, calls: report, requests: { ...report, failures } };
+  const verdict = judgeRecord(record as never, { baseline: undefined });
   for (const summary of [formatJobSummary(verdict), formatLostSummary(TEXT)]) {
     expect(summary).toContain(ESCAPED);
     expect(summary.replaceAll(ESCAPED, '')).not.toContain('h1');

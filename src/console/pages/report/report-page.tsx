@@ -38,10 +38,14 @@ export function ReportPage() {
   );
 }
 
-function Findings({ record: { requests, calls, denials }, gaps }: RecordSummary) {
+function Findings({
+  record: { requests, calls, denials },
+  gaps,
+  failures,
+  hasSeen,
+}: RecordSummary) {
   const ofCalls = calls?.findings.filter(({ kind }) => kind !== 'token') ?? [];
   const findings = [...requests.findings, ...ofCalls];
-  const hasSeen = requests.requests > requests.setUpRequests || (calls?.calls ?? 0) > 0;
   return (
     <>
       <Panel title="Findings" aside={`${plural(requests.requests, 'AWS request')} checked`} flush>
@@ -56,6 +60,11 @@ function Findings({ record: { requests, calls, denials }, gaps }: RecordSummary)
       {gaps.map((text) => (
         <Notice key={text} tone="warn">
           Not judged: {text}
+        </Notice>
+      ))}
+      {failures.map((text) => (
+        <Notice key={text} tone="warn">
+          {text}
         </Notice>
       ))}
       {denials.length > 0 && (

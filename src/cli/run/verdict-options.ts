@@ -2,6 +2,9 @@ import { basename } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
 import { warnOnce } from '../../terminal/warn-once.js';
 
+export const expectErrorsOption = (): Option =>
+  new Option('--expect-errors', 'pass even if every AWS request of the program has failed');
+
 /** `--program` of a check or drill. Programs are known by their names, so a folder is dropped. */
 export const programOption = (help: string): Option =>
   new Option('--program <name>', `${help}; repeatable`).argParser(addName);

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { allow, ENCRYPT, encryptWith, runScript, seedRole } from '../support/aws/role-project.js';
+
+const SEED = seedRole(allow('kms:Encrypt'));
+const FAILING = `${encryptWith('alias/missing')} || true`;
+const LISTED = 'Failed requests: kms:Encrypt NotFoundException (1)';
+
+test.each(['check', 'drill --only kms-internal-error', 'permissions'])(
+  '%s passes on failed requests alone only with --expect-errors',
+  async (command) => {
+    const { code, stdout, stderr } = await runScript(command, SEED, FAILING);
+    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining(LISTED)]);
+    expect((await runScript(`${command} --expect-errors`, SEED, FAILING)).code).toBe(0);
+  },
+);
+
+test('so does a report, for each caller', async () => {
+  const script = `${ENCRYPT}; (eval "$(keyspan env --as role/app)"; ${FAILING})
+    for options in '' '--as role/app' '--as role/app --expect-errors'; do
+      keyspan report $options >&2 && echo passed || echo failed
+    done`;
+  const { stdout, stderr } = await runScript('run', SEED, script);
+  expect(stdout.match(/passed|failed/g), stderr).toEqual(['passed', 'failed', 'passed']);
+  expect(stderr.split(LISTED)).toHaveLength(4);
+});
+
+test.each([
+  ['check', 'keyspan encrypt seed.json -o out --key app; keyspan pkcs11 show'],
+  ['drill', 'keyspan encrypt seed.json --key app -o $RANDOM'],
+  ['check --token a:1234', `softhsm2-util --show-slots; ${ENCRYPT}`],
+  ['drill --softhsm', `${ENCRYPT} || ${ENCRYPT}`],
+])('%s does not pass on "%s"', async (command, script) => {
+  const { code, stdout, stderr } = await runScript(command, SEED, script);
+  expect(stdout + stderr).toMatch(/Only set-up commands|calls were expected/);
+  expect(code).toBe(1);
+});
