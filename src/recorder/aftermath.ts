@@ -10,7 +10,7 @@ import {
   nameOperation,
 } from '../protocol/keyspan/call-kinds.js';
 
-/** A larger pool forgets some of its lost sessions, and so seems to discover them again. */
+/** Several times as many as a program can have open. */
 const SESSIONS_MAX = 10_000;
 
 type Call = Pick<ApplicationCall, 'name' | 'session'>;
@@ -27,7 +27,11 @@ interface Circumstances {
 /** Sums up the calls after a failure. Only their order matters, and not their times. */
 export class AftermathLog {
   worksIn: Aftermath['worksIn'];
-  readonly #struck: Call;
+  unlistedErrors = 0;
+  /** the call whose operation must work again */
+  #struck: Call;
+  /** the operations that have failed and not succeeded since, by the names of their first calls */
+  readonly #stalled = new Set<string>();
   readonly #errors = new Map<string, ErrorSeries>();
   /** the sessions of which the program has been told that they are lost */
   readonly #lostSessions = new BoundedMap<true>(SESSIONS_MAX);
@@ -48,11 +52,14 @@ export class AftermathLog {
   get summary(): Aftermath {
     const errors = [...this.#errors.values()].map((series) => ({ ...series }));
     const counts = { successes: this.#successes, successesInItsTime: this.#successesInItsTime };
-    return { worksIn: this.worksIn, failedCalls: this.#failedCalls, ...counts, errors };
+    const stalled = [...this.#stalled];
+    return { worksIn: this.worksIn, failedCalls: this.#failedCalls, ...counts, errors, stalled };
   }
 
   /** The failure has hit the program again, so its earlier successes prove nothing. */
-  noteStrike(): void {
+  noteStrike(call = this.#struck): void {
+    // a new alias, for example, is hidden after the program has waited for the new key
+    if (this.worksIn && call.name.startsWith('kms:')) this.#struck = call;
     this.worksIn = undefined;
   }
 
@@ -74,7 +81,10 @@ export class AftermathLog {
   }
 
   noteSuccess(call: Call, relation: Relation, times = 1): void {
-    if (isOperation(call.name)) this.#successes += times;
+    if (isOperation(call.name)) {
+      this.#successes += times;
+      this.#stalled.delete(nameInit(call.name));
+    }
     if (relation === 'same process') this.#successesInItsTime = this.#successes;
     if (relation === 'other' || relation === 'sibling') return;
     if (call.name.startsWith('C_Login')) this.#login = 'present';
@@ -87,7 +97,11 @@ export class AftermathLog {
 
   #addError({ name: call, session }: Call, error: string, isInjected: boolean): void {
     const id = `${call} ${error}`;
-    if (!this.#errors.has(id) && this.#errors.size >= LIMITS.drill_call_names_max) return;
+    if (!this.#errors.has(id) && this.#errors.size >= LIMITS.drill_call_names_max) {
+      this.unlistedErrors += 1;
+      return;
+    }
+    this.#stalled.add(nameInit(call));
     const none = { count: 0, unavoidable: 0, relapses: 0, firstAt: 0, lastAt: 0, longestGap: 0 };
     const series = this.#errors.get(id) ?? { call, error, ...none };
     this.#errors.set(id, series);

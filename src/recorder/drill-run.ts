@@ -88,6 +88,7 @@ export class DrillRun implements Drill, Disposable {
   readonly #timeline = new Timeline(() => this.#countOperations());
   #struck: Struck | undefined;
   #hasContinued = false;
+  #uncounted = 0;
   readonly #beganAtMs = Date.now();
   #lastCallAtMs = 0;
 
@@ -133,6 +134,11 @@ export class DrillRun implements Drill, Disposable {
       aftermath: aftermath?.summary,
       unansweredRequest,
     };
+  }
+
+  /** the calls for whose names or errors the record had no room */
+  get lostCalls(): number {
+    return this.#uncounted + (this.#struck?.aftermath.unlistedErrors ?? 0);
   }
 
   get due(): PlannedFailure | undefined {
@@ -236,6 +242,7 @@ export class DrillRun implements Drill, Disposable {
     const before = this.#counts.get(name);
     // callers can invent any number of actions
     const isFull = before === undefined && this.#counts.size >= LIMITS.drill_call_names_max;
+    if (isFull) this.#uncounted += 1;
     if (isLengthQuery || isFull) return 0;
     this.#counts.set(name, (before ?? 0) + 1);
     if (isJce) this.#jceCalls.add(name);
@@ -246,7 +253,7 @@ export class DrillRun implements Drill, Disposable {
     this.counter?.recall();
     this.#injected.add(call);
     if (this.#struck) {
-      if (this.#relate(call)?.endsWith('process')) this.#struck.aftermath.noteStrike();
+      if (this.#relate(call)?.endsWith('process')) this.#struck.aftermath.noteStrike(call);
       return;
     }
     const caller = findCaller(call);

@@ -173,7 +173,7 @@ export class Recording {
     const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
     const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
     return [
-      { kind: 'lost-calls', subject: '', count: lost },
+      { kind: 'lost-calls', subject: '', count: lost + (this.#drill?.lostCalls ?? 0) },
       { kind: 'missed-failures', subject: '', count: missed },
       { kind: 'unreached-installation', subject: config.home.root, count: Number(isUnreached) },
       ...listBypasses((this.#role ?? this.#noRole).others.counts),

@@ -82,6 +82,8 @@ export interface Aftermath {
   /** how many of them had succeeded at the last call of the struck process */
   readonly successesInItsTime: number;
   readonly errors: readonly ErrorSeries[];
+  /** the operations that have not succeeded since their last error, named as by `nameInit` */
+  readonly stalled: readonly string[];
 }
 
 export interface DrillObservation {

@@ -6,6 +6,11 @@ export type TimedRun = Pick<ObservedRun, 'timeline' | 'endedAtMs' | 'firedAtMs'>
 /** In a shorter time, or with fewer operations, the pace is a matter of chance. */
 const WINDOW_MIN_MS = 500;
 const OPERATIONS_MIN = 8;
+/** The window is this share of the time in which the normal run worked, or since the outage. */
+const WINDOW_SHARE_MAX = { ofWork: 1 / 4, sinceOutage: 1 / 2 };
+/** These two are shares of the normal run's. */
+const PACE_MIN = 2 / 3;
+const LENGTH_MIN = 0.9;
 
 const countAt = ({ timeline = [] }: TimedRun, ms: number): number =>
   timeline.findLast(([atMs]) => atMs <= ms)?.[1] ?? 0;
@@ -25,12 +30,15 @@ export function keepsPace(run: TimedRun, normal: TimedRun, outageMs = 0): boolea
   // a script may go on for a while after its last request
   const idleMs = Math.max(0, normal.endedAtMs - lastMs);
   const sinceOutageMs = run.endedAtMs - idleMs - (run.firedAtMs ?? 0) - outageMs;
-  const windowMs = Math.min((lastMs - findStart(normal)) / 4, sinceOutageMs / 2);
+  const windowMs = Math.min(
+    (lastMs - findStart(normal)) * WINDOW_SHARE_MAX.ofWork,
+    sinceOutageMs * WINDOW_SHARE_MAX.sinceOutage,
+  );
   const countLast = (one: TimedRun): number =>
     countAt(one, Infinity) - countAt(one, one.endedAtMs - idleMs - windowMs);
   if (windowMs < WINDOW_MIN_MS || countLast(normal) < OPERATIONS_MIN) return undefined;
-  if (countLast(run) < (2 / 3) * countLast(normal)) return false;
+  if (countLast(run) < PACE_MIN * countLast(normal)) return false;
   // without pauses between its requests, a run that skips some only ends sooner
   const lengthOf = (one: TimedRun): number => one.endedAtMs - findStart(one);
-  return lengthOf(run) >= 0.9 * lengthOf(normal) || undefined;
+  return lengthOf(run) >= LENGTH_MIN * lengthOf(normal) || undefined;
 }

@@ -1,4 +1,4 @@
-// Whether a program has recovered from a failure (docs/guides/drill-your-program.md). Pure.
+// Whether a program has recovered from a failure (docs/reference/verdicts.md). Pure.
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import type { Aftermath, DrillObservation, ErrorSeries } from '../../protocol/keyspan/drill.js';
 import {
@@ -21,6 +21,8 @@ export interface Recovery {
   readonly lastingError?: Pick<ErrorSeries, 'call' | 'error' | 'count'> | undefined;
   /** the operation that fell furthest behind, if that is why the program has not recovered */
   readonly shortfall?: Shortfall | undefined;
+  /** set if that would not count without the run's slow end, which a busy machine causes too */
+  readonly isByClock?: true | undefined;
 }
 
 interface Shortfall {
@@ -34,43 +36,69 @@ type Run = TimedRun &
   Pick<DrillObservation, 'calls' | 'completed' | 'completedLater' | 'processes'> &
   Pick<DrillObservation, 'fired' | 'aftermath'>;
 
+// Calls do not show whether a request was answered, so these judge it. `--probe` needs none.
+/** The shares of the operations that may be missing without an error. */
+const SKIPPED_SHARE_MAX = { always: 3 / 4, ofMany: 1 / 3, atSlowPace: 1 / 5 };
 /** Fewer missing operations may all belong to the one request that the failure hit. */
-const SKIPPED_MIN = 20;
+const MANY_SKIPPED_MIN = 20;
+/** An error lasts if it occurs in this last share of the operations. */
+const END_SHARE = { always: 1 / 10, afterEqualPauses: 1 / 3 };
+/** A pause is nothing new for an error if it is no longer than so many of its average ones. */
+const USUAL_PAUSES_MAX = 5;
+/** A program keeps up if it loses no more than one operation in so many relapses. */
+const RELAPSES_PER_LOSS_MIN = 20;
 
 /** How often each operation has succeeded. */
 export const countOperations = (completed: Counts): Counts =>
   sumCounts(Object.entries(completed).map(([call, count]) => ({ [nameOperation(call)]: count })));
 
-/** @param outageMs how long the failure lasts, if it does. Requests may be refused until then */
-export function judgeRecovery(run: Run, normal: Run, outageMs?: number): Recovery | undefined {
+interface Circumstances {
+  /** how long the failure lasts, if it does. Requests may be refused until then */
+  readonly outageMs?: number | undefined;
+  /** whether the struck call has had its effect, so that the program need not repeat it */
+  readonly isDone?: boolean;
+}
+
+export function judgeRecovery(
+  run: Run,
+  normal: Run,
+  { outageMs, isDone }: Circumstances = {},
+): Recovery | undefined {
   const { aftermath, fired, completedLater = {} } = run;
   if (!aftermath || !fired) return undefined;
   const { failedCalls, successesInItsTime } = aftermath;
+  const later = pickOperations(completedLater);
   const worksLater = (countOperations(completedLater)[nameOperation(fired.call)] ?? 0) > 0;
   const worksIn = aftermath.worksIn ?? (worksLater ? 'new process' : undefined);
-  if (!worksIn) return { recovered: false, failedCalls };
+  if (!worksIn && !isDone) return { recovered: false, failedCalls };
 
   const base = { failedCalls, restarted: worksIn === 'new process' || undefined };
-  const shortfall = findShortfall(run, normal);
-  const missing = shortfall ? shortfall.of - shortfall.succeeded : 0;
+  const shortfalls = listShortfalls(run, normal);
+  const [shortfall] = shortfalls;
+  const missing = shortfall ? countMissing(shortfall) : 0;
   const errors = aftermath.errors.filter((series) => isNew(series, normal));
-  const successes = aftermath.successes + sum(Object.values(pickOperations(completedLater)));
+  const successes = aftermath.successes + sum(Object.values(later));
   // the work of another process shows nothing, unless it was started to replace the struck one
   const isReplaced = base.restarted === true || run.processes > normal.processes;
   const findEnd = ({ lastAt }: ErrorSeries): number =>
     isReplaced || lastAt > successesInItsTime ? successes : successesInItsTime;
   const lasting = errors.filter((one) => lastsUntilEnd(one, { successes: findEnd(one), missing }));
   const [worst] = lasting.toSorted((a, b) => b.relapses - a.relapses);
+  const stalled = shortfalls.find((one) => !later[one.call] && hasStalled(one, errors, aftermath));
   if (!worst) {
+    if (stalled) return { ...base, recovered: false, shortfall: stalled };
     // a program can also turn requests away without making a call
     const skipped = missing - countExplained(errors, []);
     const share = skipped / (successes + missing);
     const pace = keepsPace(run, normal, outageMs);
-    const isMany = share > 3 / 4 || (!isReplaced && skipped >= SKIPPED_MIN && share > 1 / 3);
-    const isBehind = pace === false ? share > 1 / 5 : !pace && outageMs === undefined && isMany;
-    return isBehind ? { ...base, recovered: false, shortfall } : { ...base, recovered: true };
+    const { always, ofMany, atSlowPace } = SKIPPED_SHARE_MAX;
+    const isMany = share > always || (!isReplaced && skipped >= MANY_SKIPPED_MIN && share > ofMany);
+    const isByCount = !pace && outageMs === undefined && isMany;
+    const isByClock = (!isByCount && pace === false && share > atSlowPace) || undefined;
+    if (isByCount || isByClock) return { ...base, recovered: false, shortfall, isByClock };
+    return { ...base, recovered: true };
   }
-  const recovered = keepsUp(missing, errors, lasting);
+  const recovered = !stalled && keepsUp(missing, errors, lasting);
   return {
     ...base,
     recovered,
@@ -85,13 +113,20 @@ const pickOperations = (completed: Counts): Counts =>
     Object.fromEntries(Object.entries(completed).filter(([call]) => isOperation(call))),
   );
 
-function findShortfall(run: Run, normal: Run): Shortfall | undefined {
+const countMissing = ({ of, succeeded }: Shortfall): number => of - succeeded;
+
+/** The largest comes first. */
+function listShortfalls(run: Run, normal: Run): Shortfall[] {
   const done = pickOperations(run.completed);
   return Object.entries(pickOperations(normal.completed))
     .map(([call, of]) => ({ call, succeeded: done[call] ?? 0, of }))
     .filter(({ succeeded, of }) => succeeded < of)
-    .toSorted((a, b) => b.of - b.succeeded - (a.of - a.succeeded))[0];
+    .toSorted((a, b) => countMissing(b) - countMissing(a));
 }
+
+/** Any operation can be the one that never works again, and not only the one that was struck. */
+const hasStalled = ({ call }: Shortfall, errors: readonly ErrorSeries[], { stalled }: Aftermath) =>
+  stalled.includes(nameInit(call)) && errors.some((one) => nameInit(one.call) === nameInit(call));
 
 /** The normal run's errors are known only by their calls. */
 const isNew = ({ call, error, count }: ErrorSeries, { calls, completed }: Run): boolean =>
@@ -105,9 +140,12 @@ function lastsUntilEnd(
   if (count - unavoidable < 2) return false;
   const quiet = successes - lastAt;
   const due = successes + missing;
-  if (quiet < due / 10) return true;
+  if (quiet < due * END_SHARE.always) return true;
   const usualGap = relapses > 1 ? (lastAt - firstAt) / (relapses - 1) : 0;
-  return quiet < due / 3 && quiet <= Math.max(longestGap, 5 * usualGap);
+  return (
+    quiet < due * END_SHARE.afterEqualPauses &&
+    quiet <= Math.max(longestGap, USUAL_PAUSES_MAX * usualGap)
+  );
 }
 
 /**
@@ -122,7 +160,7 @@ function keepsUp(
   const relapses = Math.max(...lasting.map((one) => one.relapses));
   const others = countExplained(errors, lasting);
   // the request that the failure hit may have had several operations
-  return missing <= Math.max(others, relapses / 20) && missing < relapses;
+  return missing <= Math.max(others, relapses / RELAPSES_PER_LOSS_MIN) && missing < relapses;
 }
 
 /** How many operations may have been lost to the errors, without the relapses of lasting ones. */

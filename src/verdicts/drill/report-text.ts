@@ -18,6 +18,9 @@ import {
 const LATER_CALLS_SHOWN = 6;
 const NONE_STRUCK = 'No failure struck, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
+const BY_CLOCK =
+  'Only its slow pace at the end speaks against it, and a busy machine can cause that too. ' +
+  'To be sure, use --probe.';
 const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
 
 const formatCall = ({ injected, java }: DrillRow): string =>
@@ -119,13 +122,13 @@ function explainMiss({ run, required }: DrillRow): string[] {
 }
 
 function explainRecovery(row: DrillRow): string[] {
-  const { shortfall } = row.recovery ?? {};
+  const { shortfall, isByClock } = row.recovery ?? {};
   const lasting = describeLastingError(row, row.java);
   const behind =
     shortfall &&
     `${nameCall(shortfall.call, { isJava: row.java })} did not keep up: it succeeded ` +
       `${shortfall.succeeded} times, and ${shortfall.of} times in the normal run.`;
-  return [lasting, behind].flatMap((text) => (text ? `  ${text}` : []));
+  return [lasting, behind, isByClock && BY_CLOCK].flatMap((text) => (text ? `  ${text}` : []));
 }
 
 function formatDetails(row: DrillRow): string {

@@ -12,8 +12,8 @@ import { nameOperation, PKCS11_CREATIONS } from '../../protocol/keyspan/call-kin
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probing.js';
-import { countOperations, judgeRecovery } from './recovery.js';
-import { findVerdict, type Verdict } from './verdict.js';
+import { countOperations } from './recovery.js';
+import { findRecovery, findVerdict, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
   /** the signal that killed the command */
@@ -147,7 +147,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { run, normal, repeat } = runs;
   const { fired, later, probes, hasStruckJce: isJava } = run;
   const missing = findUnfinished(name, runs);
-  const recovery = judgeRecovery(run, normal, failure.ms);
+  const recovery = findRecovery(failure, run, normal);
   const isUnfinished = missing !== undefined;
   const verdict = findVerdict(failure, run, { ...runs, isUnfinished, recovery });
   const unfinished = verdict.result === 'inconclusive' ? undefined : missing;

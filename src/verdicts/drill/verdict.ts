@@ -3,11 +3,11 @@ import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probing.js';
-import type { Recovery } from './recovery.js';
+import { judgeRecovery, type Recovery } from './recovery.js';
 
 export interface Verdict {
   readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
-  /** absent if the call that was hit did not fail, or if the run shows nothing about recovery */
+  /** absent if no call failed, or if the run shows nothing about recovery */
   readonly recovery?: Recovery | undefined;
   /** what the reader needs to know to understand the result */
   readonly reason?: string | undefined;
@@ -41,7 +41,7 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
   }
   if (run.unansweredRequest === 'waiting' && run.code === 0)
     return { result: 'inconclusive', reason: STILL_WAITING };
-  const recovery = findRecovery(failure, run, demands);
+  const { recovery } = demands;
   if (run.isHung) return { result: 'hung', recovery };
   const isBroken = recovery?.recovered === false;
   const isRefused = (demands.strict && demands.isUnfinished) || (demands.mustRecover && isBroken);
@@ -57,15 +57,20 @@ function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: D
   return { result: recovered && !(strict && failed > 0) ? 'passed' : 'failed', recovery };
 }
 
-function findRecovery(
-  { name }: PlannedFailure,
-  { fired, hasContinued }: ObservedRun,
-  { recovery }: Demands,
+/** @returns undefined if the program had nothing to recover from */
+export function findRecovery(
+  { name, ms: outageMs }: PlannedFailure,
+  run: ObservedRun,
+  normal: ObservedRun,
 ): Recovery | undefined {
-  if (fired?.error === undefined) return undefined;
-  // the change was made, so the program need not repeat it
-  const isExcused = name === 'response-lost' && hasContinued && !recovery?.shortfall;
-  return isExcused && !recovery?.recovered ? undefined : recovery;
+  const { fired, aftermath, hasContinued } = run;
+  // a call that fails over succeeds, but others may then miss their session keys
+  const hasFailed = fired?.error !== undefined;
+  if (!hasFailed && !aftermath?.errors.length) return undefined;
+  const isDone = !hasFailed || (name === 'response-lost' && hasContinued);
+  const recovery = judgeRecovery(run, normal, { outageMs, isDone });
+  const isIdle = !hasFailed || (isDone && !aftermath?.worksIn);
+  return isIdle && recovery?.recovered && !recovery.lastingError ? undefined : recovery;
 }
 
 /** Requests must fail while KMS is away, so the exit code does not count. */

@@ -13,11 +13,9 @@ test('the verdict on a server agrees with the requests that it answered at the e
     serve(design, normal.call);
     const struck = new SimulatedToken({ name, nth: Math.ceil(design.requests / 4) });
     const answers = serve(design, struck.call);
-    const recovery = judgeRecovery(
-      struck.observation,
-      normal.observation,
-      name === 'hsms-away' ? 2_000 : undefined,
-    );
+    const recovery = judgeRecovery(struck.observation, normal.observation, {
+      outageMs: name === 'hsms-away' ? 2_000 : undefined,
+    });
     const lost = answers.flatMap((isAnswered, at) => (isAnswered ? [] : at)).join();
     return { truth: findTruth(answers), recovery, name, design, lost };
   });

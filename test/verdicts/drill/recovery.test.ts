@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { judgeRecovery } from '../../../src/verdicts/drill/recovery.js';
+import { findRecovery } from '../../../src/verdicts/drill/verdict.js';
+import { sumCounts } from '../../../src/core/counts.js';
 import { AftermathLog } from '../../../src/recorder/aftermath.js';
 
 // The calls are another thread's. One with a ! gets CKR_USER_NOT_LOGGED_IN.
@@ -87,13 +89,37 @@ test.each([
   };
   const run = toRun((second) => (second < 2 ? 1 : second < 4 ? 0 : pace(second)));
   const successes = run.completed.C_Sign - 20;
-  const aftermath = { worksIn: 'same process', successes, errors: [] };
+  const aftermath = { worksIn: 'same process', successes, errors: [], stalled: [] };
   const struck = { ...run, aftermath, fired: { call: 'C_Sign' }, firedAtMs: 2_000 };
-  expect(
-    judgeRecovery(
-      struck,
-      toRun(() => 1),
-      2_000,
-    )?.recovered,
-  ).toBe(recovered);
+  const normal = toRun(() => 1);
+  const recovery = judgeRecovery(struck, normal, { outageMs: 2_000 });
+  expect([recovery?.recovered, !recovery?.isByClock]).toEqual([recovered, recovered]);
+});
+
+// The first call is struck. A ? marks further strikes, and a ! other errors.
+test.each([
+  ['not-yet-visible', 'kms:TagResource? kms:TagResource kms:Encrypt? kms:Encrypt', '', true],
+  ['not-yet-visible', 'kms:TagResource? kms:TagResource kms:Encrypt?', 'kms:Encrypt', false],
+  ['hsm-dies', 'C_Sign C_EncryptInit! C_Sign C_Sign', 'C_Encrypt', false],
+  ['hsm-dies', 'C_Sign C_EncryptInit! C_Encrypt', 'C_Encrypt', undefined],
+  ['response-lost', 'C_GenerateKey? C_GetSlotList', 'C_GenerateKey', undefined],
+  ['response-lost', 'C_GenerateKey? C_GetSlotList', 'C_GenerateKey '.repeat(30), false],
+])('%s with the calls %s judges every operation', (name, calls, missing, recovered) => {
+  const toCall = (word: string) => ({ name: word.replace(/[?!]/, '') });
+  const [first, ...later] = calls.split(' ');
+  const log = new AftermathLog(toCall(first), { calls: new Set(), losesLogin: false });
+  for (const word of later) {
+    if (word.endsWith('?')) log.noteStrike(toCall(word));
+    if (/\w$/.test(word)) log.noteSuccess(toCall(word), 'same process');
+    else log.noteFailure(toCall(word), 'error', 'same process', word.endsWith('?'));
+  }
+  const count = (words: string) => {
+    const completed = sumCounts(
+      words.split(' ').map((one) => (/\w$/.test(one) ? { [one]: 1 } : {})),
+    );
+    return { calls: completed, completed, processes: 1 };
+  };
+  const fired = { call: toCall(first).name, error: first.endsWith('?') ? 'error' : undefined };
+  const run = { ...count(calls), fired, hasContinued: true, aftermath: log.summary };
+  expect(findRecovery({ name }, run, count(`${calls} ${missing}`))?.recovered).toBe(recovered);
 });
