@@ -1,4 +1,5 @@
 import { randomBytes, randomUUID } from 'node:crypto';
+import { BoundedMap } from './memo.js';
 
 declare const brand: unique symbol;
 type Branded<Name extends string> = string & { readonly [brand]: Name };
@@ -50,27 +51,41 @@ const MULTI_REGION = 'mrk-';
 const KMS_KEY_ID = /^(mrk-[0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
 const STORED_KEY_ID = /^\w[\w.-]{0,63}$/;
 
-export const newClusterId = (): ClusterId => `cluster-${base32(11)}` as ClusterId;
-export const newHsmId = (): HsmId => `hsm-${base32(11)}` as HsmId;
-export const newBackupId = (): BackupId => `backup-${base32(11)}` as BackupId;
+/** A finding about an older one keeps that id, and needs a pattern in a baseline. */
+const CHOSEN_MAX = 10_000;
+const chosen = new BoundedMap<true>(CHOSEN_MAX);
+
+/** Remembers a random id that a program may put into an ARN or a policy. */
+export function noteChosenId(id: string): string {
+  chosen.set(id, true);
+  return id;
+}
+
+/** Replaces the ids that this process has chosen, and which differ in every run, with `<id>`. */
+export const maskChosenIds = (text: string): string =>
+  text.replaceAll(/[\w-]+/g, (word) => (chosen.has(word) ? '<id>' : word));
+
+export const newClusterId = (): ClusterId => noteChosenId(`cluster-${base32(11)}`) as ClusterId;
+export const newHsmId = (): HsmId => noteChosenId(`hsm-${base32(11)}`) as HsmId;
+export const newBackupId = (): BackupId => noteChosenId(`backup-${base32(11)}`) as BackupId;
 export const newHsmKeyId = (): HsmKeyId => randomBytes(16).toString('hex') as HsmKeyId;
-export const newKmsKeyId = (): KmsKeyId => randomUUID() as string as KmsKeyId;
+export const newKmsKeyId = (): KmsKeyId => noteChosenId(randomUUID()) as KmsKeyId;
 /** `mrk-` and the 32 hex digits of a UUID, as on AWS */
 export const newMultiRegionKeyId = (): KmsKeyId =>
-  `${MULTI_REGION}${randomUUID().replaceAll('-', '')}` as KmsKeyId;
+  noteChosenId(`${MULTI_REGION}${randomUUID().replaceAll('-', '')}`) as KmsKeyId;
 export const newMaterialId = (): MaterialId => randomBytes(32).toString('hex') as MaterialId;
 export const newGrantId = (): GrantId => randomBytes(32).toString('hex') as GrantId;
 export const newKeyStoreId = (): KeyStoreId =>
-  `cks-${randomBytes(9).toString('hex').slice(0, 17)}` as KeyStoreId;
+  noteChosenId(`cks-${randomBytes(9).toString('hex').slice(0, 17)}`) as KeyStoreId;
 export const newBootId = (): BootId => randomBytes(16).toString('hex') as BootId;
 export const newMaskingKeyId = (): MaskingKeyId => randomBytes(16).toString('hex') as MaskingKeyId;
 /** `eni-` and 17 hex digits, as in EC2 */
 export const newEniId = (): string => `eni-${randomBytes(9).toString('hex').slice(0, 17)}`;
 /** An IAM id: a prefix of four letters for its type, then [A-Z2-7] */
 const iamId = (kind: string, length: number): string => kind + base32(length).toUpperCase();
-export const newUserId = (): string => iamId('AIDA', 17);
+export const newUserId = (): string => noteChosenId(iamId('AIDA', 17));
 export const newGroupId = (): string => iamId('AGPA', 17);
-export const newRoleId = (): string => iamId('AROA', 17);
+export const newRoleId = (): string => noteChosenId(iamId('AROA', 17));
 export const newPolicyId = (): string => iamId('ANPA', 17);
 export const newInstanceProfileId = (): string => iamId('AIPA', 17);
 /** the access key id of a user */

@@ -1,10 +1,8 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../core/counts.js';
-import type { RunRecord } from '../protocol/keyspan/record.js';
+import { OWN_PROGRAM, type RunRecord } from '../protocol/keyspan/record.js';
 import type { RequestReport } from '../protocol/keyspan/request-check.js';
 
-/** The name under which Keyspan's own commands load a PKCS #11 module. */
-export const OWN_PROGRAM = 'keyspan';
 const SET_UP_PROGRAMS: readonly string[] = ['softhsm2-util', OWN_PROGRAM];
 
 /** Seeds, hooks, `softhsm2-util` and Keyspan's set-up commands are not the program. */

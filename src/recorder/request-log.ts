@@ -4,11 +4,12 @@ import { UNSIGNED } from '../auth/callers/caller-keys.js';
 import { SEED_ACTION, type RuleBreach } from '../core/call.js';
 import { sum, sumCounts } from '../core/counts.js';
 import type { ClientSocket } from '../core/faults/application-faults.js';
+import { maskChosenIds } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { FindingList } from '../pkcs11/check/finding-list.js';
 import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
-import { OTHERS, type Denial, type Gap } from '../protocol/keyspan/record.js';
+import { OTHERS, OWN_PROGRAM, type Denial, type Gap } from '../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
   FailedRequests,
@@ -130,7 +131,7 @@ export class RequestLog implements CallWatcher {
     // ReplicateKey, for example, has a second record in the other region
     if (caller.origin?.viaService === 'kms') return false;
     // Keyspan's own commands do not arrive over the network
-    if (door === 'operator') return this.#programs?.admits('keyspan') ?? true;
+    if (door === 'operator') return this.#programs?.admits(OWN_PROGRAM) ?? true;
     return !this.#ignored.has(requestId);
   }
 
@@ -203,7 +204,9 @@ export class RequestLog implements CallWatcher {
       if (request.function !== SEED_ACTION) this.#callersOfFindings.set(subject, new Set());
       const test = request.test?.slice(0, LIMITS.p11_check_test_name_max_chars);
       const firstCall = { time: new Date().toISOString(), ...request, test };
-      return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+      const masked = maskChosenIds(subject);
+      const stableSubject = masked === subject ? undefined : masked;
+      return { rule, kind, subject, stableSubject, outcome, reason, advice, count: 1, firstCall };
     });
     const callers = this.#callersOfFindings.get(subject);
     if (!callers) return;

@@ -7,7 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
 import { provideArtifact } from '../../native-files/lookup.js';
 import { packageFile } from '../../core/package-file.js';
-import { OWN_PROGRAM } from '../../record/evidence.js';
+import { OWN_PROGRAM } from '../../protocol/keyspan/record.js';
 import { ownNode } from '../../core/system/distribution.js';
 import type {
   ModuleMessage,

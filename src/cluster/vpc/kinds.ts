@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { noteChosenId } from '../../core/ids.js';
 import type { ErrorCode } from '../../core/errors.js';
 
 interface KindInfo {
@@ -95,4 +96,5 @@ export const findKind = (id: string): Kind | undefined =>
   BY_PREFIX.get(/^([a-z-]+)-[0-9a-f]{1,17}$/.exec(id)?.[1] ?? '');
 
 /** An id of a resource or an association: the prefix and 17 hex digits. */
-export const newId = (prefix: string): string => `${prefix}-0${randomBytes(8).toString('hex')}`;
+export const newId = (prefix: string): string =>
+  noteChosenId(`${prefix}-0${randomBytes(8).toString('hex')}`);

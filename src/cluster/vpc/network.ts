@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { noteChosenId } from '../../core/ids.js';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -75,7 +76,7 @@ export class Network implements Scope {
 
   /** A subnet's id ends in a checksum, so that it is recognized even after its record is gone. */
   newSubnetId(): string {
-    return this.#addChecksum(`subnet-0${randomBytes(4).toString('hex')}`);
+    return noteChosenId(this.#addChecksum(`subnet-0${randomBytes(4).toString('hex')}`));
   }
 
   /** Whether this installation's EC2 has ever issued a subnet id, in any account or region. */

@@ -127,6 +127,9 @@ export interface Gap {
   readonly count: number;
 }
 
+/** The name of the program in which Keyspan's own commands make their calls. */
+export const OWN_PROGRAM = 'keyspan';
+
 /** Stands for all the names that no longer fit into one of a record's lists. */
 export const OTHERS = 'others';
 

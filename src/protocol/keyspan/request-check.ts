@@ -19,6 +19,8 @@ export interface CheckedRequest {
 export interface RequestFinding extends Omit<Finding, 'rule' | 'kind' | 'firstCall'> {
   readonly rule: AwsRuleId;
   readonly kind: AwsRuleKind;
+  /** the subject without the ids that Keyspan has chosen, if it has any */
+  readonly stableSubject?: string | undefined;
   readonly firstCall: CheckedRequest;
 }
 

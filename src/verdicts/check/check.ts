@@ -10,8 +10,9 @@ import type { RunPlan } from '../runner/plan.js';
 import { addToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import type { AttachedRun } from '../runner/runner.js';
 import { runOnce } from '../runner/single-run.js';
+import { keepPatterns, readBaseline } from './baseline.js';
 import { toReport, type WholeReport } from './report.js';
-import { isClean, judgeRecord, readBaseline, type Demands, type Verdict } from './verdict.js';
+import { isClean, judgeRecord, type Demands, type Verdict } from './verdict.js';
 
 export interface CheckPlan {
   readonly target: CheckTarget;
@@ -56,7 +57,7 @@ async function conclude(
       if (plan.junit !== undefined) writeOutputFile(plan.junit, formatLostJunit(message));
       return failed;
     }
-    const report = toReport(record);
+    const report = keepPatterns(toReport(record), demands.baseline);
     const verdict = judgeRecord(record, demands);
     const { calls, requests, gaps, selection, running } = report;
     if (calls + requests + gaps.length + running.length > 0 || selection)

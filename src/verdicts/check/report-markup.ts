@@ -9,6 +9,7 @@ import {
   formatBlock,
   formatGroup,
   formatHeadline,
+  listAllRemarks,
   listCoverage,
   listSections,
   nameCaller,
@@ -46,7 +47,7 @@ export function formatJobSummary(verdict: Verdict): string {
     `### ${escapeMarkdown(formatHeadline(verdict))}`,
     escapeMarkdown(findObstacle(verdict) ?? ''),
     verdict.fresh.length > 0 && formatTable(groupByRule(verdict.fresh).flat()),
-    ...[...listRemarks(verdict), ...listSections(verdict)].flatMap(({ title, lines }) => [
+    ...[...listAllRemarks(verdict), ...listSections(verdict)].flatMap(({ title, lines }) => [
       `${title}:`,
       formatList(lines),
     ]),

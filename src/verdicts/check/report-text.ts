@@ -20,8 +20,8 @@ type Block = readonly string[];
 
 const RUNNING_SHOWN = 8;
 const REMARK_LINES_SHOWN = 2;
-const NEVER_CUT =
-  /^ *(?:Refused|Why|First request|Instead|In the test|\w+ requests|Not checked): |^\S.*\.$/;
+const LABELS = 'Refused|Why|First request|Instead|In the test|\\w+ requests|Not checked|"pattern"';
+const NEVER_CUT = new RegExp(String.raw`^ *(?:${LABELS}): |^\S.*\.$`);
 const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 export const nameOutcome = ({ outcome }: Finding): string =>
@@ -112,6 +112,14 @@ interface Section extends Remark {
   readonly findings: readonly Finding[];
 }
 
+const SUGGESTION = "If a name is random, add this to the baseline's finding that resembles it";
+
+/** Lists what a reader must know, although it changes no exit code. */
+export const listAllRemarks = ({ suggestions: lines, ...record }: Verdict): Remark[] => [
+  ...(lines.length > 0 ? [{ title: SUGGESTION, lines }] : []),
+  ...listRemarks(record),
+];
+
 /** The sections that fail nothing. */
 export function listSections({ accepted, uncovered, setup, notes }: Verdict): Section[] {
   const advise = (one: Finding): string => `${one.subject}: ${one.advice}`;
@@ -200,7 +208,7 @@ function listWhole(verdict: Verdict): string[] {
   return toLines([
     listOpening(verdict),
     ...groupByRule(verdict.fresh).map((group) => formatGroup(group, shown)),
-    ...[...listRemarks(verdict), ...listSections(verdict)].map(formatRemark),
+    ...[...listAllRemarks(verdict), ...listSections(verdict)].map(formatRemark),
     listCoverage(verdict),
   ]);
 }
@@ -222,7 +230,7 @@ function listShort(verdict: Verdict, sizes: { detailed: number; listed: number }
     listOpening(verdict),
     ...groups.slice(0, sizes.detailed).map((group) => formatGroup(group, shown)),
     [...headings, ...(more > 0 ? [`… and ${count(more, 'more rule')}`] : [])],
-    listRemarks(verdict).map(shortenRemark).flatMap(formatRemark),
+    listAllRemarks(verdict).map(shortenRemark).flatMap(formatRemark),
     listSections(verdict).flatMap(({ title, findings }) => [
       `${title}:`,
       `  ${joinSubjects(findings)}`,

@@ -1,49 +1,14 @@
 // Decides which findings of a check fail a job.
-import { LIMITS } from '../../core/limits.js';
-import { flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import {
   isAboutRequest,
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
-import { readReport } from '../runner/report-file.js';
 import { count, describeFatalGaps, describeSilent } from '../../record/record-text.js';
 import { explainMissingEvidence, type Expectations } from '../../record/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
+import { findEntry, suggestPatterns, type Baseline } from './baseline.js';
 import { toReport, type WholeReport } from './report.js';
-
-interface Baseline {
-  /** the subjects of the findings that a team has accepted */
-  readonly subjects: ReadonlySet<string>;
-  readonly hadCalls: boolean;
-  /** false for a report of 0.5.0 or earlier, which checked only PKCS #11 calls */
-  readonly coversRequests: boolean;
-  /** false for a report of 0.6.0 or earlier */
-  readonly coversSeeds: boolean;
-}
-
-const baselineFile = open({
-  version: oneOf(1),
-  calls: optional(int({ min: 0 })),
-  requests: optional(int({ min: 0 })),
-  coversSeeds: optional(flag),
-  // as many about calls as about requests
-  findings: list(open({ subject: text({ max: 1_024 }) }), {
-    max: 2 * LIMITS.p11_check_findings_max,
-  }),
-});
-
-/** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
-export function readBaseline(path: string): Baseline {
-  const {
-    findings,
-    calls = 0,
-    requests,
-    coversSeeds = false,
-  } = readReport(path, baselineFile, 'check');
-  const subjects = new Set(findings.map(({ subject }) => subject));
-  return { subjects, hadCalls: calls > 0, coversRequests: requests !== undefined, coversSeeds };
-}
 
 export interface Verdict extends Omit<WholeReport, 'findings'> {
   /** the findings that fail the job */
@@ -54,6 +19,8 @@ export interface Verdict extends Omit<WholeReport, 'findings'> {
   /** the findings about AWS requests or seeds, if the baseline does not cover those */
   readonly uncovered: readonly Finding[];
   readonly hasBaseline: boolean;
+  /** see `suggestPatterns` */
+  readonly suggestions: readonly string[];
   /** see `explainMissingEvidence` */
   readonly missingEvidence: string | undefined;
 }
@@ -70,8 +37,8 @@ export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demand
     (baseline?.coversSeeds !== false || !isAboutSeed(one));
   const uncovered = findings.filter((one) => !isCovered(one));
   const others = findings.filter((one) => one.kind !== 'token' && isCovered(one));
-  const accepted = others.filter(({ subject }) => baseline?.subjects.has(subject));
-  const fresh = others.filter(({ subject }) => !baseline?.subjects.has(subject));
+  const accepted = others.filter((one) => baseline && findEntry(baseline, one));
+  const fresh = others.filter((one) => !accepted.includes(one));
   return {
     ...rest,
     fresh,
@@ -80,6 +47,7 @@ export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demand
     uncovered,
     missingEvidence: explainMissingEvidence(record, expected),
     hasBaseline: baseline !== undefined,
+    suggestions: baseline ? suggestPatterns(baseline, { fresh, accepted }) : [],
   };
 }
 

@@ -1,0 +1,111 @@
+// The findings that a team has accepted (docs/guides/check.md).
+import { LIMITS } from '../../core/limits.js';
+import {
+  isAboutRequest,
+  type AnyFinding as Finding,
+} from '../../protocol/keyspan/request-check.js';
+import { flag, int, list, oneOf, open, optional, text, type Infer } from '../../protocol/schema.js';
+import { readReport } from '../runner/report-file.js';
+import type { WholeReport } from './report.js';
+
+const words = text({ max: 4_096 });
+const entry = open({
+  rule: optional(words),
+  subject: words,
+  stableSubject: optional(words),
+  /** written by hand. A subject may have a literal `*`, so it cannot be the pattern itself */
+  pattern: optional(words),
+});
+type Entry = Infer<typeof entry>;
+
+const baselineFile = open({
+  version: oneOf(1),
+  calls: optional(int({ min: 0 })),
+  requests: optional(int({ min: 0 })),
+  coversSeeds: optional(flag),
+  // as many about calls as about requests
+  findings: list(entry, { max: 2 * LIMITS.p11_check_findings_max }),
+});
+
+export interface Baseline {
+  readonly entries: readonly Entry[];
+  readonly hadCalls: boolean;
+  /** false for a report of 0.5.0 or earlier, which checked only PKCS #11 calls */
+  readonly coversRequests: boolean;
+  /** false for a report of 0.6.0 or earlier */
+  readonly coversSeeds: boolean;
+}
+
+/** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
+export function readBaseline(path: string): Baseline {
+  const report = readReport(path, baselineFile, 'check');
+  const { findings: entries, calls = 0, requests, coversSeeds = false } = report;
+  return { entries, hadCalls: calls > 0, coversRequests: requests !== undefined, coversSeeds };
+}
+
+/** A `*` stands for any text. */
+function matches(pattern: string, subject: string): boolean {
+  const [first = '', ...middle] = pattern.split('*');
+  const last = middle.pop();
+  if (last === undefined) return subject === first;
+  let at = first.length;
+  for (const part of middle) {
+    const found = subject.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return subject.startsWith(first) && subject.slice(at).endsWith(last);
+}
+
+const stabilize = (one: Finding): string =>
+  (isAboutRequest(one) ? one.stableSubject : undefined) ?? one.subject;
+
+const fitsPattern = ({ pattern, rule }: Entry, finding: Finding): boolean =>
+  pattern !== undefined &&
+  (rule ?? finding.rule) === finding.rule &&
+  (matches(pattern, finding.subject) || matches(pattern, stabilize(finding)));
+
+/** Finds the entry that accepts a finding. */
+export const findEntry = ({ entries }: Baseline, finding: Finding): Entry | undefined =>
+  entries.find((one) => fitsPattern(one, finding)) ??
+  entries.find(
+    (one) => one.subject === finding.subject || one.stableSubject === stabilize(finding),
+  );
+
+/** A report that replaces the baseline must not lose its patterns. */
+export function keepPatterns(report: WholeReport, baseline: Baseline | undefined): WholeReport {
+  const add = (one: Finding) => ({
+    ...one,
+    pattern: baseline && findEntry(baseline, one)?.pattern,
+  });
+  return { ...report, findings: report.findings.map(add) };
+}
+
+/** Keeps the words with which both texts begin and end. */
+function generalize(one: string, other: string): string {
+  const [a = [], b = []] = [one, other].map((subject) => subject.split(/([^\dA-Za-z])/));
+  const countSame = (x: string[], y: string[]): number =>
+    x.findIndex((word, at) => word !== y[at] || at === x.length - 1);
+  const start = countSame(a, b);
+  const end = countSame(a.slice(start).reverse(), b.slice(start).reverse());
+  return `${a.slice(0, start).join('')}*${a.slice(a.length - end).join('')}`;
+}
+
+/**
+ * A new finding may be an old one with another random name, if one of its rule has not recurred.
+ */
+export function suggestPatterns(
+  baseline: Baseline,
+  { fresh, accepted }: Record<'fresh' | 'accepted', readonly Finding[]>,
+): string[] {
+  const used = new Set(accepted.map((one) => findEntry(baseline, one)));
+  const suggest = (finding: Finding): string[] =>
+    baseline.entries
+      .filter((one) => one.rule === finding.rule && !used.has(one))
+      .map((one) => generalize(one.stableSubject ?? one.subject, stabilize(finding)))
+      .sort((a, b) => b.length - a.length)
+      .slice(0, 1);
+  // the subjects of PKCS #11 calls have sizes and mechanisms, which are never random
+  const patterns = new Set(fresh.filter(isAboutRequest).flatMap(suggest));
+  return [...patterns].map((pattern) => `"pattern": ${JSON.stringify(pattern)}`);
+}
