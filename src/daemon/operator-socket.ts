@@ -36,7 +36,11 @@ import { Roles } from '../recorder/roles.js';
 type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
 
 /** The other actions that are added later: by `prepareConsole`, and with the PKCS #11 endpoint. */
-type LaterAction = keyof typeof CONSOLE_ACTIONS | keyof Pkcs11Services['handlers'] | 'Credentials';
+type LaterAction =
+  | keyof typeof CONSOLE_ACTIONS
+  | keyof Pkcs11Services['handlers']
+  | 'Credentials'
+  | 'AwsListen';
 
 interface OperatorParts {
   readonly hsms: HsmServices;

@@ -80,6 +80,7 @@ export async function startServices(
   const aws = await openAwsEndpoint({ ...context, ...served, hsms });
   operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
   operator.add(pkcs11.handlers);
+  operator.add({ AwsListen: ({ ports }) => aws.move(ports).then(() => ({})) });
 
   const own = clusters.own?.record;
   const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };

@@ -1,22 +1,25 @@
 // The folder through which a command that judges a program finds the installations inside it.
-import { randomUUID } from 'node:crypto';
-import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { readVariable } from '../core/system/environment.js';
+import { listOuterFolders, OUTER_RECORDS } from '../core/system/home.js';
 import type { ProcessIdentity } from '../core/system/process-identity.js';
-import type { RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
+import { listen } from '../core/system/server.js';
+import type { Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 
-/** Lists the folders of the surrounding commands, the outermost first. */
-const OUTER_RECORDS = 'KEYSPAN_OUTER_RECORDS';
 const COMMAND_FILE = 'command.json';
 const REGISTRATION = '.installation';
+const GAP = '.gap';
 
 /** A check, a drill, `permissions` or a run with `--as`. */
 export interface OuterCommand {
   readonly plan: RecordPlan & { readonly folder: string };
   /** that of its own installation */
   readonly home: string;
+  /** the keyspan.yaml that `up` would read without this command */
+  readonly userConfig?: string | undefined;
   /** its `--seed` and `--token`, which inner installations may get too */
   readonly seed?: string | undefined;
   readonly tokens?: readonly string[] | undefined;
@@ -36,36 +39,91 @@ export interface Registration {
 const readJson = (path: string): unknown =>
   tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as unknown, undefined);
 
-/** Leaves out the commands that have ended. */
+const readCommand = (folder: string): OuterCommand | undefined =>
+  readJson(join(folder, COMMAND_FILE)) as OuterCommand | undefined;
+
+/** Lists the outermost first. It leaves out those that have ended, or that it cannot read. */
 export const listOuterCommands = (): OuterCommand[] =>
-  (readVariable(OUTER_RECORDS)?.split(delimiter) ?? []).flatMap(
-    (folder) => (readJson(join(folder, COMMAND_FILE)) as OuterCommand | undefined) ?? [],
-  );
+  listOuterFolders().flatMap((folder) => readCommand(folder) ?? []);
 
 /** @returns the variable by which the processes inside the command find it */
 export function announceCommand(command: OuterCommand): Record<string, string> {
   writeFileSync(join(command.plan.folder, COMMAND_FILE), JSON.stringify(command));
-  const folders = [...listOuterCommands(), command].map(({ plan }) => plan.folder);
-  return { [OUTER_RECORDS]: folders.join(delimiter) };
+  return { [OUTER_RECORDS]: [...listOuterFolders(), command.plan.folder].join(delimiter) };
+}
+
+const digest = (text: string): string =>
+  createHash('sha256').update(text).digest('hex').slice(0, 24);
+
+/** Unlike the folder, this socket works for every user, and on a full disk. It carries no data. */
+const findAlarm = (folder: string): string =>
+  `${process.platform === 'linux' ? '\0' : '/tmp/'}keyspan-lost-${digest(folder)}`;
+
+/** Nobody listens once the command has ended. */
+function reportLoss(folder: string): void {
+  const socket = connect(findAlarm(folder), () => socket.destroy()).on('error', () => undefined);
+}
+
+/** Lets a command hear of the installations that could not write to its folder. */
+export async function watchForLosses(folder: string, onLoss: () => void): Promise<Disposable> {
+  const server = createServer((socket) => {
+    socket.destroy();
+    onLoss();
+  }).unref();
+  await listen(server, { path: findAlarm(folder), writableAll: process.platform !== 'linux' });
+  return { [Symbol.dispose]: () => void server.close() };
+}
+
+/** Tells the commands whose folders this process cannot read that they miss an installation. */
+export function reportUnreadableFolders(): void {
+  for (const folder of listOuterFolders()) if (!readCommand(folder)) reportLoss(folder);
+}
+
+function write(folder: string, name: string, content: object): void {
+  try {
+    const draft = join(folder, randomUUID());
+    writeFileSync(draft, JSON.stringify(content));
+    renameSync(draft, join(folder, name));
+  } catch {
+    reportLoss(folder);
+  }
 }
 
 /** @returns a function that adds the record. Both do nothing once the command has ended */
 export function register(folder: string, registration: Registration): (record: RunRecord) => void {
   // the names sort in the order of the starts
-  const path = join(folder, `${Date.now()}-${randomUUID()}${REGISTRATION}`);
-  const write = (content: Registration): void =>
-    tryOr(() => {
-      writeFileSync(`${path}.new`, JSON.stringify(content));
-      renameSync(`${path}.new`, path);
-    }, undefined);
-  write(registration);
-  return (record) => write({ ...registration, record });
+  const name = `${Date.now()}-${randomUUID()}${REGISTRATION}`;
+  write(folder, name, registration);
+  return (record) => write(folder, name, { ...registration, record });
 }
 
-/** @returns a function for each registration, which reads its current content */
-export const listRegistrations = (folder: string): (() => Registration)[] =>
-  readdirSync(folder)
-    .filter((name) => name.endsWith(REGISTRATION))
+/** @param id gaps with the same one count once */
+export function noteGap(commands: readonly OuterCommand[], gap: Gap, id = gap.subject): void {
+  for (const { plan } of commands) write(plan.folder, `${digest(gap.kind + id)}${GAP}`, gap);
+}
+
+const list = (folder: string, suffix: string): string[] =>
+  tryOr(() => readdirSync(folder), [])
+    .filter((name) => name.endsWith(suffix))
     .sort()
-    .map((name) => join(folder, name))
-    .map((path) => () => (readJson(path) as Registration | undefined) ?? { home: path });
+    .map((name) => join(folder, name));
+
+/** @returns their paths */
+export const listRegistrations = (folder: string): string[] => list(folder, REGISTRATION);
+
+export const readRegistration = (path: string): Registration =>
+  (readJson(path) as Registration | undefined) ?? { home: path };
+
+export const LOST_RUN: Gap = { kind: 'lost-run', subject: '', count: 1 };
+
+export const listGaps = (folder: string): Gap[] =>
+  list(folder, GAP).map((path) => (readJson(path) as Gap | undefined) ?? LOST_RUN);
+
+/** Who besides the command has taken its installation as their own. */
+type Guest = 'up' | 'run';
+export const findGuestMark = (folder: string, guest: Guest): string =>
+  join(folder, `${guest}.guest`);
+export const hasGuest = (folder: string, guest: Guest): boolean =>
+  existsSync(findGuestMark(folder, guest));
+export const noteGuest = (folder: string, guest: Guest): void =>
+  write(folder, `${guest}.guest`, {});

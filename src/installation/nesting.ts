@@ -1,39 +1,28 @@
-// Which installation a run, a kit or `startKeyspan` gets inside a command that judges it
-// (docs/guides/nested-runs.md).
-import { isDeepStrictEqual } from 'node:util';
+// Gives a run, a kit or `startKeyspan` the installation that nesting-rule.ts chooses.
 import { readVariable } from '../core/system/environment.js';
-import { findHome, type Home } from '../core/system/home.js';
-import type { StartSettings } from '../protocol/keyspan/operator.js';
-import { FLAGS, PORT_FLAGS } from '../settings/flags.js';
+import {
+  findHome,
+  findOriginalHome,
+  locateReplacement,
+  readReplacement,
+} from '../core/system/home.js';
+import { noteGuest, type OuterCommand } from '../home/record-folder.js';
+import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { note } from '../terminal/output.js';
 import type { EphemeralOptions } from './ephemeral-installation.js';
-import { listOuterCommands } from '../home/record-folder.js';
 import { listUnmetFlags, type RunningInstallation } from './joining.js';
-import { callOperator, findStatus } from './operator-client.js';
+import { chooseInstallation, type InnerKind, type Situation } from './nesting-rule.js';
+import { findStatus } from './operator-client.js';
+import { describeOrigin } from './origin.js';
+import { examineOuter, inheritFlags, isMet, listWanted, type Outer } from './outer-settings.js';
 import {
   addProjectSettings,
   addVariables,
   findProjectFile,
   listGivenFlags,
 } from './project-settings.js';
-
-/** Names the home of the nearest surrounding run. */
-const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
-/** Names the keyspan.config.yaml that this run has applied. */
-const OUTER_PROJECT = 'KEYSPAN_OUTER_PROJECT';
-
-/** The flags that an existing home cannot follow. */
-const NEED_NEW_HOME = ['--region', '--account', '--fips', '--no-cluster', '--home'];
-
-/** The variables by which inner runs find the installation around them. */
-export const describeToInnerRuns = (home: Home): Record<string, string> => ({
-  [OUTER_HOME]: home.root,
-  [OUTER_PROJECT]: findProjectFile() ?? '',
-});
-
-/** `separate` is for all that starts empty, such as `startKeyspan` and an inner check. */
-export type InnerKind = 'run' | 'kit' | 'separate';
+import type { Surroundings } from './surroundings.js';
 
 export interface Nesting {
   /** with the project's settings, and with those that it inherits */
@@ -42,44 +31,97 @@ export interface Nesting {
   readonly joins?: RunningInstallation;
 }
 
+interface Inner {
+  readonly kind: InnerKind;
+  /** that of `--home` */
+  readonly home?: string | undefined;
+}
+
 /** @throws the errors of `addProjectSettings` */
 export async function planNesting(
   given: EphemeralOptions,
-  { kind, home }: { readonly kind: InnerKind; readonly home?: string | undefined },
+  surroundings: Surroundings,
+  { kind, home }: Inner,
 ): Promise<Nesting> {
-  const commands = listOuterCommands();
-  const withRole = commands.find(({ plan }) => plan.role);
-  const mayInherit = commands.length > 0 && (kind !== 'separate' || withRole);
-  const outer = mayInherit && (await findEphemeral(kind === 'kit' ? 'KEYSPAN_HOME' : OUTER_HOME));
-  if (!outer) return { options: await avoidOuterPorts(await addProjectSettings(given, home)) };
-  // the surrounding installation has those settings, or its own flags instead
-  const isSameProject = findProjectFile() === readVariable(OUTER_PROJECT);
+  const { commands, project } = surroundings;
+  const found = commands.length > 0 && (await findEphemeral(findOuterHome(kind, surroundings)));
+  if (!found) return { options: await avoidPorts(await addProjectSettings(given, home), commands) };
+  const outer = await examineOuter(found);
+  // the outer installation has that project's settings, or its own flags instead
+  const isSameProject = findProjectFile() === project;
   const own = isSameProject ? addVariables(given) : await addProjectSettings(given, home);
-  const started = await callOperator(outer.home, 'StartSettings');
-  const unmet = listUnmet(own, { ...outer, started }, home);
-  // `check --fips` reports the rules of FIPS mode, although its cluster is not in that mode
-  const hasFipsRules = commands.some(({ plan }) => plan.check === 'cloudhsm-fips');
-  const isMet = unmet.every((flag) => flag === '--fips' && hasFipsRules);
-  const hasOwnProject = !isSameProject && readVariable(OUTER_PROJECT) && own.projectSettings;
-  if ((!isMet || hasOwnProject) && kind === 'run' && !withRole) {
-    const whole = isSameProject ? await addProjectSettings(given, home) : own;
-    return { options: await avoidOuterPorts(whole) };
+  const owners = commands.filter((command) => command.home === outer.home.root);
+  const choice = chooseInstallation(describeSituation(own, outer, surroundings, { kind, home }));
+  if (choice === 'outer') {
+    for (const { plan } of owners) noteGuest(plan.folder, 'run');
+    return { options: own, joins: outer };
   }
-  const { settings = {}, clusters } = outer.status;
-  const canCopy = clusters.length === 0 && settings['s3Directory'] === undefined;
-  const hasFixedPort = PORT_FLAGS.some(({ name }) => settings[name]);
-  if (isMet && (kind === 'kit' || !canCopy || hasFixedPort)) return { options: own, joins: outer };
-  const isCopied = canCopy && !unmet.some((flag) => NEED_NEW_HOME.includes(flag));
-  const { seed, tokens: token } = withRole ?? commands.at(-1) ?? {};
-  const origin = { home: outer.home, isCopied, seed, token };
-  const options = await avoidOuterPorts(inheritSettings(own, { ...outer, started }));
-  return { options: { ...options, origin } };
+  if (choice === 'empty') {
+    const whole = isSameProject ? await addProjectSettings(given, home) : own;
+    return { options: await avoidPorts(whole, commands) };
+  }
+  const origin = describeOrigin(outer.home, commands, { isCopied: choice === 'copy' });
+  return { options: { ...(await avoidPorts(inheritSettings(own, outer), commands)), origin } };
+}
+
+/** A kit belongs to the installation of its variables, but never to one of `keyspan up`. */
+function findOuterHome(kind: InnerKind, { commands, home }: Surroundings): string | undefined {
+  if (kind !== 'kit') return home;
+  const named = readVariable('KEYSPAN_HOME');
+  return commands.find(({ plan }) => locateReplacement(plan.folder).root === named)?.home ?? named;
+}
+
+/** Tests must not kill the HSMs or move the clock of an installation that someone keeps. */
+export async function findEphemeral(root?: string): Promise<RunningInstallation | undefined> {
+  if (root === undefined) return undefined;
+  const home = findOriginalHome(root);
+  const status = await findStatus(home);
+  return status?.ephemeral ? { home, status } : undefined;
+}
+
+function describeSituation(
+  own: EphemeralOptions,
+  outer: Outer,
+  { commands, role, project }: Surroundings,
+  { kind, home }: Inner,
+): Situation {
+  const { settings = {}, clusters, tokens } = outer.status;
+  const { projectSettings, token = [] } = own;
+  const wanted = listWanted({ ...own, ephemeral: true }, projectSettings ?? {});
+  const unmet = wanted.filter((one) => !isMet(one, outer));
+  const others = [
+    ...(token.length > 0 && !tokens ? (['pkcs11Profile'] as const) : []),
+    ...(home !== undefined && findHome(home).root !== outer.home.root ? (['home'] as const) : []),
+    // an inner --softhsm replaces the outer --module
+    ...(own.softhsm && settings['module'] !== own.module ? (['module'] as const) : []),
+  ];
+  // `check --fips` has that option, although its cluster is not in FIPS mode
+  const hasFipsRules = commands.some(({ plan }) => plan.check === 'cloudhsm-fips');
+  const flags = listUnmetFlags(outer.status, own).filter(
+    (one) => one !== '--fips' || !hasFipsRules,
+  );
+  const hasOtherFile =
+    !!projectSettings && (!!project || unmet.some(({ name }) => name in projectSettings));
+  return {
+    kind,
+    unmet: [...unmet.map(({ name }) => name), ...others],
+    isOtherProject: flags.length + others.length > 0 || hasOtherFile,
+    hasRole: role !== undefined,
+    isMovable: clusters.length === 0 && settings['s3Directory'] === undefined,
+    hasFixedPort: PORT_FLAGS.some(({ name }) => settings[name]),
+    isReplaced: commands.some(
+      ({ plan }) => readReplacement(plan.folder)?.replaces === outer.home.root,
+    ),
+  };
 }
 
 /** A port from a variable or from the project's file may also be that of an outer command. */
-async function avoidOuterPorts(options: EphemeralOptions): Promise<EphemeralOptions> {
+export async function avoidPorts<T extends DaemonOptions>(
+  options: T,
+  commands: readonly OuterCommand[],
+): Promise<T> {
   const fixed = PORT_FLAGS.filter(({ option }) => options[option]);
-  const homes = fixed.length > 0 ? listOuterCommands().map(({ home }) => findHome(home)) : [];
+  const homes = fixed.length > 0 ? commands.map(({ home }) => findOriginalHome(home)) : [];
   const statuses = await Promise.all(homes.map((home) => findStatus(home)));
   const taken = statuses.flatMap((status) => (status ? Object.values(findPorts(status)) : []));
   const moved = fixed.filter(({ option }) => taken.includes(Number(options[option])));
@@ -88,39 +130,11 @@ async function avoidOuterPorts(options: EphemeralOptions): Promise<EphemeralOpti
   return { ...options, ...Object.fromEntries(moved.map(({ option }) => [option, 0])) };
 }
 
-/** Tests must not kill the HSMs or move the clock of an installation that someone keeps. */
-export async function findEphemeral(variable: string): Promise<RunningInstallation | undefined> {
-  const root = readVariable(variable);
-  if (root === undefined) return undefined;
-  const home = findHome(root);
-  const status = await findStatus(home);
-  return status?.ephemeral ? { home, status } : undefined;
-}
-
-type Outer = RunningInstallation & { readonly started: StartSettings };
-
-function listUnmet(own: EphemeralOptions, outer: Outer, home: string | undefined): string[] {
-  const { projectSettings = {}, token = [] } = own;
-  const applied = { ...outer.status.settings, ...outer.started.file };
-  const isApplied = (name: string): boolean =>
-    isDeepStrictEqual(JSON.parse(JSON.stringify(projectSettings[name])), applied[name]);
-  return [
-    ...listUnmetFlags(outer.status, own),
-    ...(token.length > 0 && !outer.status.tokens ? ['--token'] : []),
-    ...(home !== undefined && findHome(home).root !== outer.home.root ? ['--home'] : []),
-    ...Object.keys(projectSettings).filter((name) => !isApplied(name)),
-  ];
-}
-
-function inheritSettings(own: EphemeralOptions, { status, started }: Outer): EphemeralOptions {
-  const hasOwnLibrary = own.softhsm !== undefined || own.module !== undefined;
+function inheritSettings(own: EphemeralOptions, outer: Outer): EphemeralOptions {
   const given = new Set(listGivenFlags(own).map(({ name }) => name));
-  const values: Record<string, unknown> = { ...started.flags };
-  for (const { name } of PORT_FLAGS) if (status.settings?.[name] !== undefined) values[name] = 0;
-  if (status.tokens) values['pkcs11Profile'] = 'softhsm';
-  for (const name of ['seed', ...(hasOwnLibrary ? ['softhsm', 'module'] : [])]) delete values[name];
+  const values = inheritFlags(own, outer);
   const inherited = FLAGS.filter(({ name }) => name in values && !given.has(name));
-  const file = { ...started.file, ...own.projectSettings };
+  const file = { ...outer.started.file, ...own.projectSettings };
   return {
     ...own,
     ...Object.fromEntries(inherited.map(({ name, option }) => [option, values[name]])),

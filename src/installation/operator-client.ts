@@ -1,10 +1,10 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
-import { pause } from '../core/deadline.js';
+import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { describeTimeout } from '../core/limits/timeouts.js';
-import type { Home } from '../core/system/home.js';
+import { listOuterFolders, locateReplacement, type Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { findRunning, isSuspended } from '../core/system/process-identity.js';
@@ -16,7 +16,12 @@ import type {
 } from '../protocol/keyspan/operator.js';
 import type { JsonParams } from '../protocol/action.js';
 import type { Exact, Json } from '../protocol/schema.js';
-import { listOuterCommands, register, type OuterCommand } from '../home/record-folder.js';
+import {
+  listOuterCommands,
+  register,
+  reportUnreadableFolders,
+  type OuterCommand,
+} from '../home/record-folder.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -69,8 +74,25 @@ export async function callOperator(
   params: unknown = {},
   timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<unknown> {
+  await awaitReplacement(home);
   await recordForOuterCommands(home);
   return await send(home, action, params, timeoutMs);
+}
+
+const POLL_MS = 50;
+
+/**
+ * A script that runs `keyspan up &` inside a check may take the check's installation for its own,
+ * and stop waiting too early.
+ */
+async function awaitReplacement({ root }: Home): Promise<void> {
+  const paths = listOuterFolders()
+    .map(locateReplacement)
+    .find((one) => one.root === root);
+  if (!paths) return;
+  const deadline = deadlineIn(LIMITS.work_answer_timeout_ms);
+  while ((findRunning(paths.starter)?.pid ?? process.pid) !== process.pid && !hasPassed(deadline))
+    await pause(POLL_MS);
 }
 
 /** by the root of each home that this process has used */
@@ -85,7 +107,10 @@ async function recordForOuterCommands(home: Home): Promise<void> {
     send(home, 'RecordStart', plan, LIMITS.operator_timeout_ms).catch((error: unknown) => {
       if (!isDaemonGone(error)) register(plan.folder, { home: home.root });
     });
-  await recorded.getOrCreate(home.root, () => Promise.all(listOuterCommands().map(start)));
+  await recorded.getOrCreate(home.root, () => {
+    if (existsSync(home.operatorSocket)) reportUnreadableFolders();
+    return Promise.all(listOuterCommands().map(start));
+  });
 }
 
 async function send(

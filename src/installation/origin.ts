@@ -1,6 +1,6 @@
 // What an inner installation takes over from the one around it.
 import type { Home } from '../core/system/home.js';
-import { listOuterCommands } from '../home/record-folder.js';
+import type { OuterCommand } from '../home/record-folder.js';
 import { addSeedAndTokens, type RunningInstallation } from './joining.js';
 import { callLongRunning, callOperator } from './operator-client.js';
 
@@ -10,6 +10,18 @@ export interface Origin {
   readonly isCopied: boolean;
   readonly seed: string | undefined;
   readonly token: readonly string[] | undefined;
+  /** the id of the record whose role applies */
+  readonly roleRecord: string | undefined;
+}
+
+export function describeOrigin(
+  home: Home,
+  commands: readonly OuterCommand[],
+  { isCopied }: Pick<Origin, 'isCopied'>,
+): Origin {
+  const withRole = commands.find(({ plan }) => plan.role);
+  const { seed, tokens: token } = withRole ?? commands.at(-1) ?? {};
+  return { home, isCopied, seed, token, roleRecord: withRole?.plan.id };
 }
 
 /** Fills a new home, whose daemon has not started yet. */
@@ -19,17 +31,15 @@ export async function copyOrigin({ home }: Origin, { root }: Home): Promise<void
 
 /** @param hsms how many the inner installation has asked for */
 export async function inheritFromOrigin(
-  { isCopied, seed, token = [] }: Origin,
+  { isCopied, seed, token = [], roleRecord }: Origin,
   inner: RunningInstallation,
-  hsms: number | undefined,
+  hsms?: number,
 ): Promise<void> {
   try {
     // a copy has its tokens, but only their seed tells the daemon their PINs
     if (!isCopied || inner.status.tokens) await addSeedAndTokens(inner, { seed, token });
     if (isCopied && hsms !== undefined) await resize(inner, hsms);
-    for (const { plan } of listOuterCommands()) {
-      if (plan.role) await callOperator(inner.home, 'RoleStart', { id: plan.id });
-    }
+    if (roleRecord !== undefined) await callOperator(inner.home, 'RoleStart', { id: roleRecord });
   } catch (error) {
     const context =
       "The surrounding keyspan command's seed or role does not fit this installation.";
@@ -38,7 +48,7 @@ export async function inheritFromOrigin(
   }
 }
 
-async function resize({ home, status }: RunningInstallation, wanted: number): Promise<void> {
+export async function resize({ home, status }: RunningInstallation, wanted: number): Promise<void> {
   const hsms = (status.cluster?.hsms ?? []).toSorted((a, b) => (a.az < b.az ? -1 : 1));
   for (const { id } of hsms.slice(wanted)) await callLongRunning(home, 'HsmRemove', { id });
   for (let count = hsms.length; count > 0 && count < wanted; count += 1) {

@@ -16,6 +16,8 @@ const FATAL: readonly Gap['kind'][] = [
   'lost-calls',
   'missed-failures',
   'unreached-installation',
+  'lost-run',
+  'ignored-option',
   'unlisted-callers',
 ];
 export const isFatal = ({ kind }: Gap): boolean => FATAL.includes(kind);
@@ -28,6 +30,21 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       return `${UNANSWERED}.`;
     case 'unreached-installation':
       return line`Keyspan could not reach the installation in ${subject} to judge its calls.`;
+    case 'lost-run':
+      return (
+        'An inner installation left no record, because it has ' +
+        'another user or the disk is full.'
+      );
+    case 'ignored-option':
+      return (
+        line`The script's keyspan up has ${subject}, which did not apply to all its requests. ` +
+        'Give the same to the surrounding command.'
+      );
+    case 'shared-installation':
+      return (
+        `${times} runs of kits shared keys that each has to itself ` +
+        'otherwise. Give them --separate.'
+      );
     case 'bypassed-role':
       return line`${caller} bypassed the role with ${subject} (${count(times, 'request')}).`;
     case 'unserved-request':
@@ -46,6 +63,8 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       return 'What happened before Keyspan was restarted. To keep that, start it with --reports.';
     case 'unlisted-denials':
       return `${count(times, 'more denied request')}, for which the list had no room.`;
+    case 'unlisted-notes':
+      return `${count(times, 'more note')} on uncertain rules, for which the list had no room.`;
     case 'unlisted-callers':
       return 'There were more roles and users than a record tells apart, so omit --as.';
     case 'unscaled-wait':

@@ -32,7 +32,7 @@ export interface RecordedRole {
   readonly served?: readonly string[] | undefined;
 }
 
-/** A request that is still running after this many others is forgotten. */
+/** A request that is still running after this many others counts as having succeeded. */
 const PENDING_MAX = 10_000;
 const NO_ROLE: RecordedRole = { arn: '', own: [], added: undefined };
 
@@ -132,7 +132,8 @@ export class PermissionLog implements PermissionObserver {
     const uses = this.#pending.get(link);
     if (uses) uses.push(use);
     else this.#pending.set(link, [use]);
-    if (this.#pending.size > PENDING_MAX) this.#pending.delete(this.#pending.keys().next().value);
+    if (this.#pending.size > PENDING_MAX)
+      this.#keep(this.#takePending(this.#pending.keys().next().value), { hasSucceeded: true });
   }
 
   #takePending(link: unknown): Use[] {

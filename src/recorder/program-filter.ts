@@ -1,5 +1,6 @@
 import { LIMITS } from '../core/limits.js';
 import type { ProgramSelection } from '../protocol/keyspan/record.js';
+import { findPlace } from './caller-counts.js';
 
 /** `--program`, which limits a record to the programs under test. */
 export class ProgramFilter {
@@ -24,7 +25,7 @@ export class ProgramFilter {
     // servers give their workers titles such as "nginx: worker process"
     const match = this.#wanted.find((one) => name === one || name.startsWith(`${one}:`));
     if (match !== undefined) this.#silent.delete(match);
-    else if (this.#ignored.size < LIMITS.p11_check_names_max) this.#ignored.add(name);
+    else this.#ignored.add(findPlace(this.#ignored, name, LIMITS.p11_check_names_max));
     return match !== undefined;
   }
 }

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { hasEnded, identify, ownIdentity } from '../core/system/process-identity.js';
-import { listOuterCommands, register } from '../home/record-folder.js';
+import { listOuterCommands, register, reportUnreadableFolders } from '../home/record-folder.js';
 import type { OperatorHandlers } from '../operator/server.js';
 import type { RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { OwnRecording, type OwnRecordingParts } from './own-recording.js';
@@ -47,6 +47,7 @@ export class Recorder implements AsyncDisposable {
    */
   async begin(): Promise<void> {
     await this.#own.restart();
+    reportUnreadableFolders();
     for (const { plan } of listOuterCommands()) await this.#start(plan, { isInner: true });
   }
 
@@ -70,11 +71,7 @@ export class Recorder implements AsyncDisposable {
     const owner = plan.owner === undefined ? undefined : identify(plan.owner);
     // an owner in another container cannot be seen from here
     const isAbandoned = (): boolean => !!owner?.startedAt && hasEnded(owner);
-    // a drill must not disturb an installation that someone else may be using
-    const recording = Recording.start(plan, {
-      ...this.#parts,
-      ...(!isInner && !ephemeral && { injection: undefined }),
-    });
+    const recording = Recording.start(plan, { ...this.#parts, isShared: !isInner && !ephemeral });
     this.#started.set(plan.id, { recording, save, isAbandoned });
     return recording;
   }

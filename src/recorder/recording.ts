@@ -30,6 +30,8 @@ export interface RecordingParts {
   readonly tests: RunningTests;
   readonly tracer: Tracer;
   readonly isFips: () => boolean;
+  /** whether someone else may be using the installation, so that no drill or role may disturb it */
+  readonly isShared?: boolean;
   /** absent if a drill cannot inject its failures here */
   readonly injection: { readonly faults: CallFaults; readonly hsms: HsmTrouble } | undefined;
 }
@@ -94,6 +96,8 @@ export class Recording {
   async startRole(roles: Roles | undefined): Promise<string> {
     const { role: request } = this.#plan;
     if (!roles || !request) throw new KeyspanError('KeyspanRefused', 'The record has no role.');
+    if (this.#parts.isShared)
+      throw new KeyspanError('KeyspanRefused', 'This needs a temporary installation.');
     const run = (this.#role ??= await roles.start(request));
     this.#stops.push(() => roles.end(run));
     return run.arn;
@@ -144,9 +148,9 @@ export class Recording {
   }
 
   #startDrill(code: OptionalCode): DrillRun | undefined {
-    const { events, injection } = this.#parts;
+    const { events, injection, isShared } = this.#parts;
     const { drill: request, folder } = this.#plan;
-    if (!request || !injection || injection.faults.drill) return undefined;
+    if (!request || isShared || !injection || injection.faults.drill) return undefined;
     const { faults, hsms } = injection;
     // all installations of a run wait for the same call, and the first one to get it fails it
     const claim = (): boolean =>
@@ -172,10 +176,12 @@ export class Recording {
     const isUnreached = this.#plan.drill !== undefined && !this.#drill && (hasCalls || hasRequests);
     const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
     const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
+    const notes = this.#requests.omittedNotes + (this.#check?.omittedNotes ?? 0);
     return [
       { kind: 'lost-calls', subject: '', count: lost + (this.#drill?.lostCalls ?? 0) },
       { kind: 'missed-failures', subject: '', count: missed },
       { kind: 'unreached-installation', subject: config.home.root, count: Number(isUnreached) },
+      { kind: 'unlisted-notes', subject: '', count: notes },
       ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
       ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, config.timeScale) : []),

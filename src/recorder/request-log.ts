@@ -92,6 +92,10 @@ export class RequestLog implements CallWatcher {
     return Object.fromEntries([...this.#callersOfFindings].map(([key, all]) => [key, [...all]]));
   }
 
+  get omittedNotes(): number {
+    return this.#findings.omittedNotes;
+  }
+
   get denials(): Denial[] {
     return [...this.#denials.values()];
   }

@@ -73,9 +73,6 @@ export class Roles {
 
   /** @throws KeyspanError KeyspanRefused, or KeyspanUsage if there is no such role or user */
   async start(params: RoleRequest): Promise<RoleRun> {
-    if (!this.#parts.isEphemeral) {
-      throw new KeyspanError('KeyspanRefused', 'This needs a temporary installation.');
-    }
     const { principal, id } = this.#find(params.principal ?? (await this.#createLearner()));
     if (principal.type === 'Account') {
       throw new KeyspanError('KeyspanUsage', '--as needs a role or a user, and not a root.');

@@ -11,6 +11,9 @@ import * as types from './setting-types.js';
 const accountOfKeys = (value: unknown): string =>
   typeof value === 'string' && isFreeAccount(value) ? value : accountId(value);
 
+/** The port of `up`, unless another installation is already using it. */
+export const DEFAULT_AWS_PORT = 4_599;
+
 /** One row of the table below. Its name is the key in `keyspan.yaml`. */
 export interface Setting {
   readonly type: types.SettingType;

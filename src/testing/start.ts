@@ -5,7 +5,9 @@ import {
   listUnmetFlags,
   type RunningInstallation,
 } from '../installation/joining.js';
-import { planNesting, type InnerKind } from '../installation/nesting.js';
+import type { InnerKind } from '../installation/nesting-rule.js';
+import { planNesting } from '../installation/nesting.js';
+import { readSurroundings, type Surroundings } from '../installation/surroundings.js';
 import { note } from '../terminal/output.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {
@@ -40,12 +42,16 @@ export interface KeyspanOptions extends Omit<
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>
-  startNested(options, 'separate');
+  startNested(options, 'separate', readSurroundings());
 
 /** @internal */
-export async function startNested(options: KeyspanOptions, kind: InnerKind): Promise<Keyspan> {
+export async function startNested(
+  options: KeyspanOptions,
+  kind: InnerKind,
+  surroundings: Surroundings,
+): Promise<Keyspan> {
   const { seed: ownSeed, clock, ...given } = options;
-  const nesting = await planNesting(given, { kind });
+  const nesting = await planNesting(given, surroundings, { kind });
   if (nesting.joins) {
     const joined = new JoinedInstallation(nesting.joins);
     await joined.start(nesting.options);

@@ -114,3 +114,31 @@ test('only the surrounding command explains a failure', async () => {
   const { stderr } = await surround('check', `${KEYSPAN} run -- false`);
   expect(stderr.match(/The command failed/g)).toHaveLength(1);
 });
+
+const runKit = (test: string, options = ''): string =>
+  `echo '${test}' > $TMPDIR/kit; node ` +
+  `${packageFile('test/support/verdicts/starter.mjs')} $TMPDIR/kit kit ${options}`;
+const FIND_KEYSPAN =
+  `ln -s ${packageFile('dist/cli/keyspan.cjs')} ` + '$TMPDIR/keyspan; PATH=$TMPDIR:$PATH';
+
+test('a kit gets FIPS mode and the settings of its variables', async () => {
+  const wants = (filter: string): string => `keyspan status --json | jq -e ${filter}`;
+  const script = `set -e; ${FIND_KEYSPAN}; keyspan call ListKeys
+    ${runKit(wants('.cluster.fips'), '--fips')}
+    export KEYSPAN_GRANT_DELAY_MS=5; ${runKit(wants('.settings.grantDelayMs==5'))}`;
+  const { code, stderr } = await surround('check', script, '--fips');
+  expect(code, stderr).toBe(0);
+});
+
+test.each([1, 2])('only a second run of a kit is mentioned: %i', async (runs) => {
+  const script = [FIND_KEYSPAN, ...Array(runs).fill(runKit('keyspan call ListKeys'))].join('\n');
+  const { code, stderr } = await surround('check', script);
+  expect([code, stderr.includes('2 runs of kits shared')], stderr).toEqual([0, runs === 2]);
+});
+
+test('a check fails if an inner run cannot use its folder', async () => {
+  const script = `${KEYSPAN} call ListKeys; cd $KEYSPAN_OUTER_RECORDS; mv command.json hidden
+    ${KEYSPAN} run --hsms 1 -- true`;
+  const { code, stderr } = await surround('check', script);
+  expect([code, stderr]).toEqual([1, expect.stringContaining('left no record')]);
+});

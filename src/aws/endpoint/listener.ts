@@ -32,8 +32,9 @@ export class Listener implements AsyncDisposable {
    * connections that have sent nothing yet, and TLS connections; the HTTP server cannot close these
    */
   readonly #others = new Set<Socket>();
-  /** the server that listens on the additional address */
-  #second: Server | undefined;
+  /** those that listen, by their ports */
+  readonly #servers = new Map<number, readonly Server[]>();
+  #address = LOCAL;
   #tls: Promise<TlsServer> | undefined;
 
   constructor(options: ListenerOptions) {
@@ -55,21 +56,41 @@ export class Listener implements AsyncDisposable {
     readonly port: number;
     readonly address?: string | undefined;
   }): Promise<number> {
-    const { server } = this.#options;
-    const { port, address = LOCAL } = at;
-    const first = isWildcardAddress(address) ? address : LOCAL;
-    await listenOn(server, { port, host: first });
-    const { port: used } = server.address() as AddressInfo;
-    if (address === first) return used;
-    const second = createServer({ noDelay: true }, (socket) => this.#accept(socket));
-    second.maxConnections = server.maxConnections;
+    this.#address = at.address ?? LOCAL;
+    return await this.#open(this.#options.server, at.port);
+  }
+
+  /**
+   * Listens on these ports from now on, and on no others.
+   * @throws KeyspanError KeyspanConfig if one is unavailable
+   */
+  async move(ports: readonly number[]): Promise<void> {
+    for (const [port, servers] of this.#servers) {
+      if (ports.includes(port)) continue;
+      for (const server of servers) server.close();
+      this.#servers.delete(port);
+    }
+    for (const port of ports) if (!this.#servers.has(port)) await this.#open(this.#create(), port);
+  }
+
+  #create(): Server {
+    const server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
+    return Object.assign(server, { maxConnections: this.#options.server.maxConnections });
+  }
+
+  async #open(first: Server, port: number): Promise<number> {
+    const address = this.#address;
+    const host = isWildcardAddress(address) ? address : LOCAL;
+    await listenOn(first, { port, host });
+    const { port: used } = first.address() as AddressInfo;
+    const second = address === host ? undefined : this.#create();
     try {
-      await listenOn(second, { port: used, host: address });
+      if (second) await listenOn(second, { port: used, host: address });
     } catch (error) {
-      await closed(server);
+      await closed(first);
       throw error;
     }
-    this.#second = second;
+    this.#servers.set(used, second ? [first, second] : [first]);
     return used;
   }
 
@@ -79,11 +100,14 @@ export class Listener implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const second = this.#second && closed(this.#second);
+    const { server } = this.#options;
+    const added = [...this.#servers.values()]
+      .flat()
+      .filter((one) => one !== server)
+      .map(closed);
     const end = (): void => this.#others.forEach((socket) => socket.destroy());
     setTimeout(end, LIMITS.close_grace_ms).unref();
-    await closeHttp(this.#options.server);
-    await second;
+    await Promise.all([closeHttp(server), ...added]);
   }
 
   /** Waits for the first byte of a connection, which reveals its protocol. */

@@ -72,6 +72,11 @@ export class AwsServer implements AsyncDisposable {
     return `http://127.0.0.1:${await this.#listener.listen({ port, address })}`;
   }
 
+  /** See `Listener.move`. */
+  async move(ports: readonly number[]): Promise<void> {
+    await this.#listener.move(ports);
+  }
+
   /** Serves a stream that another daemon forwards. It describes the client as a socket would. */
   accept(stream: Duplex & Pick<Socket, 'remoteAddress'>): void {
     this.#listener.adopt(stream as Socket);

@@ -51,7 +51,10 @@ export function define(program: Command): void {
 async function down(options: DownOptions): Promise<number> {
   const home = findHome(options.home);
   // a script that starts and stops the default home has got the outer command's instead
-  if (listOuterCommands().some((command) => command.home === home.root)) {
+  const outer = listOuterCommands().find((command) => command.home === home.root);
+  if (outer) {
+    const { leaveOuter } = await import('../../installation/nested-up.js');
+    await leaveOuter(outer, { isDeleted: options.delete });
     note('The surrounding keyspan command will stop this installation.');
     if (options.json) printJson({ state: 'STOPPED' });
     return EXIT.ok;

@@ -20,6 +20,8 @@ import {
   type StartOptions,
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
+import type { NestedUp } from '../../installation/nested-up.js';
+import { listOuterCommands } from '../../home/record-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand, shellWord } from '../../installation/own-command.js';
 import { checkRequirements } from '../../installation/requirements.js';
@@ -77,7 +79,8 @@ export async function up(flags: UpOptions): Promise<number> {
   const tokens = parseTokens(given);
   const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);
-  const options = { ...given, ...profile, ...(seed && { seed: seed.path }) };
+  const own = { ...given, ...profile, ...(seed && { seed: seed.path }) };
+  const { options, afterStart } = await followSurroundings(own);
   const timeoutMs = startTimeoutMs(options);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
@@ -95,10 +98,20 @@ export async function up(flags: UpOptions): Promise<number> {
     if (options.ephemeral) await checkEphemeral(home);
     await checkRequirements(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
-    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens });
+    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens, afterStart });
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
+}
+
+/** Inside a check, the default home is that of the check. */
+async function followSurroundings(options: UpOptions): Promise<NestedUp<UpOptions>> {
+  const commands = listOuterCommands();
+  if (commands.length === 0) return { options };
+  const { planUp } = await import('../../installation/nested-up.js');
+  const { hasTokens } = await import('../../testing/seed-content.js');
+  const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
+  return await planUp({ ...profile, ...options }, commands);
 }
 
 /** The daemon reads the variables itself, but these two also concern one that is running. */
@@ -163,7 +176,7 @@ async function awaitRunning(
   return status;
 }
 
-interface Attempt {
+interface Attempt extends Pick<NestedUp<UpOptions>, 'afterStart'> {
   readonly timeoutMs: number;
   readonly mayWait: boolean;
   readonly seed: DaemonFile | undefined;
@@ -174,7 +187,7 @@ interface Attempt {
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait, seed, tokens }: Attempt,
+  { timeoutMs, mayWait, seed, tokens, afterStart }: Attempt,
 ): Promise<number | undefined> {
   const detached = options.detach ?? false;
   const { child, ready } = startDaemon(home, options, { detached });
@@ -187,10 +200,11 @@ async function start(
   if (!detached) ignoreOutputErrors();
   try {
     const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
-    // in the foreground, this function returns only when the daemon stops
-    seed?.[Symbol.dispose]();
     // the daemon has recorded where its sockets are
     const started = findHome(options.home);
+    await afterStart?.(started, status);
+    // in the foreground, this function returns only when the daemon stops
+    seed?.[Symbol.dispose]();
     if (status.settings?.['cloudhsm'] === true) await installClient(started);
     const whole = await addTokens(tokens, started, status);
     if (options.stages) await options.stages.whenReady(whole);

@@ -3,6 +3,7 @@ import { listInheritedDescriptors } from '../../core/system/inherited-descriptor
 import type { ExitStatus } from '../../installation/child.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import { readSurroundings } from '../../installation/surroundings.js';
 import { exitAs } from '../../verdicts/runner/exit-status.js';
 import type { RunPlan, Words } from '../../verdicts/runner/plan.js';
 import { FLAGS } from '../../settings/flags.js';
@@ -26,7 +27,8 @@ export function toRunPlan(
 ): RunPlan {
   const { perService, except, with: extras, ...settings } = others;
   const routing = { perService, except, with: extras };
-  return { ...own, home, as, includeTestKey, keepLogs, keepAws, settings, routing, descriptors };
+  const found = { descriptors, surroundings: readSurroundings() };
+  return { ...own, ...found, home, as, includeTestKey, keepLogs, keepAws, settings, routing };
 }
 
 /** Leaves out the options before the command's name, which select the caller's installation. */

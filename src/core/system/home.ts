@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { tryOr } from '../fallback.js';
 import { readVariable } from './environment.js';
 import { KeyspanError } from '../errors.js';
@@ -66,7 +66,40 @@ export interface Home {
  * directory
  */
 export function findHome(option?: string): Home {
-  const home = newHome(option);
+  const root = resolveRoot(option);
+  const folder = listOuterFolders().find((one) => readReplacement(one)?.replaces === root);
+  return findOriginalHome(folder === undefined ? root : locateReplacement(folder).root);
+}
+
+/** Lists the folders of the commands that judge this process (src/verdicts/DESIGN.md). */
+export const OUTER_RECORDS = 'KEYSPAN_OUTER_RECORDS';
+export const listOuterFolders = (): string[] => readVariable(OUTER_RECORDS)?.split(delimiter) ?? [];
+
+/** The home that a script's `keyspan up` gets in place of that of the command around it. */
+export const locateReplacement = (folder: string): Record<'root' | 'file' | 'starter', string> => ({
+  root: join(folder, 'up'),
+  // names the process of an `up` that has not finished
+  starter: join(folder, 'starter.json'),
+  file: join(folder, 'replacement.json'),
+});
+
+/** The content of its `file`. */
+export interface Replacement {
+  /** the root of the command's home */
+  readonly replaces: string;
+  /** those of `up` that the command's installation lacks, in words */
+  readonly options: string;
+}
+
+export const readReplacement = (folder: string): Replacement | undefined =>
+  tryOr(
+    () => JSON.parse(readFileSync(locateReplacement(folder).file, 'utf8')) as Replacement,
+    undefined,
+  );
+
+/** Like `findHome`, but ignores a replacement. */
+export function findOriginalHome(root: string): Home {
+  const home = newHome(root);
   const runtime = recordedRuntime(home.daemonRecord);
   return runtime === undefined ? home : layOut(home.root, runtime);
 }

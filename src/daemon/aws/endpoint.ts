@@ -6,6 +6,7 @@ import { resolveAddress } from '../../core/system/resolve-address.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
 import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
+import { DEFAULT_AWS_PORT } from '../../settings/settings.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
@@ -15,9 +16,6 @@ import { offerModules } from '../pkcs11/module-downloads.js';
 import { newServerIdentity } from '../server-certificates.js';
 import { followHooks } from '../../recorder/hooks.js';
 import { createAwsServices, type AwsOptions } from './services.js';
-
-/** The default port. Another installation may already be using it. */
-const DEFAULT_PORT = 4_599;
 
 /**
  * Opens the installation's AWS endpoint, with all its services.
@@ -117,7 +115,7 @@ async function listenOnAnyPort(
   log: Logger,
 ): Promise<string> {
   const kept = await store.get(KEYSPACE.awsPort);
-  const port = kept ? decodeValue(kept.value, portSchema).port : DEFAULT_PORT;
+  const port = kept ? decodeValue(kept.value, portSchema).port : DEFAULT_AWS_PORT;
   try {
     return await listenOn(port);
   } catch (error) {

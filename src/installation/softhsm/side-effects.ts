@@ -1,7 +1,6 @@
 // What a suite for SoftHSM2 may not expect of `keyspan run --softhsm`.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { listOuterCommands } from '../../home/record-folder.js';
 import { formatSocketAddress } from '../../native-files/client-module.js';
 
 const listAwsVariables = (...environments: NodeJS.ProcessEnv[]): string[] =>
@@ -57,8 +56,6 @@ export function keepOwnToken(
 
 /** @returns undefined if the command gets all the AWS variables that the job has set */
 export function warnOfAwsVariables(env: NodeJS.ProcessEnv): string | undefined {
-  // they are those of a surrounding command
-  if (listOuterCommands().length > 0) return undefined;
   const isReplaced = (name: string): boolean =>
     !!process.env[name] && process.env[name] !== env[name];
   const names = listAwsVariables(process.env).filter(isReplaced).sort();

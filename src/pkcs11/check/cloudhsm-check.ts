@@ -58,6 +58,10 @@ export class CloudHsmCheck {
     };
   }
 
+  get omittedNotes(): number {
+    return this.#findings.omittedNotes;
+  }
+
   /** grows whenever the report gains more than a count */
   get size(): number {
     return this.#findings.size + this.#programs.size;

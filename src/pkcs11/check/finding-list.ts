@@ -6,6 +6,7 @@ export class FindingList<F extends AnyFinding> {
   readonly #findings = new Map<string, F>();
   readonly #notes = new Map<string, F>();
   #omitted = 0;
+  omittedNotes = 0;
 
   get content(): { findings: F[]; notes: F[]; omitted: number } {
     const [findings, notes] = [[...this.#findings.values()], [...this.#notes.values()]];
@@ -14,7 +15,12 @@ export class FindingList<F extends AnyFinding> {
 
   /** grows with each new finding, and with the first one that is omitted */
   get size(): number {
-    return this.#findings.size + this.#notes.size + Math.min(this.#omitted, 1);
+    return (
+      this.#findings.size +
+      this.#notes.size +
+      Math.sign(this.#omitted) +
+      Math.sign(this.omittedNotes)
+    );
   }
 
   /** @param describe called only the first time */
@@ -24,12 +30,13 @@ export class FindingList<F extends AnyFinding> {
     const known = list.get(subject);
     if (known) list.set(subject, { ...known, count: known.count + 1 });
     else if (list.size < LIMITS.p11_check_findings_max) list.set(subject, describe());
-    else if (!isNote) this.#omitted += 1;
+    else if (isNote) this.omittedNotes += 1;
+    else this.#omitted += 1;
   }
 
   clear(): void {
     this.#findings.clear();
     this.#notes.clear();
-    this.#omitted = 0;
+    this.#omitted = this.omittedNotes = 0;
   }
 }

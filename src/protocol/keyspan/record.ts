@@ -31,6 +31,8 @@ export const recordPlan = object({
 export type RecordPlan = Infer<typeof recordPlan>;
 
 export const RECORD_ACTIONS = {
+  /** the AWS endpoint's ports from now on, for a `keyspan up` inside a command with a record */
+  AwsListen: action(object({ ports: list(int({ min: 1, max: 65_535 }), { max: 2 }) }), returns()),
   /** does nothing if a record with this id has been started */
   RecordStart: action(
     recordPlan,
@@ -109,6 +111,9 @@ export interface Gap {
     | 'lost-calls'
     | 'missed-failures'
     | 'unreached-installation'
+    | 'lost-run'
+    | 'ignored-option'
+    | 'shared-installation'
     | 'bypassed-role'
     | 'unserved-request'
     | 'changed-role'
@@ -117,10 +122,11 @@ export interface Gap {
     | 'other-machine'
     | 'earlier-start'
     | 'unlisted-denials'
+    | 'unlisted-notes'
     | 'unlisted-callers'
     | 'unscaled-wait'
     | 'unreviewed-cluster';
-  /** a home, an action, a service, a library or a machine; empty for calls */
+  /** a home, an action, a service, a library, options or a machine; empty for calls */
   readonly subject: string;
   /** who has bypassed the role */
   readonly caller?: string | undefined;

@@ -1,13 +1,16 @@
 // Which installation a kit gets: a surrounding one, that of its run, or one of its own.
+import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
+import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
-import { listOuterCommands } from '../../home/record-folder.js';
+import { noteGap } from '../../home/record-folder.js';
 import { addSeedAndTokens } from '../../installation/joining.js';
 import { findEphemeral, planNesting } from '../../installation/nesting.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import { readSurroundings, type Surroundings } from '../../installation/surroundings.js';
 import { Keyspan } from '../keyspan.js';
 import { hasTokens } from '../seed-content.js';
 import { joinKeyspan, startNested } from '../start.js';
@@ -31,28 +34,35 @@ export interface KitInstallation {
 export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
   const { share, separate, perService: _, except: _except, with: _with, ...rest } = given;
   const options = { ...rest, ...(rest.seed !== undefined && { seed: resolve(rest.seed) }) };
-  const joined = separate ? undefined : await join(options);
+  const surroundings = readSurroundings();
+  const run = JSON.stringify([share ?? randomUUID(), options, findProjectFile()]);
+  const joined = separate ? undefined : await join(options, surroundings);
   if (joined) {
+    const gap = { kind: 'shared-installation', subject: joined.home, count: 1 } as const;
+    noteGap(surroundings.commands, gap, joined.home + run);
     // the surrounding command has read files of its own, but each start rewrites this record
     const files = [findHome(joined.home).daemonRecord, ...(await listNamedFiles(options))];
     return { keyspan: joined, isJoined: true, files };
   }
   const files = await listInputFiles(options);
-  const start = (): Promise<Keyspan> => startNested(options, separate ? 'separate' : 'kit');
+  const start = (): Promise<Keyspan> =>
+    startNested(options, separate ? 'separate' : 'kit', surroundings);
   if (separate || share === undefined) return { keyspan: await start(), isJoined: false, files };
-  const run = JSON.stringify([share, options, findProjectFile()]);
   const keyspan = await shareInstallation(run, start, startTimeoutMs(options));
   return { keyspan, isJoined: false, files };
 }
 
 /** @returns undefined if there is no surrounding installation, or if the kit needs its own */
-async function join(options: EphemeralOptions): Promise<Keyspan | undefined> {
-  if (listOuterCommands().length === 0) {
-    const outer = await findEphemeral('KEYSPAN_HOME');
+async function join(
+  options: EphemeralOptions,
+  surroundings: Surroundings,
+): Promise<Keyspan | undefined> {
+  if (surroundings.commands.length === 0) {
+    const outer = await findEphemeral(readVariable('KEYSPAN_HOME'));
     return outer && (await joinKeyspan(outer, options));
   }
   const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
-  const nesting = await planNesting({ ...profile, ...options }, { kind: 'kit' });
+  const nesting = await planNesting({ ...profile, ...options }, surroundings, { kind: 'kit' });
   if (!nesting.joins) return undefined;
   await addSeedAndTokens(nesting.joins, nesting.options);
   return await Keyspan.at(nesting.joins.home);

@@ -11,7 +11,7 @@ import { nameForJava } from '../runner/java-names.js';
 import type { Installation } from '../runner/launch.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
-import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
+import { refuse, validatePlan, type RunPlan } from '../runner/plan.js';
 import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import { isForPkcs11 } from '../runner/prepared-command.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
@@ -52,7 +52,8 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   validateDrillPlan(plan);
   clearReports([plan.report, plan.junit], plan.baseline);
   validatePlan(run);
-  refuseInside('drill', 'A drill cannot run inside another, because both would inject failures.');
+  if (run.surroundings.commands.some((outer) => outer.plan.drill))
+    refuse('A drill cannot run inside another, because both would inject failures.');
   await using runner = await Runner.prepare({
     ...run,
     settings: { ...run.settings, faults: true },

@@ -1,5 +1,5 @@
 import type { ExitStatus } from '../../installation/child.js';
-import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
+import { refuse, validatePlan, type RunPlan } from '../runner/plan.js';
 import { Runner } from '../runner/runner.js';
 import { compareWithRole } from './compare.js';
 import { learnPolicy } from './learn.js';
@@ -11,10 +11,8 @@ export async function runPermissions(
   plan: { readonly json?: boolean | undefined; readonly expectErrors?: boolean | undefined },
 ): Promise<ExitStatus> {
   validatePlan(run, { hasRole: true });
-  refuseInside(
-    'role',
-    'keyspan permissions cannot run inside another, or inside a command with --as.',
-  );
+  if (run.surroundings.role !== undefined)
+    refuse('keyspan permissions cannot run inside another, or inside a command with --as.');
   await using runner = await Runner.prepare({
     ...run,
     settings: { ...run.settings, faults: true },

@@ -2,7 +2,7 @@
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import type { DrillObservation } from '../../protocol/keyspan/drill.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
-import type { ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
+import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
 
@@ -39,6 +39,9 @@ function mergeLists(all: readonly RunRecord['callersOfFindings'][]): Record<stri
   return Object.fromEntries(names.map((name) => [name, unite(all.map((one) => one[name] ?? []))]));
 }
 
+export const mergeGaps = (gaps: readonly Gap[]): Gap[] =>
+  mergeEntries(gaps, ({ kind, subject, caller }) => `${kind} ${subject} ${caller}`);
+
 export function mergeRecords(all: Parts<RunRecord>): RunRecord {
   if (all.length === 1) return all[0];
   return {
@@ -51,10 +54,7 @@ export function mergeRecords(all: Parts<RunRecord>): RunRecord {
       all.flatMap((one) => one.denials),
       ({ action, caller }) => `${action} ${caller}`,
     ),
-    gaps: mergeEntries(
-      all.flatMap((one) => one.gaps),
-      ({ kind, subject, caller }) => `${kind} ${subject} ${caller}`,
-    ),
+    gaps: mergeGaps(all.flatMap((one) => one.gaps)),
     running: unite(all.map((one) => one.running)),
     selection: mergeField(all, (one) => one.selection, mergeSelections),
     role: mergeField(all, (one) => one.role, mergeRoles),

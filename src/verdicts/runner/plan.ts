@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
-import { listOuterCommands } from '../../home/record-folder.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import type { Surroundings } from '../../installation/surroundings.js';
 
 /** The command with its arguments. */
 export type Words = readonly string[];
@@ -12,6 +12,7 @@ export interface RunPlan {
   /** those above 2 that the command inherits */
   readonly descriptors: readonly number[];
   readonly settings: EphemeralOptions;
+  readonly surroundings: Surroundings;
   readonly routing: RoutingOptions;
   readonly home: string | undefined;
   /** the role or user that the command runs as */
@@ -28,11 +29,6 @@ export interface RunPlan {
 
 export function refuse(message: string): never {
   throw new KeyspanError('KeyspanUsage', message);
-}
-
-/** @throws KeyspanError KeyspanUsage if a surrounding command already has this part */
-export function refuseInside(part: 'drill' | 'role', message: string): void {
-  if (listOuterCommands().some(({ plan }) => plan[part])) refuse(message);
 }
 
 /** @throws KeyspanError KeyspanUsage */

@@ -8,7 +8,8 @@ import { findCacheInUse } from '../../core/system/module-profile.js';
 import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../native-files/redirect-variables.js';
 import { CAN_WATCH, findAuditHazard } from '../../native-files/watch-support.js';
-import { planNesting, type InnerKind } from '../../installation/nesting.js';
+import type { InnerKind } from '../../installation/nesting-rule.js';
+import { planNesting } from '../../installation/nesting.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { note } from '../../terminal/output.js';
 import { directoryFor } from './kept-logs.js';
@@ -34,7 +35,7 @@ export interface PreparedCommand extends RunPlan {
 /** @throws CommandNotFound, KeyspanError */
 export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<PreparedCommand> {
   const { command, home, keepLogs, watchesSoftHsm } = plan;
-  const { options, joins } = await planNesting(plan.settings, { kind, home });
+  const { options, joins } = await planNesting(plan.settings, plan.surroundings, { kind, home });
   const settings = { ...options };
   offerCachedUtil();
   const [name = ''] = command;

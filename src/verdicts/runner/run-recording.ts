@@ -2,12 +2,23 @@ import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import {
+  findOriginalHome,
+  locateReplacement,
+  newHome,
+  readReplacement,
+  type Home,
+} from '../../core/system/home.js';
 import { isRunning, signalUnlessGone } from '../../core/system/process-identity.js';
 import { waitForExit } from '../../installation/daemon-process.js';
 import {
   announceCommand,
+  hasGuest,
+  listGaps,
   listRegistrations,
+  LOST_RUN,
+  readRegistration,
+  watchForLosses,
   type OuterCommand,
   type Registration,
 } from '../../home/record-folder.js';
@@ -15,8 +26,9 @@ import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables.js';
 import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
+import { findEvidence } from '../../record/evidence.js';
 import { explainLostDaemon } from './lost-daemon.js';
-import { mergeRecords } from './merge-records.js';
+import { mergeGaps, mergeRecords } from './merge-records.js';
 
 export type RecordRequest = Partial<Pick<RecordPlan, 'programs' | 'check' | 'drill' | 'role'>>;
 
@@ -31,8 +43,10 @@ export class RunRecording implements Disposable {
   readonly folder = createTemporaryFolder();
   readonly #id = randomUUID();
   readonly #home: Home;
-  /** those of the other installations, once they are finished */
-  #others: (RunRecord | Gap)[] = [];
+  /** those of the other installations once they are finished, by their registrations */
+  readonly #others = new Map<string, Promise<RunRecord | Gap>>();
+  #watch: Disposable | undefined;
+  #hasLostRun = false;
 
   constructor(home: Home) {
     this.#home = home;
@@ -48,70 +62,107 @@ export class RunRecording implements Disposable {
   ): Promise<Record<string, string>> {
     const [home, id] = [this.#home, this.#id];
     const plan = { ...request, id, owner: process.pid, folder: this.folder };
+    this.#watch = await watchForLosses(this.folder, () => (this.#hasLostRun = true));
     await callOperator(home, 'RecordStart', plan);
     const { role } = request.role ? await callOperator(home, 'RoleStart', { id }) : {};
     const ofRole = role && { ...(await readRoleVariables(home, role)), [OUTER_ROLE]: role };
-    return { ...announceCommand({ plan, home: home.root, ...setUp }), ...ofRole };
+    const userConfig = tryOr(() => newHome().config, undefined);
+    return { ...announceCommand({ plan, home: home.root, ...setUp, userConfig }), ...ofRole };
   }
 
   /** Reads the records so far, of the installations that answer. */
   async peek(): Promise<RunRecord[]> {
     const read = ({ home, record }: Registration): RunRecord | Promise<RunRecord | never[]> =>
-      record ?? callOperator(findHome(home), 'RecordRead', { id: this.#id }).catch(() => []);
-    return (await Promise.all(this.#list().map(async (one) => await read(one())))).flat();
+      record ??
+      callOperator(findOriginalHome(home), 'RecordRead', { id: this.#id }).catch(() => []);
+    return (await Promise.all(this.#list().map(async (one) => await read(one)))).flat();
   }
 
   /** Takes the records of the other installations. Call it before their daemons are killed. */
-  async finishOthers(): Promise<void> {
-    const others = this.#list().filter((read) => read().home !== this.#home.root);
-    this.#others = await Promise.all(others.map((read) => this.#finishOther(read)));
+  async finishOthers(): Promise<(RunRecord | Gap)[]> {
+    for (const path of listRegistrations(this.folder)) {
+      if (!this.#others.has(path) && readRegistration(path).home !== this.#home.root)
+        this.#others.set(path, this.#finishOther(path));
+    }
+    return await Promise.all(this.#others.values());
   }
 
-  /** Stops the daemons that the command has started and left running. */
-  async stopOthers(): Promise<void> {
-    const stop = async ({ daemon, isInner }: Registration): Promise<void> => {
+  /**
+   * Stops the daemons that the command has started and left running.
+   * @param isSparing leaves those alone whose homes outlast the run
+   */
+  async stopOthers({ isSparing = false } = {}): Promise<void> {
+    const stop = async ({ home, daemon, isInner }: Registration): Promise<void> => {
+      if (isSparing && home !== locateReplacement(this.folder).root) return;
       if (!isInner || !daemon || !isRunning(daemon)) return;
       signalUnlessGone(daemon.pid, 'SIGTERM');
       await waitForExit(daemon.pid, LIMITS.ephemeral_stop_timeout_ms);
     };
-    await Promise.all(this.#list().map((read) => stop(read())));
+    await Promise.all(this.#list().map(stop));
   }
 
   async finish(): Promise<Recorded> {
-    const own = this.#list().filter((read) => read().home === this.#home.root);
+    const own = this.#list().filter(({ home }) => home === this.#home.root);
     if (own.length === 0) return { loss: `the command has deleted ${this.folder}` };
     if (own.length > 1) return { loss: "Keyspan's daemon was restarted during the run" };
     try {
       const record = await callLongRunning(this.#home, 'RecordFinish', { id: this.#id });
-      const gaps = [...record.gaps, ...this.#others.filter((one) => 'kind' in one)];
-      const records = this.#others.filter((one) => 'version' in one);
-      const merged = mergeRecords([{ ...record, gaps }, ...records]);
-      return { record: { ...merged, gaps: [...merged.gaps, ...findDifferences(merged, records)] } };
+      // a process that the command has left may have started another installation since
+      const others = await this.finishOthers();
+      const records = others.filter((one) => 'version' in one);
+      const merged = mergeRecords([record, ...records]);
+      const gaps = [
+        ...merged.gaps,
+        ...others.filter((one) => 'kind' in one),
+        ...this.#listNotedGaps(record),
+        ...findDifferences(merged, records),
+      ];
+      // the replacement has taken its port
+      const hasLastingChange =
+        merged.hasLastingChange || readReplacement(this.folder) !== undefined;
+      return { record: { ...merged, gaps, hasLastingChange } };
     } catch (error) {
       return { loss: explainLostDaemon(error) };
     }
   }
 
   [Symbol.dispose](): void {
+    this.#watch?.[Symbol.dispose]();
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  #list(): (() => Registration)[] {
-    return tryOr(() => listRegistrations(this.folder), []);
+  #list(): Registration[] {
+    return listRegistrations(this.folder).map(readRegistration);
   }
 
-  async #finishOther(read: () => Registration): Promise<RunRecord | Gap> {
-    const { home, daemon, record } = read();
+  /** @param own the record of the command's own installation */
+  #listNotedGaps(own: RunRecord): Gap[] {
+    const { folder } = this;
+    // a WebSocket client has followed the inherited variables, or has not waited for `up`
+    const hasMissedUp = findEvidence(own).hasRequests && !hasGuest(folder, 'run');
+    const options = hasMissedUp ? readReplacement(folder)?.options : undefined;
+    const all = mergeGaps([
+      ...listGaps(folder),
+      ...(options ? [{ kind: 'ignored-option', subject: options, count: 1 } as const] : []),
+      ...(this.#hasLostRun ? [LOST_RUN] : []),
+    ]);
+    return all.filter(({ kind, count }) => kind !== 'shared-installation' || count > 1);
+  }
+
+  async #finishOther(path: string): Promise<RunRecord | Gap> {
+    const { home, daemon, record } = readRegistration(path);
     if (record) return record;
     if (daemon && isRunning(daemon)) {
       try {
-        return await callOperator(findHome(home), 'RecordFinish', { id: this.#id });
+        return await callOperator(findOriginalHome(home), 'RecordFinish', { id: this.#id });
       } catch {
         // a daemon that is stopping saves its record
         await waitForExit(daemon.pid, LIMITS.ephemeral_stop_timeout_ms);
       }
     }
-    return read().record ?? { kind: 'unreached-installation', subject: home, count: 1 };
+    return (
+      readRegistration(path).record ?? { kind: 'unreached-installation', subject: home, count: 1 }
+    );
   }
 }
 

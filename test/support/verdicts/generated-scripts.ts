@@ -1,4 +1,5 @@
 // Generates shell scripts that start installations in every way that the manual offers.
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
@@ -27,6 +28,20 @@ const WAYS = {
 };
 type Way = keyof typeof WAYS;
 
+/** Each `up` on the default home, and a test of its status. */
+const DEFAULT_UPS = [
+  ['keyspan up --region eu-west-1', '.region == "eu-west-1"'],
+  ['keyspan up --auth any', '.settings.auth == "any"'],
+  ['KEYSPAN_GRANT_DELAY_MS=5 keyspan up', '.settings.grantDelayMs == 5'],
+  ['keyspan up', '.cluster.hsms | length == 2'],
+];
+
+const AS_OTHER_USER = 'HOME=/ TMPDIR=/tmp setpriv --reuid=65534 --regid=65534 --clear-groups';
+const CLI = `${process.execPath} ${packageFile('dist/cli/keyspan.cjs')}`;
+/** It needs root, and a checkout that everyone may read. */
+const CAN_SWITCH = spawnSync('sh', ['-c', `${AS_OTHER_USER} ${CLI} --version`]).status === 0;
+const OF_OTHER_USER = `(cd /; ${AS_OTHER_USER} ${CLI} run --hsms 1 -- ${CLI} call ListKeys)`;
+
 interface Step {
   readonly way: Way;
   readonly steps: readonly Step[];
@@ -51,6 +66,10 @@ const scripts = fc.record({
   place: fc.nat(11),
   door: fc.constantFrom('aws', 'softhsm', 'module'),
   hasViolation: fc.boolean(),
+  /** a last step */
+  defaultUp: fc.option(fc.constantFrom(...DEFAULT_UPS), { freq: 3 }),
+  /** its run cannot be seen, which must fail the verdict */
+  hasOtherUser: fc.constantFrom(false, false, false, false, CAN_SWITCH),
 });
 export type Script = typeof scripts extends fc.Arbitrary<infer T> ? T : never;
 
@@ -90,7 +109,7 @@ export function writeScript(script: Script, folder: string) {
   mkdirSync(folder, { recursive: true });
   const count = (steps: readonly Step[]): number =>
     steps.reduce((sum, one) => sum + 1 + count(one.steps), 0);
-  const keys = count(script.steps);
+  const keys = count(script.steps) + (script.defaultUp ? 1 : 0);
   let written = 0;
   const combine = ({ steps, isParallel }: Omit<Step, 'way'>, depth: number): string => {
     const commands = steps.map((one) => WAYS[one.way](write(one, depth)));
@@ -117,6 +136,16 @@ export function writeScript(script: Script, folder: string) {
   };
   writeFileSync(join(folder, 'seed.json'), JSON.stringify(SEED));
   const main = join(folder, 'main.sh');
-  writeFileSync(main, `export SEED=${join(folder, 'seed.json')}\n${combine(script, 0)}\n`);
+  const lines = [`export SEED=${join(folder, 'seed.json')}`, combine(script, 0)];
+  if (script.hasOtherUser) lines.push(OF_OTHER_USER);
+  if (script.defaultUp) {
+    const [up, test] = script.defaultUp;
+    lines.push(
+      `trap 'keyspan down --delete --yes >&2' EXIT; ${up} -d --port 0 --hsms 2 >&2`,
+      `eval "$(keyspan env)"; keyspan status --json | jq -e '${test}'`,
+      `sh -e ${write({ way: 'up', steps: [], isParallel: false }, 0)}`,
+    );
+  }
+  writeFileSync(main, lines.join('\n'));
   return { command: ['sh', '-e', main], keys };
 }

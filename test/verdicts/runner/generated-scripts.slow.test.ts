@@ -1,3 +1,4 @@
+// @module-tag jq
 import { spawnSync } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +20,11 @@ test.each(sample(sampleScripts(COUNT, fuzzSeed()), 6))(
     symlinkSync(packageFile('dist/cli/keyspan.cjs'), join(folder, 'keyspan'));
     // with SOFTHSM2_CONF, a check expects PKCS #11 calls
     const token = script.door === 'softhsm' ? prepareToken(folder) : { SOFTHSM2_CONF: undefined };
-    const env = { ...token, PATH: `${folder}:${process.env['PATH']}` };
+    const env = {
+      ...token,
+      PATH: `${folder}:${process.env['PATH']}`,
+      KEYSPAN_HOME: join(folder, 'home'),
+    };
     const { command, keys } = writeScript(script, join(folder, 'scripts'));
     using directory = new RunDirectory(script.judge);
     const [program = '', ...words] = command;
@@ -31,13 +36,18 @@ test.each(sample(sampleScripts(COUNT, fuzzSeed()), 6))(
     const options = ['--hsms', '1', '--report', file, ...only];
     const { code, stdout, stderr } = await directory.run([...options, '--', ...command], env);
     const context = `${JSON.stringify(script)}\n${stdout}\n${stderr}`;
-    expect(code, context).toBe(script.hasViolation ? 1 : 0);
+    expect(code, context).toBe(script.hasViolation || script.hasOtherUser ? 1 : 0);
     const report = JSON.parse(readFileSync(file, 'utf8'));
+    expect(
+      report.gaps.some(({ kind }) => kind === 'lost-run'),
+      context,
+    ).toBe(script.hasOtherUser);
     const seen = report.normal?.calls ?? report.actions;
     expect(seen['kms:CreateAlias'], context).toBe(keys);
     // it must fail for the violation, and not for something else
     const reasons = report.rows?.filter(({ result }) => result === 'failed') ?? report.findings;
-    expect(reasons.length > 0, context).toBe(script.hasViolation);
+    const hasStopped = script.hasOtherUser && script.judge === 'drill';
+    expect(reasons.length > 0, context).toBe(script.hasViolation && !hasStopped);
   },
   300_000,
 );
