@@ -118,8 +118,8 @@ test('only the surrounding command explains a failure', async () => {
 const runKit = (test: string, options = ''): string =>
   `echo '${test}' > $TMPDIR/kit; node ` +
   `${packageFile('test/support/verdicts/starter.mjs')} $TMPDIR/kit kit ${options}`;
-const FIND_KEYSPAN =
-  `ln -s ${packageFile('dist/cli/keyspan.cjs')} ` + '$TMPDIR/keyspan; PATH=$TMPDIR:$PATH';
+const CLI = packageFile('dist/cli/keyspan.cjs');
+const FIND_KEYSPAN = `ln -s ${CLI} $TMPDIR/keyspan; PATH=$TMPDIR:$PATH`;
 
 test('a kit gets FIPS mode and the settings of its variables', async () => {
   const wants = (filter: string): string => `keyspan status --json | jq -e ${filter}`;

@@ -29,7 +29,10 @@ async function configure(...flags: string[]) {
 
 async function prepareCheck(settings: object) {
   const { prepareCommand } = await import('../../src/verdicts/runner/prepared-command.js');
-  return await prepareCommand({ command: ['true'], settings, watchesSoftHsm: true }, 'separate');
+  return await prepareCommand(
+    { command: ['true'], settings, watchesSoftHsm: true, surroundings: { commands: [] } },
+    'separate',
+  );
 }
 
 test('arm64 refuses to watch before glibc 2.35, and no verdict goes on without a choice', async () => {

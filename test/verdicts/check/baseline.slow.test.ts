@@ -7,8 +7,9 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const ID = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const CREATE = 'key=$(keyspan call CreateKey | jq -r .KeyMetadata.KeyId)';
-const CREATE_POLICY = `curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:iam -u test:test $AWS_ENDPOINT_URL \\
-  -d 'Action=CreatePolicy&Version=2010-05-08&PolicyName=app' --data-urlencode PolicyDocument@-`;
+const CREATE_POLICY = `curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:iam -u test:test \\
+  $AWS_ENDPOINT_URL -d 'Action=CreatePolicy&Version=2010-05-08&PolicyName=app' \\
+  --data-urlencode PolicyDocument@-`;
 
 /** A check of a script, with and without a baseline. */
 function prepareCheck(script: string) {
