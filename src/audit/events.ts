@@ -142,6 +142,8 @@ export interface CallWatcher {
   noteRequest(event: ApiCallEvent): void;
   noteBreach?(event: BreachEvent): void;
   noteUnserved?(requestId: string, name: string): void;
+  /** a request that has reached no service, for example because of its signature */
+  noteRefusal?(call: RefusedCall, code: string): void;
 }
 
 /** A completed request of any endpoint. */
@@ -279,6 +281,7 @@ export class Events {
       });
     }
     if (!call) return this.#write('client.refused', { door, peer, code });
+    for (const watcher of this.#callWatchers) watcher.noteRefusal?.(call, code);
     const time = this.#now();
     const record = refusalRecord({ ...call, door, peer, code }, toSecond(time));
     this.#log.writeLine(record, time);

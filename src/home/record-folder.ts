@@ -119,11 +119,9 @@ export const LOST_RUN: Gap = { kind: 'lost-run', subject: '', count: 1 };
 export const listGaps = (folder: string): Gap[] =>
   list(folder, GAP).map((path) => (readJson(path) as Gap | undefined) ?? LOST_RUN);
 
-/** Who besides the command has taken its installation as their own. */
-type Guest = 'up' | 'run';
-export const findGuestMark = (folder: string, guest: Guest): string =>
-  join(folder, `${guest}.guest`);
+/** What has taken the command's installation as its own, and whether `down` has deleted that. */
+type Guest = 'run' | 'up' | 'deleted';
 export const hasGuest = (folder: string, guest: Guest): boolean =>
-  existsSync(findGuestMark(folder, guest));
+  existsSync(join(folder, `${guest}.guest`));
 export const noteGuest = (folder: string, guest: Guest): void =>
   write(folder, `${guest}.guest`, {});

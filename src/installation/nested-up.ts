@@ -1,6 +1,6 @@
 // `keyspan up` and `down` on the home of a command that judges the script. With other settings,
 // `up` starts an installation that takes that home's place for the rest of the run.
-import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import {
   locateReplacement,
   newHome,
@@ -9,15 +9,10 @@ import {
   type Replacement,
 } from '../core/system/home.js';
 import { ownIdentity } from '../core/system/process-identity.js';
-import {
-  findGuestMark,
-  hasGuest,
-  noteGap,
-  noteGuest,
-  type OuterCommand,
-} from '../home/record-folder.js';
+import { hasGuest, noteGap, noteGuest, type OuterCommand } from '../home/record-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { findPorts } from '../settings/last-start.js';
+import { readSettingsFile } from '../settings/read-settings.js';
 import { ALL_SETTINGS, DEFAULT_AWS_PORT } from '../settings/settings.js';
 import type { SettingValues } from '../settings/variables.js';
 import type { StartOptions } from './daemon-process.js';
@@ -31,6 +26,8 @@ import { readProjectFile } from './project-settings.js';
 
 export interface NestedUp<T> {
   readonly options: T;
+  /** the settings of the daemon, in place of those in its home */
+  readonly settings?: object;
   /** completes a daemon that `up` has started */
   readonly afterStart?: (home: Home, status: InstallationStatus) => Promise<void>;
 }
@@ -55,18 +52,26 @@ export async function planUp<T extends StartOptions & { readonly home?: string |
   const wanted = listWanted(options, file);
   // a running installation can take these two as well
   const unmet = wanted.filter((one) => !isMet(one, outer) && !/^(?:port|hsms)$/.test(one.name));
-  const hasRun = hasGuest(folder, 'up');
+  const isDeleted = hasGuest(folder, 'deleted');
+  const hasRun = hasGuest(folder, 'up') && !isDeleted;
   const isReplaced = readReplacement(folder) !== undefined;
   const choice = chooseInstallation({
     kind: 'up',
-    unmet: unmet.map(({ name }) => name),
+    unmet: [...unmet.map(({ name }) => name), ...(isDeleted ? (['home'] as const) : [])],
     isReplaced,
     // an earlier `up` may have left keys there, and etcd belongs to the home whose file names it
     isMovable: !hasRun && owners.length === 1 && file.store === undefined,
   });
   const labels = unmet.map(({ label }) => label).join(', ');
   if (choice === 'seeded') {
-    const replacement: Replacement = { replaces: outer.home.root, options: labels };
+    // these were meant for the installation that the script has deleted
+    const { requests } = await callOperator(outer.home, 'RecordRead', { id: command.plan.id });
+    const earlierRequests = isDeleted ? requests.requests - requests.setUpRequests : 0;
+    const replacement: Replacement = {
+      replaces: outer.home.root,
+      options: labels || 'a new home',
+      earlierRequests,
+    };
     const paths = locateReplacement(folder);
     writeFileSync(paths.starter, JSON.stringify({ v: 1, ...ownIdentity() }));
     if (!isReplaced) writeFileSync(paths.file, JSON.stringify(replacement));
@@ -98,7 +103,6 @@ async function replace<T extends StartOptions>(
   { outer, commands, command, file }: Replaced,
 ): Promise<NestedUp<T>> {
   const paths = locateReplacement(command.plan.folder);
-  const home = newHome(paths.root);
   const inherited: SettingValues = { ...outer.started.file, ...inheritFlags(given, outer) };
   // in the file, they give way to the script's flags and variables
   const kept = ALL_SETTINGS.filter(
@@ -107,10 +111,8 @@ async function replace<T extends StartOptions>(
   const settings = {
     ...Object.fromEntries(kept.map(({ name }) => [name, inherited[name]])),
     ...file,
+    ...(await readSettingsFile(newHome(paths.root).config)),
   };
-  mkdirSync(home.root, { recursive: true, mode: 0o700 });
-  if (!existsSync(home.config))
-    writeFileSync(home.config, JSON.stringify(settings), { mode: 0o600 });
   await callOperator(outer.home, 'AwsListen', { ports: [] });
   const port = findAwsPort(outer.status);
   const own = await avoidPorts({ ...given, port: given.port === port ? 0 : given.port }, commands);
@@ -130,7 +132,7 @@ async function replace<T extends StartOptions>(
     ...(inherited.faults === true && { faults: true }),
     ...(given.port === port && { port }),
   };
-  return { options: { ...own, ...flags, seed }, afterStart };
+  return { options: { ...own, ...flags, seed }, settings, afterStart };
 }
 
 /** Gives up what `up` has taken on the outer installation, which keeps running. */
@@ -140,5 +142,5 @@ export async function leaveOuter(
 ): Promise<void> {
   const outer = await findEphemeral(home);
   if (outer) await callOperator(outer.home, 'AwsListen', { ports: [findAwsPort(outer.status)] });
-  if (isDeleted) rmSync(findGuestMark(plan.folder, 'up'), { force: true });
+  if (isDeleted && hasGuest(plan.folder, 'up')) noteGuest(plan.folder, 'deleted');
 }

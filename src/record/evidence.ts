@@ -1,6 +1,6 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../core/counts.js';
-import { OWN_PROGRAM, type RunRecord } from '../protocol/keyspan/record.js';
+import { OWN_PROGRAM, UNKNOWN_CALLER, type RunRecord } from '../protocol/keyspan/record.js';
 import type { RequestReport } from '../protocol/keyspan/request-check.js';
 
 const SET_UP_PROGRAMS: readonly string[] = ['softhsm2-util', OWN_PROGRAM];
@@ -20,10 +20,11 @@ export function findEvidence(record: RunRecord): Evidence {
   const { requests, setUpRequests, failures = [] } = record.requests;
   const programs = calls ? Object.keys(calls.programs) : drill?.programs;
   const isTested = (name: string): boolean => !!selection || !SET_UP_PROGRAMS.includes(name);
+  const counted = failures.filter(({ caller }) => caller !== UNKNOWN_CALLER);
   return {
     hasCalls: programs?.some(isTested) ?? callCount > 0,
-    hasRequests: requests > setUpRequests,
-    hasAnswers: requests > setUpRequests + sum(failures.map(({ count }) => count)),
+    hasRequests: requests > setUpRequests || failures.length > 0,
+    hasAnswers: requests > setUpRequests + sum(counted.map(({ count }) => count)),
   };
 }
 
@@ -42,7 +43,11 @@ export function explainMissingEvidence(
   { expectsCalls, expectsRequests, expectErrors }: Expectations,
 ): string | undefined {
   const { hasCalls, hasRequests, hasAnswers } = findEvidence(record);
-  if ((record.calls?.calls ?? record.callCount) + record.requests.requests === 0 && !hasCalls)
+  if (
+    (record.calls?.calls ?? record.callCount) + record.requests.requests === 0 &&
+    !hasCalls &&
+    !hasRequests
+  )
     return 'No call reached Keyspan, so nothing was checked.';
   if (expectsCalls && !hasCalls) return 'PKCS #11 calls were expected, but the program made none.';
   if ((hasCalls && !expectsRequests) || hasAnswers || (hasRequests && expectErrors))

@@ -93,6 +93,10 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
     this.#publishNews();
   }
 
+  noteRefusal(): void {
+    this.#publishNews();
+  }
+
   noteUnserved(): void {
     this.#publishNews();
   }

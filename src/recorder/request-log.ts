@@ -1,4 +1,4 @@
-import type { ApiCallEvent } from '../audit/api-call.js';
+import type { ApiCallEvent, RefusedCall } from '../audit/api-call.js';
 import type { BreachEvent, CallWatcher } from '../audit/events.js';
 import { UNSIGNED } from '../auth/callers/caller-keys.js';
 import { SEED_ACTION, type RuleBreach } from '../core/call.js';
@@ -9,7 +9,13 @@ import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { FindingList } from '../pkcs11/check/finding-list.js';
 import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
-import { OTHERS, OWN_PROGRAM, type Denial, type Gap } from '../protocol/keyspan/record.js';
+import {
+  OTHERS,
+  OWN_PROGRAM,
+  UNKNOWN_CALLER,
+  type Denial,
+  type Gap,
+} from '../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
   FailedRequests,
@@ -40,6 +46,9 @@ const SLOW = new RegExp(
   '^(?:cloudhsm:(?:(?:Create|Delete)(?:Cluster|Hsm)|InitializeCluster|CopyBackupToRegion)|' +
     'kms:(?:C|Disc)onnectCustomKeyStore)$',
 );
+
+/** A refused request may have an action of any length. */
+const ACTION_MAX_CHARS = 128;
 
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
@@ -123,6 +132,13 @@ export class RequestLog implements CallWatcher {
     this.#unserved.set(subject, (this.#unserved.get(subject) ?? 0) + 1);
   }
 
+  noteRefusal({ requestId, service, action, accessKeyId }: RefusedCall, error: string): void {
+    // browsers and health checks have no access key
+    if (accessKeyId === undefined || this.#ignored.has(requestId)) return;
+    const name = `${service}:${action}`.slice(0, ACTION_MAX_CHARS);
+    this.#addFailure({ action: name, error, caller: UNKNOWN_CALLER });
+  }
+
   noteBreach({ breach, action, ...request }: BreachEvent): void {
     if (this.#ignored.has(request.requestId)) return;
     this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
@@ -146,14 +162,14 @@ export class RequestLog implements CallWatcher {
     const name = nameAction(event);
     if (!INTERNAL.has(event.door)) {
       this.#callers.add(event);
-      const hasFailed = event.code !== undefined && event.code !== 'DryRunOperationException';
+      const error = event.code === 'DryRunOperationException' ? undefined : event.code;
       if (isSetUp(event)) this.#setUp += 1;
-      else if (hasFailed) this.#addFailure(event);
+      else if (error) this.#addFailure({ action: name, error, caller: joinSessions(caller) });
       else this.#answered.add(findPlace(this.#answered, joinSessions(caller)));
       if (!isSetUp(event) && event.code === undefined && SLOW.test(name))
         this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
       if (isDenied(event)) this.#addDenial(event);
-      if (hasFailed) this.#failed += 1;
+      if (error) this.#failed += 1;
     }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];
     for (const breach of [...breaches, ...uncertainties]) {
@@ -163,14 +179,10 @@ export class RequestLog implements CallWatcher {
   }
 
   /** A full list drops the action and the error first, because `report --as` needs the caller. */
-  #addFailure(event: ApiCallEvent): void {
+  #addFailure(given: Omit<FailedRequests, 'count'>): void {
     const { size } = this.#failures;
-    const caller = joinSessions(event.caller.principal.arn);
     const unnamed = { action: OTHERS, error: OTHERS, caller: OTHERS };
-    const entries = [
-      { action: nameAction(event), error: shortenName(event.code) ?? '', caller },
-      { ...unnamed, caller },
-    ];
+    const entries = [given, { ...unnamed, caller: given.caller }];
     const fits = (one: object, at: number): boolean =>
       this.#failures.has(JSON.stringify(one)) || size < (at + 1) * LIMITS.record_failures_max;
     const entry = entries.find(fits) ?? unnamed;

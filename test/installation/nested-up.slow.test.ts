@@ -74,3 +74,12 @@ test.each([
   const { code, stderr } = await runScript('check', SEED, `${script}; ${ENCRYPT}`);
   expect([code, stderr]).toEqual([1, expect.stringContaining('keyspan up has --enforce')]);
 });
+
+test('after down --delete it starts empty, and each start reads its file', async () => {
+  const script = `${UP}; keyspan key create --alias own; ${ENCRYPT}; keyspan down --delete --yes
+    ${UP}; keyspan key create --alias own
+    echo 'enforce: true' > $KEYSPAN_HOME/keyspan.yaml; keyspan restart
+    ${expectSetting('.settings.enforce')}; ${ENCRYPT}`;
+  const { code, stderr } = await runScript('check', SEED, script);
+  expect(code, stderr).toBe(0);
+});

@@ -34,3 +34,9 @@ test.each([
   expect(stdout + stderr).toMatch(/Only set-up commands|calls were expected/);
   expect(code).toBe(1);
 });
+
+test('a request with a wrong secret is listed, and is no evidence', async () => {
+  const { code, stderr } = await runScript('check', SEED, `AWS_SECRET_ACCESS_KEY=x; ${FAILING}`);
+  expect(stderr).toMatch(/Every AWS request failed[^]*kms:Encrypt InvalidSignatureException/);
+  expect(code).toBe(1);
+});

@@ -124,7 +124,10 @@ async function replaceDaemon(
 /** @throws KeyspanError KeyspanRefused */
 function requireRestartable(status: InstallationStatus, { isDetached }: StartSettings): void {
   const refuse = (message: string): KeyspanError => new KeyspanError('KeyspanRefused', message);
-  if (status.ephemeral) throw refuse('The installation is ephemeral: stopping it would delete it.');
+  if (status.ephemeral)
+    throw refuse(
+      'The installation is ephemeral, like those of run and check: stopping it would delete it.',
+    );
   if (!isDetached) {
     throw refuse(
       'The installation runs in the foreground of a terminal, a container or a service, ' +

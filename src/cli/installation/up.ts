@@ -7,7 +7,11 @@ import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
-import { readVariableOptions, warnOfProjectFiles } from '../../installation/project-settings.js';
+import {
+  readVariableOptions,
+  warnOfProjectFiles,
+  writeSettings,
+} from '../../installation/project-settings.js';
 import type { Command } from '../command.js';
 import {
   checkEphemeral,
@@ -80,7 +84,7 @@ export async function up(flags: UpOptions): Promise<number> {
   const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);
   const own = { ...given, ...profile, ...(seed && { seed: seed.path }) };
-  const { options, afterStart } = await followSurroundings(own);
+  const { options, ...nested } = await followSurroundings(own);
   const timeoutMs = startTimeoutMs(options);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
@@ -98,7 +102,7 @@ export async function up(flags: UpOptions): Promise<number> {
     if (options.ephemeral) await checkEphemeral(home);
     await checkRequirements(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
-    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens, afterStart });
+    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens, ...nested });
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
@@ -176,7 +180,7 @@ async function awaitRunning(
   return status;
 }
 
-interface Attempt extends Pick<NestedUp<UpOptions>, 'afterStart'> {
+interface Attempt extends Omit<NestedUp<UpOptions>, 'options'> {
   readonly timeoutMs: number;
   readonly mayWait: boolean;
   readonly seed: DaemonFile | undefined;
@@ -187,10 +191,13 @@ interface Attempt extends Pick<NestedUp<UpOptions>, 'afterStart'> {
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait, seed, tokens, afterStart }: Attempt,
+  { timeoutMs, mayWait, seed, tokens, settings, afterStart }: Attempt,
 ): Promise<number | undefined> {
   const detached = options.detach ?? false;
-  const { child, ready } = startDaemon(home, options, { detached });
+  const file = settings && (await writeSettings(home, settings));
+  const args = file ? ['--settings', file.path] : [];
+  const { child, ready } = startDaemon(home, options, { detached, args });
+  void ready.catch(() => undefined).then(() => file?.[Symbol.dispose]());
   const ended = new Promise<number>((resolve) => {
     child.once('exit', (code) => resolve(code ?? EXIT.failed));
   });

@@ -89,6 +89,8 @@ export interface Replacement {
   readonly replaces: string;
   /** those of `up` that the command's installation lacks, in words */
   readonly options: string;
+  /** how many of the requests to that installation were right to go there */
+  readonly earlierRequests: number;
 }
 
 export const readReplacement = (folder: string): Replacement | undefined =>

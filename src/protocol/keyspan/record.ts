@@ -136,6 +136,9 @@ export interface Gap {
 /** The name of the program in which Keyspan's own commands make their calls. */
 export const OWN_PROGRAM = 'keyspan';
 
+/** The caller of a request whose credentials were refused. No count of requests includes it. */
+export const UNKNOWN_CALLER = 'unknown';
+
 /** Stands for all the names that no longer fit into one of a record's lists. */
 export const OTHERS = 'others';
 

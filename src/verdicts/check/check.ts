@@ -59,8 +59,8 @@ async function conclude(
     }
     const report = keepPatterns(toReport(record), demands.baseline);
     const verdict = judgeRecord(record, demands);
-    const { calls, requests, gaps, selection, running } = report;
-    if (calls + requests + gaps.length + running.length > 0 || selection)
+    const { calls, requests, failures = [], gaps, selection, running } = report;
+    if (calls + requests + failures.length + gaps.length + running.length > 0 || selection)
       await printReport(verdict, plan);
     await writeReports({ report, verdict, ended }, plan);
     return plan.fails && !isClean(verdict) ? failed : ended;

@@ -112,7 +112,7 @@ interface Section extends Remark {
   readonly findings: readonly Finding[];
 }
 
-const SUGGESTION = "If a name is random, add this to the baseline's finding that resembles it";
+const SUGGESTION = "Only if a name is random, add this to the baseline's similar finding";
 
 /** Lists what a reader must know, although it changes no exit code. */
 export const listAllRemarks = ({ suggestions: lines, ...record }: Verdict): Remark[] => [

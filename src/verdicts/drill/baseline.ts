@@ -3,12 +3,14 @@ import { anything, flag, int, list, oneOf, open, optional, text } from '../../pr
 import { readReport } from '../runner/report-file.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
+import { SERVER_EXITED } from './verdict.js';
 
 const name = text({ max: 128 });
 const reportRow = open({
   failure: name,
   result: name,
   required: optional(flag),
+  reason: optional(anything),
   injected: optional(open({ call: name })),
   recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
@@ -42,13 +44,14 @@ export function readDrillBaseline(
   const failed = rows.filter(
     ({ result, required }) => /^(?:failed|hung)$/.test(result) || required,
   );
-  const hadFailed = ({ failure, injected, result, run, recovery }: DrillRow): boolean =>
+  const hadFailed = ({ failure, injected, result, run, recovery, reason }: DrillRow): boolean =>
     failed.some(
       (one) =>
         one.failure === failure &&
         one.injected?.call === injected?.call &&
         one.result === result &&
         one.run?.code === run?.code &&
+        (one.reason === SERVER_EXITED) === (reason === SERVER_EXITED) &&
         !((mustRecover ?? probe) && one.recovery?.recovered && recovery?.recovered === false),
     );
   return (row) => hadFailed(row) || isNewer(row);

@@ -21,6 +21,7 @@ interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
 /** A command that ends just after an outage has had no chance to try again. */
 const RECOVERY_FACTOR = 1.1;
 
+export const SERVER_EXITED = 'The server exited.';
 const ENDED_EARLY =
   'The command ended before the program had time to recover. Let it send requests for longer.';
 const OTHER_CALLS =
@@ -51,7 +52,7 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
 }
 
 function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: Demands): Verdict {
-  if (ending === 'server exited') return { result: 'failed', reason: 'The server exited.' };
+  if (ending === 'server exited') return { result: 'failed', reason: SERVER_EXITED };
   const recovered = ending === 'passed';
   const recovery = { recovered, failedCalls: run.aftermath?.failedCalls ?? 0 };
   return { result: recovered && !(strict && failed > 0) ? 'passed' : 'failed', recovery };

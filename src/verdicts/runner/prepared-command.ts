@@ -45,7 +45,7 @@ export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<Pr
   const { softhsm, module, cloudhsm, token } = options.origin ? plan.settings : options;
   const watchesLibrary = watchesSoftHsm || Boolean(softhsm || module);
   const isForSoftHsm = softhsm ?? !watchesSoftHsm;
-  const expectsCalls = isForSoftHsm || Boolean(module || token?.length);
+  const expectsCalls = Boolean(softhsm || module || token?.length);
   if (watchesSoftHsm && !settings.module && settings.cluster !== false)
     settings.softhsm ??= await canRedirect();
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);

@@ -26,7 +26,6 @@ import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables.js';
 import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
-import { findEvidence } from '../../record/evidence.js';
 import { explainLostDaemon } from './lost-daemon.js';
 import { mergeGaps, mergeRecords } from './merge-records.js';
 
@@ -135,15 +134,15 @@ export class RunRecording implements Disposable {
     return listRegistrations(this.folder).map(readRegistration);
   }
 
-  /** @param own the record of the command's own installation */
-  #listNotedGaps(own: RunRecord): Gap[] {
+  /** Its parameter is about the command's own installation. */
+  #listNotedGaps({ requests: { requests, setUpRequests } }: RunRecord): Gap[] {
     const { folder } = this;
     // a WebSocket client has followed the inherited variables, or has not waited for `up`
-    const hasMissedUp = findEvidence(own).hasRequests && !hasGuest(folder, 'run');
-    const options = hasMissedUp ? readReplacement(folder)?.options : undefined;
+    const { options: subject = '', earlierRequests = Infinity } = readReplacement(folder) ?? {};
+    const hasMissedUp = requests - setUpRequests > earlierRequests && !hasGuest(folder, 'run');
     const all = mergeGaps([
       ...listGaps(folder),
-      ...(options ? [{ kind: 'ignored-option', subject: options, count: 1 } as const] : []),
+      ...(hasMissedUp ? [{ kind: 'ignored-option', subject, count: 1 } as const] : []),
       ...(this.#hasLostRun ? [LOST_RUN] : []),
     ]);
     return all.filter(({ kind, count }) => kind !== 'shared-installation' || count > 1);

@@ -41,7 +41,8 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   const refusals =
     run.ended.code !== 0 && (await describeAwsRefusals(installation.home).catch(() => undefined));
   if (refusals) note(refusals);
-  const expectsCalls = isForPkcs11(plan, run.record) || judge?.expectsCalls === true;
+  const expectsCalls =
+    plan.isForSoftHsm || isForPkcs11(plan, run.record) || judge?.expectsCalls === true;
   const { home, library } = installation;
   const isRedirecting = installation.isRedirecting && plan.watchesLibrary;
   await adviseOnCalls({ home, library, isRedirecting }, run, {

@@ -23,3 +23,11 @@ test("0.6.0's baseline accepts only the failures at calls which that release did
   expect(listAccepted({})).toEqual(['kms:GenerateDataKey', 'kms:Encapsulate']);
   expect(listAccepted({ gaps: [] })).toEqual([]);
 });
+
+test('a baseline does not accept a server that now exits', () => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const failed = row('kms:Sign', 'failed');
+  writeFileSync(path, JSON.stringify({ version: 1, rows: [failed], gaps: [] }));
+  const rows = [failed, { ...failed, reason: 'The server exited.' }];
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([true, false]);
+});
