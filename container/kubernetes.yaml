@@ -95,10 +95,16 @@ spec:
   template:
     spec:
       restartPolicy: OnFailure
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: signer
           image: keyspan-signer
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           env:
             - { name: KEYSPAN_URL, value: 'http://keyspan:4599' }
             - { name: KEYSPAN_PKCS11_ADDRESS, value: 'keyspan:4597' }

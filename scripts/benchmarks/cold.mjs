@@ -1,5 +1,6 @@
 // Measures what a test suite sees: a new installation, and one request at a time through boto3.
 // The reference is local-kms if BENCH_LOCAL_KMS names that program, and otherwise a bare server.
+// BENCH_LOCALSTACK and BENCH_MINISTACK each name a Python that has that emulator, and add a row.
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -13,6 +14,27 @@ import { compare, measure } from './softhsm.mjs';
 const SUITE = new URL('./cold_suite.py', import.meta.url).pathname;
 const LOCAL_KMS = process.env.BENCH_LOCAL_KMS;
 const ROUNDS = 5;
+/** The variables switch off their telemetry, their downloads and their other servers. */
+const EMULATORS = [
+  {
+    name: 'localstack',
+    python: process.env.BENCH_LOCALSTACK,
+    module: 'localstack.runtime.main',
+    toVariables: (port) => ({
+      GATEWAY_LISTEN: `127.0.0.1:${port}`,
+      DISABLE_EVENTS: '1',
+      DNS_ADDRESS: '0',
+      SKIP_INFRA_DOWNLOADS: '1',
+      SKIP_SSL_CERT_DOWNLOAD: '1',
+    }),
+  },
+  {
+    name: 'ministack',
+    python: process.env.BENCH_MINISTACK,
+    module: 'ministack',
+    toVariables: (port) => ({ GATEWAY_PORT: String(port) }),
+  },
+].filter(({ python }) => python);
 const WORK = {
   'cold encrypt': 'Encrypt',
   'cold p-256': 'ECC_NIST_P256',
@@ -21,13 +43,13 @@ const WORK = {
 };
 const ANY_RESPONSE = JSON.stringify({ KeyMetadata: { KeyId: 'a' }, CiphertextBlob: 'AAAA' });
 
-/** local-kms listens on every interface, so it gets a network that has only loopback. */
+/** The other emulators listen on every interface, so they get a network that has only loopback. */
 export function cold({ root, program }) {
   const python = join(root, 'cold-venv/bin/python');
   execFileSync('python3', ['-m', 'venv', join(root, 'cold-venv')]);
   execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'boto3==1.45.8']);
   const context = { root, program, python };
-  if (!LOCAL_KMS) return measureAll(context);
+  if (!LOCAL_KMS && EMULATORS.length === 0) return measureAll(context);
   const script = `import { measureAll } from '${import.meta.url}';
     console.log(JSON.stringify(await measureAll(${JSON.stringify(context)})));`;
   const isolated = ['--net', '--map-root-user', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
@@ -59,21 +81,31 @@ const keyspan =
     }
   };
 
-const localKms =
-  ({ root }) =>
+/** @param start is given a port and an empty folder, and returns the process */
+const emulator =
+  ({ root }, start) =>
   async (use) => {
     if (Object.keys(networkInterfaces()).length > 1) throw new Error('The network is open.');
-    const port = await freePort();
-    const env = { PORT: String(port), KMS_DATA_PATH: mkdtempSync(join(root, 'local-kms-')) };
-    const child = spawn(LOCAL_KMS, [], { env, stdio: 'ignore' });
-    const client = connect(port);
+    const [port, folder] = [await freePort(), mkdtempSync(join(root, 'emulator-'))];
+    const begin = performance.now();
+    const [child, client] = [start(port, folder), connect(port)];
     try {
-      await waitFor('local-kms', () => client.call('ListKeys', {}).catch(() => false));
-      return await use(client);
+      await waitFor('the emulator', () => client.call('ListKeys', {}).catch(() => false));
+      return await use(client, begin);
     } finally {
       child.kill();
       await once(child, 'exit');
     }
+  };
+
+const startLocalKms = (port, folder) =>
+  spawn(LOCAL_KMS, [], { env: { PORT: String(port), KMS_DATA_PATH: folder }, stdio: 'ignore' });
+
+const startInPython =
+  ({ python, module, toVariables }) =>
+  (port, folder) => {
+    const env = { PATH: process.env.PATH, HOME: folder, TMPDIR: folder, ...toVariables(port) };
+    return spawn(python, ['-m', module], { env, cwd: folder, stdio: 'ignore' });
   };
 
 async function bare(use) {
@@ -103,7 +135,7 @@ function startNode() {
 }
 
 export async function measureAll(context) {
-  const reference = LOCAL_KMS ? localKms(context) : bare;
+  const reference = LOCAL_KMS ? emulator(context, startLocalKms) : bare;
   const figures = [];
   const add = async (name, unit, ours, theirs) => {
     const rounds = await measure({ ours, theirs }, ROUNDS);
@@ -114,6 +146,19 @@ export async function measureAll(context) {
   for (const [name, work] of Object.entries(WORK)) {
     await addBoth(name, 'ms', ({ url }) =>
       Number(execFileSync(context.python, [SUITE, url.origin, work])),
+    );
+  }
+  const runTests = ({ url }, begin) => {
+    execFileSync(context.python, [SUITE, url.origin, 'tests']);
+    return performance.now() - begin;
+  };
+  for (const one of EMULATORS) {
+    const [ours, theirs] = [keyspan(context, 1), emulator(context, startInPython(one))];
+    await add(
+      `cold ${one.name}`,
+      'ms',
+      () => ours(runTests),
+      () => theirs(runTests),
     );
   }
   await add('first key', 'ms', () => keyspan(context, 1)(createFirstKey), startNode);

@@ -1,4 +1,7 @@
-"""For `scripts/bench cold`: prints the milliseconds per request of the first 300 of one kind."""
+"""For `scripts/bench cold`: prints the milliseconds per request of the first 300 of one kind.
+
+The kind `tests` is a suite of 200 tests, each of which uses a new key.
+"""
 
 import sys
 import time
@@ -6,6 +9,7 @@ import time
 import boto3
 
 REQUESTS = 300
+TESTS = 200
 
 endpoint, work = sys.argv[1:]
 kms = boto3.client(
@@ -16,7 +20,13 @@ kms = boto3.client(
     aws_secret_access_key="test",
 )
 
-if work == "CreateKey":
+if work == "tests":
+    for _ in range(TESTS):
+        key = kms.create_key()["KeyMetadata"]["KeyId"]
+        encrypted = kms.encrypt(KeyId=key, Plaintext=b"letter")["CiphertextBlob"]
+        assert kms.decrypt(CiphertextBlob=encrypted)["Plaintext"] == b"letter"
+    sys.exit()
+elif work == "CreateKey":
     send, params = kms.create_key, {}
 elif work == "Encrypt":
     key = kms.create_key()["KeyMetadata"]["KeyId"]

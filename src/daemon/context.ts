@@ -67,6 +67,8 @@ export interface DaemonContext extends SimulatedTime {
   readonly state: () => DaemonState;
   /** aborted to stop the daemon */
   readonly ending: AbortController;
+  /** present if there is a seed, and aborted once that is applied */
+  readonly seeding: AbortController | undefined;
   /** a service registers here what must be closed when the daemon stops */
   readonly cleanup: Cleanup;
   /** a service adds its endpoint here */

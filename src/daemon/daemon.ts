@@ -10,6 +10,7 @@ import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, readLastStart, saveLastStart } from '../settings/last-start.js';
 import { warnOfMisspelledVariables } from '../settings/variables.js';
 import { Sealer } from '../store/sealed.js';
+import type { Store } from '../store/store.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { CallFaults } from '../faults/call-faults.js';
@@ -41,6 +42,14 @@ function countLeniencies(events: Events): Leniencies {
   return leniencies;
 }
 
+const createFaults = (config: DaemonConfig, events: Events, store: Store): CallFaults =>
+  new CallFaults({
+    events,
+    isFollower: store.isShared,
+    isForTests: config.faults,
+    isWatching: config.softhsm,
+  });
+
 const listWarnings = (config: DaemonConfig, isShared: boolean): string[] => [
   ...warnOfMisspelledVariables(),
   ...config.warnings,
@@ -65,6 +74,7 @@ export async function startDaemon(
     state = 'STOPPING';
     await cleanup.run((err) => log.error({ err }, 'a service could not be stopped cleanly'));
   };
+  const seeding = new AbortController();
   try {
     if ('error' in parts) throw parts.error;
     const { key, store, local, seed } = parts;
@@ -95,14 +105,10 @@ export async function startDaemon(
       },
       warnings: listWarnings(config, store.isShared),
       leniencies: config.closingLine ? countLeniencies(events) : undefined,
-      faults: new CallFaults({
-        events,
-        isFollower: store.isShared,
-        isForTests: config.faults,
-        isWatching: config.softhsm,
-      }),
+      faults: createFaults(config, events, store),
       isRestarted: !config.ephemeral && readLastStart(config.home) !== undefined,
       state: () => state,
+      seeding: seed && seeding,
       ending,
       cleanup,
       endpoints: [],
@@ -113,6 +119,7 @@ export async function startDaemon(
     if (!config.ephemeral)
       saveLastStart(config.home, describeStart(await status(), config.startedWith));
     state = 'READY';
+    seeding.abort();
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
     const warnings = [...context.warnings, ...(seedWarning ? [seedWarning] : [])];

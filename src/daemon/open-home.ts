@@ -67,8 +67,9 @@ export const loadKey = ({ home }: DaemonConfig): Promise<InstallationKey> =>
   });
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
-async function loadSeed(path: string, { arnAccount }: DaemonConfig): Promise<Seed> {
-  const seed = await (await import('../seeds/seed-file.js')).readSeed(path);
+async function loadSeed(path: string, { arnAccount, standIn }: DaemonConfig): Promise<Seed> {
+  const { readSeed, readSeedLeniently } = await import('../seeds/seed-file.js');
+  const seed = await (standIn === 'local-kms' ? readSeedLeniently(path) : readSeed(path));
   if (arnAccount === undefined) return seed;
   if (!seed.isOfLocalKms) throw invalidAccount();
   return { ...seed, keys: seed.keys.map((key) => ({ ...key, arnAccount })) };

@@ -79,8 +79,7 @@ export async function startServices(
   opened.kms = served.kms;
   const aws = await openAwsEndpoint({ ...context, ...served, hsms });
   operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
-  operator.add(pkcs11.handlers);
-  operator.add({ AwsListen: ({ ports }) => aws.move(ports).then(() => ({})) });
+  operator.add({ ...pkcs11.handlers, AwsListen: ({ ports }) => aws.move(ports).then(() => ({})) });
 
   const own = clusters.own?.record;
   const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };
@@ -98,6 +97,7 @@ export async function startServices(
     if (Object.keys(config.regions).length > 0) await others;
     seedWarning = (await applySeed(seed, seedTarget)).warning;
     acceptClients();
+    context.seeding?.abort();
   }
   await enis.open();
   await xks.listen();

@@ -1,8 +1,13 @@
 // What the AWS endpoint knows about the hooks of the image that replaces LocalStack.
 import { readFileSync } from 'node:fs';
-import type { Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { SET_UP_VARIABLE, type HookState } from '../protocol/aws/hooks.js';
+import { LIMITS } from '../core/limits.js';
+import { findRestartSocket, SET_UP_VARIABLE, type HookState } from '../protocol/aws/hooks.js';
+import { openSocketLookup } from './socket-inode.js';
 import { findSocketOwner } from './socket-owner.js';
 
 const FINISHED: HookState = {
@@ -27,10 +32,19 @@ export function isFromHook(socket: Socket): boolean {
   return false;
 }
 
+async function restart(path: string): Promise<void> {
+  const signal = AbortSignal.timeout(LIMITS.work_timeout_ms);
+  const error = await text(addAbortSignal(signal, connect(findRestartSocket(path))));
+  if (error !== '') throw new KeyspanError('KeyspanRefused', error);
+}
+
 /** @param path the file in which the entry point keeps their state */
-export const followHooks = (
-  path: string,
-): { readHooks: () => HookState; isFromHook: typeof isFromHook } => ({
-  readHooks: () => tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as HookState, FINISHED),
-  isFromHook,
-});
+export function followHooks(path: string) {
+  // without it, each connection from this machine costs a search of all others
+  void openSocketLookup();
+  return {
+    readHooks: () => tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as HookState, FINISHED),
+    restart: () => restart(path),
+    isFromHook,
+  };
+}

@@ -27,7 +27,7 @@ import { warnOfBreaches, warnOfSeed } from './seed-warnings.js';
 /** The installation that receives a seed. */
 export interface SeedTarget {
   readonly served: {
-    readonly kms: Pick<Kms, 'seedKey'>;
+    readonly kms: Pick<Kms, 'seedKey' | 'seedAlias'>;
     readonly callers: Pick<Callers, 'directory'>;
     readonly s3: { load(): Promise<S3> };
   };
@@ -66,13 +66,18 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
     // tokens come first, because the profile may refuse them
     const tokens = seed.tokens?.length ? await target.tokens.apply(seed.tokens) : undefined;
     await seedAccounts(seed.accounts, target);
-    const result = { ...(await seedKeys(seed.keys, target)), ...(tokens && { tokens }) };
+    const skipped = seed.skipped && [...seed.skipped];
+    const result = { ...(await seedKeys(seed.keys, target, skipped)), ...(tokens && { tokens }) };
+    skipped?.push(...(await seedAliases(seed, target)));
     await createBuckets(seed, target);
     // the daemon is stopping, so the seed may be incomplete
     if (target.signal.aborted) return result;
     target.log.info(result, 'applied the seed');
     target.events.operatorEvent({ action: 'seed' });
-    const warning = [...warnOfSeed(seed), ...(await reportBreaches(seed, target))].join('\n');
+    const warning = [
+      ...warnOfSeed({ ...seed, ...(skipped && { skipped }) }),
+      ...(await reportBreaches(seed, target)),
+    ].join('\n');
     return { ...result, ...(warning && { warning }) };
   } catch (error) {
     // some principals and keys may have been created before the failure
@@ -129,7 +134,12 @@ async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promis
   await seedBuckets(context.buckets, buckets, usual);
 }
 
-async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise<SeedResult> {
+/** @param skipped gets the keys that conflict with stored ones, which are otherwise errors */
+async function seedKeys(
+  keys: readonly SeededKey[],
+  target: SeedTarget,
+  skipped?: string[],
+): Promise<SeedResult> {
   const result = { made: 0, present: 0 };
   let next = 0;
   let failure: unknown;
@@ -140,13 +150,32 @@ async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise
       try {
         result[await seedKeyWithRetries(keys[at] as SeededKey, target)] += 1;
       } catch (error) {
-        failure ??= withPath(error, keys[at]?.place ?? `keys[${at}]`);
+        const place = keys[at]?.place ?? `keys[${at}]`;
+        if (skipped && isKeyspanError(error, 'KeyspanConfig'))
+          skipped.push(`${place}: ${error.message}`);
+        else failure ??= withPath(error, place);
       }
     }
   };
   await Promise.all(Array.from({ length: LIMITS.seed_keys_concurrent_max }, work));
   if (failure !== undefined) throw failure;
   return result;
+}
+
+/** @returns those that it has skipped */
+async function seedAliases(
+  { aliases = [] }: Seed,
+  { served, own, config }: SeedTarget,
+): Promise<string[]> {
+  const skipped: string[] = [];
+  for (const alias of aliases) {
+    const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.work_timeout_ms) };
+    await served.kms.seedAlias(alias, own ?? config, call).catch((error: unknown) => {
+      if (!isKeyspanError(error)) throw error;
+      skipped.push(`${alias.name}: ${error.message}`);
+    });
+  }
+  return skipped;
 }
 
 /** HSMs may be briefly unavailable while they create thousands of keys. */

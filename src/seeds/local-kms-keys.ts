@@ -119,6 +119,29 @@ const pairKey =
 export const rsaKey = pairKey(/^RSA/);
 export const eccKey = pairKey(/^ECC/, { KeyUsage: 'SIGN_VERIFY' });
 
+const newerSchema = strictObject({
+  KeyId: metadataFields.KeyId,
+  Metadata: orElse(
+    strictObject({
+      Description: optional(anything),
+      KeySpec: metadataFields.KeySpec,
+      KeyUsage: optional(anything),
+    }),
+    {},
+  ),
+  NextKeyRotation: optional(anything),
+  Material: strictObject({ BackingKeys: optional(anything), PrivateKeyPem: optional(anything) }),
+});
+
+/** Version 4 of local-kms has one list for all kinds, with the same fields in other places. */
+export const newerKey: Schema<SeededKey> = (value) => {
+  const { KeyId, Metadata, Material, ...others } = newerSchema(value);
+  const { KeySpec = 'SYMMETRIC_DEFAULT' } = Metadata;
+  const older = { ...others, ...Material, Metadata: { ...Metadata, KeyId } };
+  if (KeySpec === 'SYMMETRIC_DEFAULT') return aesKey(older);
+  return (KeySpec.startsWith('HMAC') ? hmacKey : pairKey(new RegExp(`^${KeySpec}$`)))(older);
+};
+
 /**
  * A key without material and aliases.
  * @param specs the key specs of its section

@@ -7,7 +7,7 @@ import { strictObject } from '../protocol/file-schemas.js';
 import { tokenSpecs, type TokenSpec } from '../protocol/keyspan/token-specs.js';
 import { SchemaError, optional, orElse } from '../protocol/schema.js';
 import { findNoBreakSpace, parseInputYaml } from '../core/text/input-yaml.js';
-import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
+import { isLocalKmsSeed, readLocalKmsSeed, type SeededAlias, type Skip } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './account-schema.js';
 import type { SeededBucket } from './seed-buckets.js';
 import { readKeys, type SeededKey } from './key-schema.js';
@@ -23,6 +23,10 @@ export interface Seed {
   readonly tokens?: readonly TokenSpec[];
   readonly buckets?: readonly SeededBucket[];
   readonly isOfLocalKms?: true;
+  /** those that do not come with their keys */
+  readonly aliases?: readonly SeededAlias[];
+  /** what was left out, if it was read leniently. It is then applied in the same way */
+  readonly skipped?: readonly string[];
 }
 
 const SECTIONS = {
@@ -42,10 +46,10 @@ async function readSections(value: unknown): Promise<Seed> {
  * Reads a seed file. The caller wipes the key material.
  * @throws KeyspanConfig with the location of the error
  */
-export async function readSeed(path: string): Promise<Seed> {
+export async function readSeed(path: string, skip?: Skip): Promise<Seed> {
   try {
     const content = decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes));
-    return await parseSeed(content, findBaseFolder(path));
+    return await parseSeed(content, findBaseFolder(path), skip);
   } catch (cause) {
     const message = cause instanceof FileError ? cause.reason : (cause as Error).message;
     throw new KeyspanError('KeyspanConfig', `The seed ${path} cannot be used: ${message}`, {
@@ -54,14 +58,25 @@ export async function readSeed(path: string): Promise<Seed> {
   }
 }
 
+/** Like local-kms, it leaves out what it cannot use, up to the whole file. */
+export async function readSeedLeniently(path: string): Promise<Seed> {
+  const skipped: string[] = [];
+  const skip: Skip = ({ path: place, what }) => skipped.push(`${formatPath(place)}: ${what}`);
+  const seed = await readSeed(path, skip).catch(({ cause }: Error): Seed => {
+    skipped.push(`all of ${path}: ${(cause as Error).message}`);
+    return { accounts: readAccounts({}), keys: [], isOfLocalKms: true };
+  });
+  return seed.isOfLocalKms ? { ...seed, skipped } : seed;
+}
+
 /**
  * @param folder where the relative paths of policy files start
  * @throws KeyspanConfig with the location of the error
  */
-export async function parseSeed(content: string, folder = '.'): Promise<Seed> {
+export async function parseSeed(content: string, folder = '.', skip?: Skip): Promise<Seed> {
   try {
-    const value = (await parseInputYaml(content)) ?? {};
-    if (isLocalKmsSeed(value)) return await parseLocalKmsSeed(content);
+    const value = (await parseInputYaml(content, { allowsDuplicates: !!skip })) ?? {};
+    if (isLocalKmsSeed(value)) return await parseLocalKmsSeed(content, skip);
     loadPolicyFiles(value, folder);
     return await readSections(dropIgnoredSections(value));
   } catch (error) {
@@ -75,9 +90,11 @@ export async function parseSeed(content: string, folder = '.'): Promise<Seed> {
   }
 }
 
-async function parseLocalKmsSeed(content: string): Promise<Seed> {
-  const value = dropIgnoredSections(await parseInputYaml(content, 'failsafe'));
-  return { accounts: readAccounts({}), keys: readLocalKmsSeed(value), isOfLocalKms: true };
+async function parseLocalKmsSeed(content: string, skip?: Skip): Promise<Seed> {
+  const value = dropIgnoredSections(
+    await parseInputYaml(content, { schema: 'failsafe', allowsDuplicates: !!skip }),
+  );
+  return { accounts: readAccounts({}), ...readLocalKmsSeed(value, skip), isOfLocalKms: true };
 }
 
 /** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */

@@ -7,14 +7,27 @@ import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
 import type { Seed } from './seed-file.js';
 
 const IDS_SHOWN_MAX = 5;
+const SKIPS_SHOWN_MAX = 20;
 
 /** What is probably a mistake in a seed, or would not work on AWS. */
-export function warnOfSeed({ accounts, keys, tokens = [], buckets = [] }: Seed): string[] {
+export function warnOfSeed({
+  accounts,
+  keys,
+  tokens = [],
+  buckets = [],
+  skipped = [],
+}: Seed): string[] {
+  const warnings = skipped
+    .slice(0, SKIPS_SHOWN_MAX)
+    .map((one) => line`Warning: skipped in the seed: ${one}`);
+  if (skipped.length > SKIPS_SHOWN_MAX)
+    warnings.push(`Warning: ${skipped.length - SKIPS_SHOWN_MAX} more were skipped.`);
   // an empty seed is usually the wrong file, or the output of a script that failed
-  if ([...Object.values(accounts), keys, tokens, buckets].every((part) => part.length === 0)) {
+  if (
+    [...Object.values(accounts), keys, tokens, buckets, skipped].every((part) => part.length === 0)
+  ) {
     return ['Warning: the seed is empty. It has no accounts, keys, tokens or buckets to create.'];
   }
-  const warnings: string[] = [];
   const free = keys.map(({ id }) => id).filter((id): boolean => !isKmsKeyId(id));
   if (free.length > 0) {
     const more = free.length > IDS_SHOWN_MAX ? ` and ${free.length - IDS_SHOWN_MAX} more` : '';

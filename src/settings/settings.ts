@@ -102,6 +102,12 @@ export const SETTINGS = {
 
   /** the file in which LocalStack's entry point keeps the state of its hooks */
   hookState: { type: types.path, variable: 'KEYSPAN_HOOK_STATE', flagOnly: true },
+  /** the emulator whose image this one replaces */
+  standIn: {
+    type: types.choice('LocalStack', 'local-kms'),
+    variable: 'KEYSPAN_STAND_IN',
+    flagOnly: true,
+  },
 
   // cluster
   /** An existing cluster keeps its HSMs. */

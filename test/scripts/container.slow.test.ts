@@ -1,4 +1,5 @@
 // @module-tag bwrap
+// @module-tag python
 // @module-tag release
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -80,6 +81,62 @@ test.for(['auth: any', ''])('the secret test is accepted beside the settings "%s
     { KEYSPAN_ACCESS_KEY_ID: 'test', KEYSPAN_SECRET_ACCESS_KEY: 'test' },
   );
   expect([status, stdout.includes('Other machines cannot reach')]).toEqual([0, file === '']);
+});
+
+/** Defines `kms ACTION [BODY]`, which has a header without a date, as start scripts write it. */
+const KMS = `kms() {
+  curl -sS --retry 99 --retry-connrefused --retry-delay 1 -d "\${2:-{\\}}" 127.0.0.1:$port \\
+    -H "X-Amz-Target: TrentService.$1" -H 'Content-Type: application/x-amz-json-1.1' \\
+    -H 'Authorization: AWS4-HMAC-SHA256 Credential=test/20250101/us-east-1/kms/aws4_request'; echo
+}`;
+const AWAIT =
+  'await() { until [ "$(grep -c "$1" /tmp/log)" = "$2" ]; do kill -0 ' +
+  '$pid || exit 8; sleep 0.1; done; }';
+
+test('in place of local-kms, the first request waits for all that can be used of the seed', () => {
+  const key = (id: string, byte: string) =>
+    `{ Metadata: { KeyId: ${id}, Odd: 1 }, BackingKeys: ['${byte.repeat(32)}'] }`;
+  const { stdout, stderr } = contained(
+    `port=8080; ${KMS}; ${AWAIT}
+    start() {
+      echo "$1" > /tmp/seed
+      KMS_SEED_PATH=/tmp/seed keyspan container local-kms >/tmp/log 2>&1 & pid=$!
+      until curl -s 127.0.0.1:$port/ping; do sleep 0.01; done
+      kms DescribeKey '{"KeyId":"alias/'$2'"}'; await 'Local KMS started on 0.0.0.0:8080' 1
+      grep skipped /tmp/log; kill $pid; wait $pid
+    }
+    start "{ Keys: [${key('b', 'ab')}, ${key('c', 'x')}],
+      Aliases: [{ AliasName: alias/one,
+        TargetKeyId: 'arn:aws:kms:eu-west-2:111122223333:key/b' }] }" one
+    start "{ Keys: [${key('b', 'cd')}], Aliases: [{ AliasName: alias/two, TargetKeyId: b }] }" two
+    start '{ broken' two`,
+    { KEYSPAN_HOME: '/data/home' },
+  );
+  expect(stdout.match(/"KeyId":"b"/g), stdout + stderr).toHaveLength(3);
+  expect(stdout).toMatch(
+    /Odd: is unknown[^]*Keys\[1\].BackingKeys[^]*other key material[^]*all of/,
+  );
+});
+
+test('in place of LocalStack, hooks keep their options and region, and run again after a restart', () => {
+  const region = String.raw`python3 -c "import os; print(os.getenv(\"AWS_DEFAULT_REGION\"))"`;
+  const { stdout, stderr } = contained(`port=4566; ${KMS}; ${AWAIT}
+    export HOME=/tmp INIT_SCRIPTS_PATH=/tmp/hooks; mkdir /tmp/hooks /tmp/.aws; cd /tmp/hooks
+    printf '#!/bin/sh -e\\nfalse\\necho unreachable\\n' > 1.sh
+    printf '#!/bin/bash\\r\\nword=letters\\r\\necho "$word."\\r\\n' > 2.sh; chmod +x 2.sh
+    printf '%s\\n' 'rm -f ~/.aws/config; ${region}' \\
+      'printf "[default]\\nregion=x" > ~/.aws/config; ${region}' > 3.sh
+    keyspan container localstack >/tmp/log 2>&1 & pid=$!; await '^Ready' 1
+    for id in B-2 A-1; do
+      kms CreateKey '{"Tags":[{"TagKey":"_custom_id_","TagValue":"'$id'"}]}' >&2
+    done
+    restart() { curl -s -o /dev/null -w '%{http_code}\\n' "$@" \\
+      -d '{"action":"restart"}' 127.0.0.1:$port/_localstack/health; }
+    restart -H 'Origin: http://localhost'; kms ListKeys; restart; await '^Ready' 2; kms ListKeys
+    keyspan report | grep CreateKey; kill $pid; wait $pid; cat /tmp/log`);
+  expect(stdout, stderr).toMatch(/^403\n.*"B-2".*"A-1".*\n200\n.*"Keys":\[\].*\n.*CreateKey \(2\)/);
+  expect(stdout.match(/^letters\.\nus-east-1\nNone$/gm), stdout).toHaveLength(2);
+  expect(stdout).not.toContain('unreachable');
 });
 
 test('the image shows its options and its version', () => {

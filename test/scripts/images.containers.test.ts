@@ -2,11 +2,12 @@
 // @module-tag python
 // @module-tag release
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 import { buildImages, docker } from '../support/programs/images.js';
@@ -131,6 +132,41 @@ awslocal s3 mb s3://files && echo x | awslocal s3 cp - s3://files/x --sse aws:km
   expect(container.log()).toMatch(/^2$/m);
 });
 
+test("a hook has LocalStack's tools, and the region that it configures", MANY_STEPS, async () => {
+  const create = 'kms create-key --query KeyMetadata.Arn --output text';
+  const all = `awslocal ${create}; aws ${create}
+python3 -c 'import boto3; print(boto3.client("kms").create_key()["KeyMetadata"]["Arn"])'`;
+  const container = await start('-e DEFAULT_REGION=eu-north-1 keyspan-localstack', {
+    '/etc/localstack/init/ready.d/keys.sh': `openssl verify /etc/ssl/certs/Amazon_Root_CA_1.pem
+${all}; aws configure set region eu-west-2; ${all}`,
+  });
+  await container.healthy();
+  const regions = container.log().match(/(?<=^arn:aws:kms:)[^:]+/gm);
+  expect(regions).toEqual(['eu-north-1', 'eu-west-2'].flatMap((one) => [one, one, one]));
+  expect(container.log()).toContain('.pem: OK');
+});
+
+test(
+  'the Compose file for two emulators sends only its services to Keyspan',
+  MANY_STEPS,
+  async () => {
+    const file = join(temporaryDirectory(), 'compose.yaml');
+    const program = `import boto3
+print(boto3.client('kms').create_key()['KeyMetadata']['KeyState'])
+print(boto3.client('sqs').meta.endpoint_url)`;
+    // the other emulator's image is in a registry, so it is not started
+    const app = { image: 'keyspan-localstack', entrypoint: ['python3', '-c', program] };
+    const given = readFileSync(packageFile('container/two-emulators.compose.yaml'), 'utf8');
+    writeFileSync(file, `${given}  app: { <<: ${JSON.stringify(app)}, environment: *endpoints }`);
+    const compose = ['compose', '--project-name', 'keyspan-test', '-f', file];
+    onTestFinished(async () => void (await docker(...compose, 'down')));
+    await docker(...compose, 'up', '--wait', 'keyspan');
+    expect(await docker(...compose, 'run', '--rm', '-T', 'app')).toBe(
+      'Enabled\nhttp://localstack:4566',
+    );
+  },
+);
+
 test.each([
   ['-p 127.0.0.1::4566 -e PERSISTENCE=1 keyspan-localstack', 4566],
   ['-p 127.0.0.1::8080 keyspan-local-kms', 8080],
@@ -138,6 +174,9 @@ test.each([
   const container = await start(words);
   await container.healthy();
   const { KeyId } = (await (await container.kms(port)).createKey()).KeyMetadata;
+  const restart = { method: 'POST', body: '{"action": "restart"}' };
+  const { status } = await fetch(`${await container.url(port)}/_localstack/health`, restart);
+  expect(status).toBe(port === 4566 ? 200 : 501);
   await docker('kill', container.id);
   await docker('start', container.id);
   await container.healthy();

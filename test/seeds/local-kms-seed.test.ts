@@ -108,6 +108,25 @@ test('reads the old format, in which Keys is a list, and JSON', async () => {
   expect(keys).toMatchObject([{ id: id(0), materials: [Buffer.from(HEX, 'hex')] }]);
 });
 
+test('reads the format of version 4, and aliases whose targets are ARNs', async () => {
+  const { keys } = await parseSeed(`
+Version: 2
+Keys:
+  - { KeyId: ${id(0)}, Material: { BackingKeys: [${DIGITS}] } }
+  - KeyId: ${id(1)}
+    Metadata: { KeySpec: HMAC_256, KeyUsage: GENERATE_VERIFY_MAC }
+    Material: { BackingKeys: [${HEX}] }
+  - KeyId: ${id(2)}
+    Metadata: { KeySpec: ECC_SECG_P256K1, KeyUsage: SIGN_VERIFY }
+    Material: { PrivateKeyPem: ${ECC_PEM} }
+Aliases: [{ AliasName: alias/a, TargetKeyId: 'arn:aws:kms:${REGION}:${ACCOUNT}:key/${id(0)}' }]`);
+  expect(keys).toMatchObject([
+    { id: id(0), aliases: ['alias/a'], materials: [Buffer.from(DIGITS, 'hex')] },
+    { params: { KeySpec: 'HMAC_256' } },
+    { params: { KeySpec: 'ECC_SECG_P256K1' } },
+  ]);
+});
+
 test.each(
   [
     [`[${HEX}, ${DIGITS}]`, `[${HEX}, ${HEX}]`, 'Aes[0].BackingKeys: has a duplicate'],

@@ -83,6 +83,8 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
 ): Signer<Key> {
   const { headers } = request;
   const { keys, service, nowMs } = verification;
+  const undated = keys.unknownKey && acceptUndated(headers, verification);
+  if (undated) return undated;
   const claim = readClaim(request);
   if (!claim) {
     if (keys.unsigned) return keys.unsigned;
@@ -103,9 +105,24 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   return { key, region, token: claim.token };
 }
 
+/** Start scripts write such a header by hand. Only a signature that is verified needs a date. */
+function acceptUndated<Key extends SigningKey>(
+  headers: HeaderValues,
+  { keys, service }: Verification<Key>,
+): Signer<Key> | undefined {
+  if (headers.has('x-amz-date') || headers.has('date')) return undefined;
+  const [, credential] = /Credential=([^ ,]+)/.exec(headers.get('authorization')?.[0] ?? '') ?? [];
+  if (credential === undefined) return undefined;
+  const claim = { ...CREDENTIALS.get(credential), token: headers.get('x-amz-security-token')?.[0] };
+  const key = unverifiedKey(claim, keys);
+  const { scope, token } = claim;
+  const dated = { ...claim, date: scope.date };
+  return key && { key, token, region: checkScope(dated, service ?? scope.service, keys) };
+}
+
 /** Returns the substitute for an unknown access key, if unknown keys are accepted. */
 function unverifiedKey<Key extends SigningKey>(
-  { accessKeyId, token }: Claim,
+  { accessKeyId, token }: Pick<Claim, 'accessKeyId' | 'token'>,
   keys: AccessKeys<Key>,
 ): Key | undefined {
   if (!keys.unknownKey || keys.find(accessKeyId, token)) return undefined;
@@ -245,7 +262,7 @@ const DATES = new Memo(readDate, LIMITS.signing_cache_max);
  * @returns the region
  */
 function checkScope(
-  { scope, terminator, date }: Claim,
+  { scope, terminator, date }: Pick<Claim, 'scope' | 'terminator' | 'date'>,
   service: string,
   keys: AccessKeys<SigningKey>,
 ): string {

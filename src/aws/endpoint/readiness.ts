@@ -56,7 +56,7 @@ const OF_OTHER_EMULATORS = /^\/(?:_localstack|_floci|_ministack|moto-api)\//;
 const PLAIN_HOST =
   /^(?:[^.]*|[\d.]+|localhost\.localstack\.cloud|host\.docker\.internal)(?::\d+)?$/;
 
-const readPath = ({ target }: RequestHead): string => target.replace(/\/?(?:\?.*)?$/s, '');
+export const readPath = ({ target }: RequestHead): string => target.replace(/\/?(?:\?.*)?$/s, '');
 
 /** With `--auth any`, an unsigned `GET /` succeeds, as it does in LocalStack and moto. */
 export const isBareRequest = ({ method, target, headers }: RequestHead): boolean =>
@@ -83,7 +83,7 @@ export function answerProbe(head: RequestHead, response: ServerResponse, state: 
 }
 
 /** On one line and with a space after each colon, as in the text that scripts search for. */
-function send(response: ServerResponse, status: number, body: object | undefined): void {
+export function send(response: ServerResponse, status: number, body: object | undefined): void {
   if (!body) return void response.writeHead(status).end();
   const text = JSON.stringify(body).replaceAll('":', '": ').replaceAll(',"', ', "');
   response.writeHead(status, { 'content-type': 'application/json' }).end(text);

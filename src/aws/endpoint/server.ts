@@ -1,6 +1,8 @@
+import { setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
 import type { HookState } from '../../protocol/aws/hooks.js';
@@ -10,7 +12,8 @@ import { Pipeline, type PipelineOptions } from './pipeline.js';
 import { isPublicRequest, servePublicFile, type PublicFiles } from './public-files.js';
 import { answerProbe, isBareRequest, isProbe } from './readiness.js';
 import { discardBody, limitBodyTime } from './request-body.js';
-import { readHead } from './request-head.js';
+import { readHead, type RequestHead } from './request-head.js';
+import { isRestartRoute, serveRestart, type Restart } from './restart-route.js';
 import { askToRetry } from './retry-later.js';
 import { isS3Request } from './s3-requests.js';
 import { allowLocalPage } from './web-page.js';
@@ -22,6 +25,12 @@ export interface AwsServerOptions extends PipelineOptions, PublicFiles {
   /** determines the response to `GET /ping` and the other routes of readiness.ts */
   readonly isReady: () => boolean;
   readonly readHooks?: () => HookState;
+  /** present in the image that replaces LocalStack */
+  readonly restart?: Restart;
+  /**
+   * requests wait until it is aborted, because no SDK retries one for a key that is still missing
+   */
+  readonly seeded?: AbortSignal | undefined;
   /** Keyspan's, which some of those routes report */
   readonly version?: string | undefined;
   /** sees each request first, and returns true if it has passed it on to another daemon */
@@ -37,6 +46,7 @@ export class AwsServer implements AsyncDisposable {
   constructor(options: AwsServerOptions) {
     this.#options = options;
     this.#pipeline = new Pipeline(options);
+    if (options.seeded) setMaxListeners(0, options.seeded);
     const serve = limitPipelining(
       (request, response) => this.#route(request, response),
       (request, response) => askToRetry(request, response, 429, 'Rate exceeded'),
@@ -86,11 +96,23 @@ export class AwsServer implements AsyncDisposable {
     await this.#listener[Symbol.asyncDispose]();
   }
 
+  #isPolling(head: RequestHead): boolean {
+    return isProbe(head) || (this.#options.keys.unsigned !== undefined && isBareRequest(head));
+  }
+
+  async #hold(request: IncomingMessage, response: ServerResponse, seeded: AbortSignal) {
+    await pause(LIMITS.seed_hold_ms, seeded);
+    if (seeded.aborted) this.#route(request, response);
+    else askToRetry(request, response, 503, 'Keyspan is still applying its seed.');
+  }
+
   #route(request: IncomingMessage, response: ServerResponse): void {
-    const { forward, s3, keys, isReady, version } = this.#options;
+    const { forward, s3, keys, isReady, version, seeded, restart } = this.#options;
+    if (seeded?.aborted === false && !this.#isPolling(readHead(request)))
+      return void this.#hold(request, response, seeded);
     if (forward?.(request, response)) return;
     const head = readHead(request);
-    const isPolling = isProbe(head) || (keys.unsigned !== undefined && isBareRequest(head));
+    const isPolling = this.#isPolling(head);
     if (s3 && !isPolling && isS3Request(head)) {
       if (allowLocalPage(head, response)) discardBody(request, response);
       else void this.#pipeline.serve(request, response, head, s3());
@@ -100,6 +122,8 @@ export class AwsServer implements AsyncDisposable {
     if (head.headers.has('expect')) response.writeContinue();
     if (isPublicRequest(request)) {
       servePublicFile(this.#options, request, response).catch(() => response.destroy());
+    } else if (isPolling && restart && keys.unsigned && isRestartRoute(head)) {
+      serveRestart({ request, response, head }, restart).catch(() => response.destroy());
     } else if (isPolling) {
       const hooks = this.#options.readHooks?.();
       // a hook may itself wait for the services

@@ -61,6 +61,7 @@ export interface KmsDependencies {
    * the delay until grant changes take effect, in milliseconds of simulated time; default: no delay
    */
   readonly grantDelayMs?: number | undefined;
+  readonly isStandIn?: boolean;
   /** if absent, only account roots exist */
   readonly identities?: Identities | undefined;
   readonly settings?: KmsSettings | undefined;
@@ -187,6 +188,7 @@ export class Kms implements AsyncDisposable {
       importTokens: new ImportTokens(sealer),
       wrappingKeys: new WrappingKeyRecords(store),
       grantDelayMs,
+      isStandIn: dependencies.isStandIn,
       requestQuotas: quotas ? new RequestQuotas(quotas, monotonic) : undefined,
       step,
       faults: dependencies.faults,
@@ -268,6 +270,24 @@ export class Kms implements AsyncDisposable {
     } catch (error) {
       throw this.#service.refused(arrival, error);
     }
+  }
+
+  /** Creates an alias as its account's root, unless one with that name exists. */
+  async seedAlias(
+    { name, target }: { readonly name: string; readonly target: string },
+    { account, region }: Pick<KeySeed, 'account' | 'region'>,
+    call: Call,
+  ): Promise<void> {
+    if (this.#parts.records.effectiveAlias(account, region, name)) return;
+    const caller = { principal: parsePrincipal(rootArn(account)), region };
+    await this.perform(
+      'CreateAlias',
+      { AliasName: name, TargetKeyId: target },
+      'json',
+      caller,
+      call,
+      SEED,
+    );
   }
 
   /** The custom key stores of all accounts and regions. */

@@ -1,16 +1,10 @@
 // LocalStack's initialization hooks.
 import { spawn } from 'node:child_process';
-import {
-  accessSync,
-  constants,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { constants, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
+import { packageFile } from '../../core/package-file.js';
+import { readVariable } from '../../core/system/environment.js';
 import { line } from '../../core/text/printable-text.js';
 import { waitForExit } from '../../installation/child.js';
 import {
@@ -20,11 +14,15 @@ import {
   type HookState,
 } from '../../protocol/aws/hooks.js';
 import { print } from '../../terminal/output.js';
+import { permits } from './stand-in.js';
 
 type Variables = Readonly<Record<string, string>>;
 
 const ROOT = '/etc/localstack/init';
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
+/** The folder's sitecustomize.py supplies the region of a hook that has configured none. */
+const PYTHONPATH = [packageFile('native-config/localstack'), readVariable('PYTHONPATH')];
+const OWN_VARIABLES = { [SET_UP_VARIABLE]: '1', PYTHONPATH: PYTHONPATH.filter(Boolean).join(':') };
 
 /** A folder's own files come first. Kubernetes keeps the copies of a ConfigMap in `..data`. */
 function listFiles(folder: string): string[] {
@@ -34,14 +32,20 @@ function listFiles(folder: string): string[] {
   return [...paths.filter((path) => !folders.includes(path)), ...folders.flatMap(listFiles)];
 }
 
-/** Projects often lose a script's mode, or leave out its first line. */
+/** The interpreter of a first line, with its options. */
+const SHEBANG = /^#! *(?:\S*\/env +(?:-S +)?)?(\S+)([^#\r\n]*)/;
+
+/** Projects often lose a script's mode, leave out its first line, or check it out on Windows. */
 function findCommand(path: string): [string, string[]] {
   if (path.endsWith('.py')) return ['python3', [path]];
-  const canRun = (): boolean => {
-    accessSync(path, constants.X_OK);
-    return readFileSync(path, 'latin1').startsWith('#!');
-  };
-  return tryOr(canRun, false) ? [path, []] : ['bash', [path]];
+  const text = tryOr(() => readFileSync(path, 'utf8'), '');
+  const [shebang, interpreter = 'bash', rest = ''] = SHEBANG.exec(text) ?? [];
+  const [options, hasCrlf] = [rest.match(/\S+/g) ?? [], /^.*\r\n/.test(text)];
+  if (shebang && permits(path, constants.X_OK) && !hasCrlf) return [path, []];
+  if (!interpreter.endsWith('sh')) return [interpreter, [...options, path]];
+  if (!hasCrlf) return ['bash', [...options, path]];
+  print(line`Warning: the hook ${path} has CRLF line ends. Keyspan runs it as if it had LF.`);
+  return ['bash', [...options, '-c', text.replaceAll('\r\n', '\n'), path]];
 }
 
 export class Hooks {
@@ -76,7 +80,7 @@ export class Hooks {
    */
   async run(stage: HookStage, variables = this.#variables): Promise<boolean> {
     this.#variables = variables;
-    const env = { ...CREDENTIALS, ...variables, ...process.env, [SET_UP_VARIABLE]: '1' };
+    const env = { ...CREDENTIALS, ...variables, ...process.env, ...OWN_VARIABLES };
     const signal = stage === 'SHUTDOWN' ? undefined : this.#stopping.signal;
     for (const script of this.#scripts.filter((one) => one.stage === stage)) {
       script.state = 'RUNNING';
@@ -94,6 +98,14 @@ export class Hooks {
     this.#completed[stage] = true;
     this.#save();
     return true;
+  }
+
+  /** Runs those of the stage SHUTDOWN, and then counts all but those of BOOT as not yet run. */
+  async rewind(): Promise<void> {
+    await this.run('SHUTDOWN');
+    Object.assign(this.#completed, { START: false, READY: false, SHUTDOWN: false });
+    for (const script of this.#scripts) if (script.stage !== 'BOOT') script.state = 'UNKNOWN';
+    this.#save();
   }
 
   /** Ends a hook that is running, and runs those of the stage SHUTDOWN. */

@@ -1,11 +1,12 @@
 // The entry point of the image that replaces local-kms, with the variables of its README.
-import { existsSync } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readVariable } from '../../core/system/environment.js';
 import { line } from '../../core/text/printable-text.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { print } from '../../terminal/output.js';
 import { up, type UpOptions } from '../installation/up.js';
-import { describeStart, placeHome, standIn } from './stand-in.js';
+import { describeStart, permits, placeHome, standIn } from './stand-in.js';
 
 /** Older versions had the names without `KMS_`. */
 const read = (name: string): string | undefined =>
@@ -14,18 +15,25 @@ const read = (name: string): string | undefined =>
 export async function replaceLocalKms(options: UpOptions): Promise<number> {
   const [account, region] = [read('ACCOUNT_ID') ?? '111122223333', read('REGION') ?? 'eu-west-2'];
   const [seed, data] = [read('SEED_PATH') ?? '/init/seed.yaml', read('DATA_PATH') ?? '/data'];
+  const hasSeed = permits(seed, constants.R_OK);
   standIn('local-kms', options, {
     port: readVariable('PORT') ?? '8080',
     account,
     region,
     singleAccount: 'true',
     singleRegion: 'true',
-    seed: existsSync(seed) ? seed : undefined,
+    seed: hasSeed ? seed : undefined,
   });
-  if (!existsSync(seed) && read('SEED_PATH')) print(line`Warning: there is no seed at ${seed}.`);
+  if (!hasSeed && (read('SEED_PATH') || existsSync(seed)))
+    print(line`Warning: there is no seed at ${seed}, or it cannot be read.`);
   if (existsSync(join(data, 'CURRENT')))
     print(line`Warning: Keyspan cannot read the keys that local-kms has stored in ${data}.`);
   // local-kms does not find its keys either once their account or region has changed
   placeHome(join(data, `keyspan-${account}-${region}`));
-  return await up({ ...options, stages: { whenReady: (status) => print(describeStart(status)) } });
+  const whenReady = (status: InstallationStatus): void => {
+    print(describeStart(status));
+    // projects wait for this line
+    print(`Local KMS started on 0.0.0.0:${new URL(status.endpoints.aws).port}`);
+  };
+  return await up({ ...options, stages: { whenReady } });
 }

@@ -2,14 +2,18 @@
 import { writeFileSync } from 'node:fs';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isKmsKeyId } from '../../core/ids.js';
 import { readVariable } from '../../core/system/environment.js';
+import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { SERVICE_NAMES } from '../../protocol/aws/hooks.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { findRestartSocket, SERVICE_NAMES } from '../../protocol/aws/hooks.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { parseAddress } from '../../settings/setting-types.js';
 import { EXIT, print } from '../../terminal/output.js';
 import { up, type UpOptions } from '../installation/up.js';
 import { Hooks } from './hooks.js';
+import { offerRestart } from './restart.js';
 import { describeStart, placeHome, standIn } from './stand-in.js';
 
 const HOOK_STATE = '/tmp/keyspan-hooks.json';
@@ -31,6 +35,13 @@ function readPorts(): string[] {
     throw new KeyspanError('KeyspanConfig', line`GATEWAY_LISTEN has ${one}, and not HOST:PORT.`);
   });
   return given.length > 0 ? [...new Set(given)] : [read('EDGE_PORT') ?? '4566'];
+}
+
+/** LocalStack takes any text as a `_custom_id_`. */
+async function warnOfKeyIds(home: Home): Promise<void> {
+  const { keys } = await callOperator(home, 'KeyList', {});
+  const free = keys.find(({ id }): boolean => !isKmsKeyId(id));
+  if (free) print(line`Warning: AWS's key ids are UUIDs in lower case, unlike ${free.id}.`);
 }
 
 export async function replaceLocalStack(options: UpOptions): Promise<number> {
@@ -67,11 +78,21 @@ export async function replaceLocalStack(options: UpOptions): Promise<number> {
   const whenReady = async (status: InstallationStatus): Promise<void> => {
     const started = describeStart(status);
     writeFileSync(ENDPOINT_FILE, `${status.endpoints.aws} ${status.region}\n`);
-    const variables = { AWS_ENDPOINT_URL: status.endpoints.aws, AWS_DEFAULT_REGION: status.region };
-    if (!(await hooks.run('READY', variables))) return;
-    print(started);
-    // Testcontainers waits for this line
-    print('Ready.');
+    const variables = {
+      AWS_ENDPOINT_URL: status.endpoints.aws,
+      KEYSPAN_HOOK_REGION: status.region,
+    };
+    const home = findHome(options.home);
+    await offerRestart(findRestartSocket(HOOK_STATE), hooks, {
+      home: isKept ? undefined : home,
+      setUp: async () => {
+        if (!(await hooks.run('READY', variables))) return;
+        await warnOfKeyIds(home);
+        print(started);
+        // Testcontainers waits for this line
+        print('Ready.');
+      },
+    });
   };
   const stages = { whenReady, beforeStop: () => hooks.shutDown() };
   return await up({ ...options, ephemeral: !isKept, stages });

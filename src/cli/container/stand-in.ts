@@ -22,9 +22,9 @@ function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
 }
 
-function isWritable(folder: string): boolean {
+export function permits(path: string, mode: number): boolean {
   try {
-    accessSync(folder, constants.W_OK);
+    accessSync(path, mode);
     return true;
   } catch {
     return false;
@@ -33,7 +33,7 @@ function isWritable(folder: string): boolean {
 
 /** Sets the emulator's defaults, which Keyspan's own variables and flags override. */
 export function standIn(emulator: string, { auth }: UpOptions, defaults: Defaults): void {
-  for (const [key, value] of Object.entries({ ...OPEN, ...defaults })) {
+  for (const [key, value] of Object.entries({ ...OPEN, standIn: emulator, ...defaults })) {
     const [name, variable] = [key as SettingName, nameVariable(key as SettingName)];
     const isSet = readSettingVariable({ ...SETTINGS[name], variable }) !== undefined;
     if (isSet || value === undefined) continue;
@@ -42,7 +42,8 @@ export function standIn(emulator: string, { auth }: UpOptions, defaults: Default
     if (tryOr(() => readSettingVariable({ ...SETTINGS[name], variable }), null) === null)
       refuse(line`Keyspan cannot use ${value} as ${emulator}'s ${name}.`);
   }
-  if (!isWritable('/tmp')) refuse('The container needs a writable /tmp: add --tmpfs /tmp.');
+  if (!permits('/tmp', constants.W_OK))
+    refuse('The container needs a writable /tmp: add --tmpfs /tmp.');
   const isOpen = (auth ?? readVariable('KEYSPAN_AUTH')) === 'any';
   const access = isOpen ? 'It accepts any credentials' : 'It verifies credentials';
   print(`Keyspan ${readVersion()} in place of ${emulator}. ${access}, and is only for tests.`);
@@ -56,7 +57,8 @@ export function placeHome(folder: string | undefined): void {
   const { root } = findHome();
   if (folder === undefined || root !== FIXED_HOME) return;
   tryOr(() => mkdirSync(folder, { recursive: true, mode: 0o700 }), undefined);
-  if (!isWritable(folder)) refuse(line`${folder} cannot be written. Mount a volume above it.`);
+  if (!permits(folder, constants.W_OK))
+    refuse(line`${folder} cannot be written. Mount a volume above it.`);
   rmSync(root, { force: true });
   symlinkSync(folder, root);
 }

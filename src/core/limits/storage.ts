@@ -85,6 +85,8 @@ export const STORAGE_LIMITS = {
   /** attempts to create a key while no HSM is available */
   seed_attempts_max: 6,
   seed_retry_ms: 250,
+  /** how long a request waits for the seed. boto3 gives up after 60 s */
+  seed_hold_ms: 50_000,
   kms_grants_per_key_max: 50_000,
   /** encryption context pairs in a grant's constraints */
   kms_grant_pairs_max: 8,

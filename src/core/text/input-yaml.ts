@@ -9,7 +9,12 @@ const YAML_ERRORS: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'indented with a tab; YAML needs spaces',
 };
 
-type YamlSchema = 'core' | 'failsafe';
+interface YamlOptions {
+  /** with `failsafe`, all scalars are strings */
+  readonly schema?: 'failsafe';
+  /** of two fields with the same name, the last one counts */
+  readonly allowsDuplicates?: boolean;
+}
 
 const SPACE = 'a no-break space, where YAML needs a plain one';
 
@@ -33,10 +38,9 @@ const lineAt = (text: string, at: number): string =>
 /**
  * Parses JSON or YAML from a user. JSON is tried first, because the YAML parser is slow. The
  * parsers' messages are not shown, because they quote the input, which may be secret.
- * @param schema with `failsafe`, all scalars in YAML are strings
  * @throws InputError with line and column
  */
-export async function parseInputYaml(given: string, schema: YamlSchema = 'core'): Promise<unknown> {
+export async function parseInputYaml(given: string, options: YamlOptions = {}): Promise<unknown> {
   const text = normalizeLineEnds(given);
   if (text.trimStart().startsWith('```')) {
     throw new InputError('this is Markdown: remove the lines that begin with ```');
@@ -50,7 +54,7 @@ export async function parseInputYaml(given: string, schema: YamlSchema = 'core')
     }
   }
   try {
-    return await parseYaml(text, schema);
+    return await parseYaml(text, options);
   } catch (error) {
     // report the JSON error for input that starts like JSON
     throw /^\s*\{\s*"/.test(text) ? fault : error;
@@ -75,12 +79,16 @@ function* tokenize(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml
   yield* parser.end();
 }
 
-async function parseYaml(text: string, schema: YamlSchema): Promise<unknown> {
+async function parseYaml(
+  text: string,
+  { schema, allowsDuplicates }: YamlOptions,
+): Promise<unknown> {
   const yaml = await import('yaml');
   const composer = new yaml.Composer({
     logLevel: 'error',
     merge: true,
-    ...(schema === 'failsafe' && { schema }),
+    uniqueKeys: !allowsDuplicates,
+    ...(schema && { schema }),
   });
   const [document, second] = composer.compose(tokenize(text, yaml), true, text.length);
   const wrong = document?.errors[0];

@@ -32,12 +32,14 @@ export async function openAwsEndpoint(options: AwsOptions): Promise<AwsServer> {
 type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
 
 export function createAwsServer(
-  { config, callers, secrets, state, clock, events, faults, log, version }: EndpointOptions,
+  options: EndpointOptions,
   { isReady, ...services }: Pick<AwsServerOptions, 'services' | 'isReady' | 'forward'>,
 ): AwsServer {
+  const { config, callers, secrets, state, clock, events, faults, log, version } = options;
   return new AwsServer({
     ...services,
     ...(config.hookState !== undefined && followHooks(config.hookState)),
+    seeded: options.seeding?.signal,
     keys: callers.keys,
     trustServiceHeader: config.trustServiceHeader,
     publicDirectory: config.home.public,

@@ -71,6 +71,7 @@ export async function openKms(
     identities: callers.directory,
     settings: config.kms,
     grantDelayMs: config.grantDelayMs,
+    isStandIn: config.standIn !== undefined,
     attestationRoots: () => readAttestationRoots(config.attestationRoots),
     keyStores: {
       connectors: { AWS_CLOUDHSM: cloudHsm, EXTERNAL_KEY_STORE: external },

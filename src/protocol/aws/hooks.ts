@@ -17,3 +17,6 @@ export const SET_UP_VARIABLE = 'KEYSPAN_SET_UP';
 
 /** Keyspan's services, as LocalStack's `SERVICES` and its health route name them. */
 export const SERVICE_NAMES = ['cloudhsmv2', 'cloudtrail', 'ec2', 'iam', 'kms', 'logs', 's3', 'sts'];
+
+/** The entry point restarts when the daemon connects here. It answers with an error, or nothing. */
+export const findRestartSocket = (stateFile: string): string => `${stateFile}.sock`;

@@ -9,6 +9,7 @@ import { installOnce } from './installed-programs.js';
 import { packRelease, type ReleaseFiles } from './release-files.js';
 
 const REQUIREMENTS = packageFile('container/localstack/requirements.txt');
+const DEBIAN_12_GLIBC_MINOR = 36;
 
 export async function docker(...words: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)('docker', words, { cwd: packageFile('.') });
@@ -23,16 +24,24 @@ function downloadWheels(): string {
   });
 }
 
+/** An archive needs the glibc that it was packed with. Otherwise the images compile their own. */
+function fitsImages(): boolean {
+  const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
+  return Number(header.glibcVersionRuntime?.split('.')[1]) <= DEBIAN_12_GLIBC_MINOR;
+}
+
 export async function buildImages(): Promise<ReleaseFiles> {
   // first, so that a run without an engine prepares for one that has an engine but no network
   const wheels = downloadWheels();
   if (spawnSync('docker', ['info']).status !== 0)
     throw new Error('These tests need a container engine, but `docker info` fails.');
   const release = await packRelease();
+  // the stage that would use Node.js is replaced, but the builder still looks for its image
+  const packed = `release=${release.folder}`;
+  const reuse = ['--build-context', packed, '--build-arg', 'NODE=debian:bookworm-slim'];
   const build = ['build', '--quiet', '--file', 'container/Containerfile', '.'].concat(
-    ['--build-context', `release=${release.folder}`, '--build-context', `wheels=${wheels}`],
-    // the stage that would use Node.js is replaced, but the builder still looks for its image
-    ['--build-arg', 'NODE=debian:bookworm-slim'],
+    ['--build-context', `wheels=${wheels}`],
+    fitsImages() ? reuse : [],
   );
   await docker(...build, '--tag', 'keyspan');
   for (const target of ['localstack', 'local-kms'])

@@ -6,8 +6,8 @@ import { completionPart, type CompletionResult } from '../../../core/completion.
 import { KeyspanError } from '../../../core/errors.js';
 import {
   isKeyStoreId,
-  isKmsKeyId,
   isMaterialId,
+  isStoredKeyId,
   newKmsKeyId,
   newMultiRegionKeyId,
   type KmsKeyId,
@@ -45,7 +45,7 @@ export async function createKey(
   kms: KmsContext,
   request: KmsRequest<'CreateKey'>,
 ): Promise<KmsResponse> {
-  const id = readCustomId(request.params);
+  const id = readCustomId(request.params, kms);
   if (id === undefined) {
     const random = request.params.MultiRegion ? newMultiRegionKeyId() : newKmsKeyId();
     return await storeKey(kms, request, newKey(kms, request, random));
@@ -265,7 +265,7 @@ export function createdKey(
   { id, material, createdAt }: CompletionResult,
 ): KmsResponse {
   const [key, currentMaterial] = [String(id), String(material)];
-  assert(isKmsKeyId(key), 'the stored result has a key id');
+  assert(isStoredKeyId(key), 'the stored result has a key id');
   const record = requestedKey(request, { id: key, createdAt: Number(createdAt) });
   request.resource = keyArn(record.region, record.account, key);
   // a key that is pending import has no material

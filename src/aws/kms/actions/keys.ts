@@ -3,7 +3,7 @@ import { withKeyStore, toKeyMetadata } from '../keys/key-metadata.js';
 import { requireState } from '../keys/key.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKey, findKeyById } from '../keys/key-lookup.js';
-import { paginate, readMarker } from '../keys/pagination.js';
+import { pageByName, paginate, readMarker } from '../keys/pagination.js';
 import { listReplicaRegions } from '../keys/related-keys.js';
 import { createKey, createdKey } from './key-creation.js';
 import type { KeyRecord } from '../records/records.js';
@@ -91,15 +91,26 @@ async function getKeyLastUsage(
   };
 }
 
+const nameByCreation = ({ createdAt, id }: KeyRecord): string =>
+  `${createdAt.toFixed(3).padStart(16, '0')} ${id}`;
+const byCreation = (a: KeyRecord, b: KeyRecord): number =>
+  nameByCreation(a) < nameByCreation(b) ? -1 : 1;
+
 /** Lists the caller's own keys. AWS RAM, which shares keys of other accounts, is not supported. */
 async function listKeys(kms: KmsContext, request: KmsRequest<'ListKeys'>): Promise<KmsResponse> {
   const { principal, region } = request.caller;
   const { Limit = LIST_LIMIT, Marker, ResourceOwners = ['SELF'] } = request.params;
   authorizeAccount(kms, request);
-  const page = { after: readMarker(Marker), limit: Limit + 1 };
-  const hasOwn = ResourceOwners.includes('SELF');
-  const found = hasOwn ? kms.records.keys(principal.account, region, page) : [];
-  const { items, fields } = paginate(found, Limit, (key) => key.id);
+  const list = (page: { after: string | undefined; limit: number }) =>
+    ResourceOwners.includes('SELF') ? kms.records.keys(principal.account, region, page) : [];
+  // LocalStack's hooks find their keys by their places in the list
+  const { items, fields } = kms.isStandIn
+    ? pageByName(
+        list({ after: undefined, limit: Infinity }).sort(byCreation),
+        { Limit, Marker },
+        nameByCreation,
+      )
+    : paginate(list({ after: readMarker(Marker), limit: Limit + 1 }), Limit, (key) => key.id);
   return { Keys: items.map((key) => ({ KeyId: key.id, KeyArn: key.arn })), ...fields };
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { parseBase64 } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
-import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../../core/ids.js';
+import { isKmsKeyId, isMultiRegionKeyId, isStoredKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { deriveSpki, detectPairSpec } from '../../../core/cryptography/spki.js';
 import { describeKey, readPrivateKey } from '../../../core/text/input-keys.js';
@@ -50,13 +50,14 @@ export function takeMaterialTag(
  * The id that a request asks for, if any.
  * @throws TagException
  */
-export function readCustomId({
-  Tags,
-  MultiRegion = false,
-}: KmsParams<'CreateKey'>): KmsKeyId | undefined {
+export function readCustomId(
+  { Tags, MultiRegion = false }: KmsParams<'CreateKey'>,
+  { isStandIn }: { readonly isStandIn?: boolean | undefined },
+): KmsKeyId | undefined {
   const id = Tags?.find(({ TagKey }) => TagKey === ID_TAG)?.TagValue.trim();
   if (id === undefined) return undefined;
-  if (isKmsKeyId(id) && isMultiRegionKeyId(id) === MultiRegion) return id;
+  const isId = isStandIn ? isStoredKeyId : isKmsKeyId;
+  if (isId(id) && isMultiRegionKeyId(id) === MultiRegion) return id;
   throw refuse(
     ID_TAG,
     MultiRegion

@@ -89,6 +89,8 @@ export interface KmsContext {
    * immediately
    */
   readonly grantDelayMs: number;
+  /** whether set-up scripts may rely on the habits of another emulator */
+  readonly isStandIn?: boolean | undefined;
   /** absent unless requests are throttled */
   readonly requestQuotas?: RequestQuotas | undefined;
   readonly visibility: KeyVisibility;
