@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { execFileSync, spawn, waitFor } from './deadlines.mjs';
 import { bareServer, load, newKmsKey, SigningClient } from './kms.mjs';
 import { checkShortSuite } from './redirect.mjs';
@@ -24,7 +24,6 @@ const EMULATORS = [
       GATEWAY_LISTEN: `127.0.0.1:${port}`,
       DISABLE_EVENTS: '1',
       DNS_ADDRESS: '0',
-      SKIP_INFRA_DOWNLOADS: '1',
       SKIP_SSL_CERT_DOWNLOAD: '1',
     }),
   },
@@ -89,12 +88,17 @@ const emulator =
     const [port, folder] = [await freePort(), mkdtempSync(join(root, 'emulator-'))];
     const begin = performance.now();
     const [child, client] = [start(port, folder), connect(port)];
+    const exit = once(child, 'exit');
+    const isReady = () => {
+      if (child.exitCode !== null) throw new Error(`${child.spawnargs.join(' ')} has exited.`);
+      return client.call('ListKeys', {}).catch(() => false);
+    };
     try {
-      await waitFor('the emulator', () => client.call('ListKeys', {}).catch(() => false));
+      await waitFor('the emulator', isReady);
       return await use(client, begin);
     } finally {
       child.kill();
-      await once(child, 'exit');
+      await exit;
     }
   };
 
@@ -104,7 +108,13 @@ const startLocalKms = (port, folder) =>
 const startInPython =
   ({ python, module, toVariables }) =>
   (port, folder) => {
-    const env = { PATH: process.env.PATH, HOME: folder, TMPDIR: folder, ...toVariables(port) };
+    // the rounds share the caches that an image would have
+    const env = {
+      PATH: process.env.PATH,
+      HOME: dirname(folder),
+      TMPDIR: folder,
+      ...toVariables(port),
+    };
     return spawn(python, ['-m', module], { env, cwd: folder, stdio: 'ignore' });
   };
 

@@ -6,6 +6,8 @@ import { text } from 'node:stream/consumers';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
+import { BoundedMap } from '../core/memo.js';
+import { startTime } from '../core/system/process-identity.js';
 import { findRestartSocket, SET_UP_VARIABLE, type HookState } from '../protocol/aws/hooks.js';
 import { openSocketLookup } from './socket-inode.js';
 import { findSocketOwner } from './socket-owner.js';
@@ -16,6 +18,9 @@ const FINISHED: HookState = {
 };
 
 const ANCESTORS_MAX = 32;
+const PROCESSES_MAX = 1_000;
+/** Reading a process's ancestors costs as much as its request. */
+const answers = new BoundedMap<boolean>(PROCESSES_MAX);
 
 const read = (pid: number, name: string): string =>
   tryOr(() => readFileSync(`/proc/${pid}/${name}`, 'latin1'), '');
@@ -23,7 +28,12 @@ const read = (pid: number, name: string): string =>
 /** A hook's credentials may be the application's, so its process is what tells them apart. */
 export function isFromHook(socket: Socket): boolean {
   const isLocal = socket.remoteAddress === socket.localAddress;
-  let pid = (isLocal && findSocketOwner(socket)?.program) || 0;
+  const pid = isLocal && findSocketOwner(socket)?.program;
+  return !!pid && answers.getOrCreate(`${pid} ${startTime(pid)}`, () => hasMark(pid));
+}
+
+function hasMark(first: number): boolean {
+  let pid = first;
   // a hook may clear the environment of its children
   for (let step = 0; pid > 1 && step < ANCESTORS_MAX; step += 1) {
     if (read(pid, 'environ').split('\0').includes(`${SET_UP_VARIABLE}=1`)) return true;
