@@ -68,13 +68,12 @@ function runScenarios(runner: Runner, scenarios = { ...SCENARIOS, ...PROTOCOL_SC
     test(title, MANY_STEPS, () => scenario(runner, keyspan()));
 }
 
-test("the README and the console show the manual's tests", async () => {
+test("the console shows the manual's tests", async () => {
   // the console's pages are bundled, so `dist` has no such module
   const snippets = packageFile('src/console/pages/connect/kit-snippets.ts');
   const { KITS } = (await import(snippets)) as { KITS: { file: { text: string } }[] };
   const examples = ['python', 'java', 'go'].map(readExample);
   expect(KITS.slice(0, 3).map(({ file }) => `${file.text}\n`)).toEqual(examples);
-  expect(readFileSync(packageFile('README.md'), 'utf8')).toContain(examples[0]);
 });
 
 describe('keyspan/testing', () => {

@@ -52,7 +52,7 @@ test("the manual's examples work as they say", MANY_STEPS, async () => {
   expect(await docker('ps', '-aq', '--filter', 'name=^(keyspan|kms)$')).toBe('');
   onTestFinished(() => void spawnSync('docker', ['rm', '-fv', 'keyspan', 'kms']));
   spawnSync('docker', ['build', '-t', 'my-app', '-'], {
-    input: 'FROM debian:bookworm-slim\nRUN apt-get update && apt-get install -y softhsm2',
+    input: 'FROM debian:bookworm-slim\nRUN apt-get update && apt-get install -y softhsm2 opensc',
   });
   for (const page of ['docs/guides/containers.md', 'docs/guides/verdicts-without-wrapping.md']) {
     const cwd = join(temporaryDirectory(), 'project');

@@ -1,5 +1,7 @@
 // @module-tag jq
 import { execFile } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
@@ -10,6 +12,8 @@ import { Installation } from '../support/daemon/installation.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { useDefaultPasswordCost } from '../support/hsm/password-cost.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { freePort } from '../support/free-port.js';
+import { MANY_STEPS } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 useDefaultPasswordCost();
@@ -63,12 +67,19 @@ test("the README's TypeScript decrypts after it has killed an HSM", async () => 
   expect((await run(process.execPath, args, { cwd: packageFile('.') })).stdout).toBe('hello\n');
 });
 
-test("the README's commands print what it shows", { tags: 'aws-cli' }, async () => {
-  const folder = temporaryDirectory();
+test("the README's commands print what it shows", MANY_STEPS, async () => {
+  await using own = await Installation.up();
+  const [folder, port] = [temporaryDirectory(), String(await freePort())];
+  symlinkSync(packageFile('bin'), join(folder, 'bin'));
   await expectWalkthrough(['README.md'], async (printed) => {
-    return (await installation.shell(`cd '${folder}'\n${printed}`, withoutNpm())).stdout;
+    const script = `cd '${folder}'\n${printed.replaceAll('8443', port)}`;
+    return (await own.shell(script, withoutNpm())).stdout;
   });
-  const [next = ''] = blocks('docs/guides/key-stores.md', 'bash');
-  const { stdout } = await installation.shell(`set -e\n${next}`, withoutNpm());
+});
+
+test('the first examples of the guide on key stores', async () => {
+  const [repair = ''] = blocks('docs/guides/key-stores.md', 'bash');
+  const script = `set -e\nkeyspan key-store create letters\n${repair}`;
+  const { stdout } = await installation.shell(script, withoutNpm());
   expect(stdout).toMatch(/the store is disconnected\n.*the connection has failed\n/s);
 });

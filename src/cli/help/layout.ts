@@ -7,27 +7,27 @@ const fitToSystem = (text: string): string =>
 /** It must fit on a screen of 80 by 24, with the prompt. */
 const FIRST_PAGE =
   fitToSystem(`Keyspan emulates AWS CloudHSM and KMS, over AWS's APIs, PKCS #11 and WebSocket.
-
 Usage: keyspan COMMAND [options]
-  run          run a command with temporary HSMs: keyspan run -- make test
-  check        the same, and report what KMS, IAM or CloudHSM would refuse
-  permissions  the same, and print the IAM policy that it needs
-  drill        the same, once with each failure that AWS can have
-  up           keep Keyspan running: keyspan up --detach; keyspan down stops it
-  env          point this shell's programs at it: eval "$(keyspan env)"
-  status       show what is running
-  console      open the web console
-  key          KMS keys, with their aliases, policies and tags
-  key-store    KMS custom key stores, backed by a CloudHSM cluster
-  token        PKCS #11 tokens as in SoftHSM2, and the keys in them
-  hsm          add, stop or kill an HSM
 
-What does your program load? Tell run or up:
-  --softhsm   SoftHSM2
-  --cloudhsm  AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli
-  neither     an AWS SDK, or Keyspan's own module, $KEYSPAN_PKCS11_MODULE
+Test a program:
+  run             run it with temporary HSMs: keyspan run -- make test
+  check           the same, and report what KMS, IAM or CloudHSM would refuse
+  permissions     the same, and print the IAM policy that it needs
+  drill           the same, once with each failure that AWS can have
+                  Add --cloudhsm if the program loads AWS's CloudHSM client.
+                  Add --softhsm if it loads SoftHSM2.
+Prototype a key store:
+  up              keep Keyspan running: keyspan up --detach; down stops it
+  env             point this shell's programs at it: eval "$(keyspan env)"
+  key             KMS keys, with their aliases, policies and tags
+  key-store       KMS custom key stores, on CloudHSM or behind an XKS proxy
+  xks check       test an XKS proxy against AWS's specification
+Operate a cluster:
+  status          show what is running, and the next step
+  hsm             add, stop or kill an HSM
+  cluster review  judge a cluster's zones, admins, quorums and backups
+  console         open the web console
 
-Also encrypt, sign, policy, fault, cluster, user, backup, clock, aws and more:
 keyspan --help --all lists all commands, and keyspan COMMAND --help shows one.
 `);
 

@@ -22,6 +22,7 @@ const RUNNING_SHOWN = 8;
 const REMARK_LINES_SHOWN = 2;
 const LABELS = 'Refused|Why|First request|Instead|In the test|\\w+ requests|Not checked|"pattern"';
 const NEVER_CUT = new RegExp(String.raw`^ *(?:${LABELS}): |^\S.*\.$`);
+const WITHOUT_FIPS = 'FIPS mode is off, although it is the default on AWS. --fips turns it on.';
 const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 export const nameOutcome = ({ outcome }: Finding): string =>
@@ -182,6 +183,7 @@ export function listCoverage(verdict: Verdict): string[] {
   const ofCalls = [
     `Calls by program: ${formatCounts(programs)}`,
     `Mechanisms: ${formatCounts(mechanisms)}`,
+    ...(calls > 0 && verdict.target !== 'cloudhsm-fips' ? [WITHOUT_FIPS] : []),
   ];
   return [
     ...(calls > 0 || requests === 0 ? ofCalls : []),

@@ -13,9 +13,10 @@ describe('the help', () => {
   test('fits on one screen, and names only commands that exist', async () => {
     const lines = (await piped('--help')).trimEnd().split('\n');
     expect([lines.length <= 23, lines.filter((line) => line.length > 80)]).toEqual([true, []]);
-    const names = lines.flatMap((line) => /^ {2}(?!neither)([a-z][\w-]+)/.exec(line)?.[1] ?? []);
-    expect(names).toHaveLength(12);
-    for (const name of names) expect(await piped(`${name} --help`)).toMatch(/^Usage: keyspan /);
+    const names = lines.flatMap((line) => /^ {2}(\S.*?) {2}/.exec(line)?.[1] ?? []);
+    expect(names).toEqual(expect.arrayContaining(['check', 'xks check', 'cluster review']));
+    for (const name of names)
+      expect(await piped(`${name} --help`)).toContain(`Usage: keyspan ${name}`);
   });
 
   test.each(['run', 'up', 'check', 'drill'])('of %s has only the common options', async (name) => {

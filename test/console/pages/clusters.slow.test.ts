@@ -96,6 +96,8 @@ describe('the cluster', () => {
   test('shows commands that pause, kill, wipe and add HSMs', async () => {
     const [hsm = '', other = ''] = await listHsms();
     await tab.go('cluster');
+    await tab.sees('ACTIVE', card(hsm));
+    expect(await card(hsm).locator('.danger').count()).toBe(0);
     for (const [verb, state] of Object.entries({
       Pause: 'PAUSED',
       Resume: 'ACTIVE',
@@ -145,6 +147,7 @@ describe('initialization', () => {
     await tab.page.getByLabel('Password for the admin').fill(PASSWORDS.ADMIN_PASSWORD);
     await tab.press('Activate the cluster');
     await link('add an HSM in a second zone').click();
+    await tab.sees(`Your own cluster (${cluster})`);
     await tab.press('Add HSM');
   });
 

@@ -13,7 +13,6 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
   const isLast = cluster.hsms.length === 1;
   return (
     <ActionButton
-      class="danger"
       action={isLast ? removeLastHsm(cluster, id) : changeHsm('remove', id)}
       label={`Remove ${id}`}
       blocked={

@@ -107,7 +107,10 @@ const HsmCard = ({ hsm, cluster }: { hsm: LiveHsm; cluster: LiveCluster }) => (
   </article>
 );
 
-/** Each button turns into its opposite in place, so that it keeps the keyboard's focus. */
+/**
+ * Each button turns into its opposite in place, so that it keeps the keyboard's focus. None is red,
+ * because on this page red means that something is wrong.
+ */
 function HsmButtons({ hsm: { id, state } }: { hsm: LiveHsm }) {
   const isDown = ['KILLED', 'STOPPED', 'FAILED'].includes(state);
   const button = (verb: Parameters<typeof changeHsm>[0], text: string) => ({
@@ -120,18 +123,12 @@ function HsmButtons({ hsm: { id, state } }: { hsm: LiveHsm }) {
     'the keys from the others.';
   return (
     <>
-      <ActionButton
-        {...(isDown ? button('start', 'Start') : { ...button('kill', 'Kill'), class: 'danger' })}
-      />
+      <ActionButton {...(isDown ? button('start', 'Start') : button('kill', 'Kill'))} />
       <ActionButton
         {...(state === 'PAUSED' ? button('resume', 'Resume') : button('pause', 'Pause'))}
         blocked={isDown && 'The HSM is not running.'}
       />
-      <ActionButton
-        class="danger"
-        {...button('wipe', 'Wipe')}
-        confirm={[`Wipe ${id}?`, consequence]}
-      />
+      <ActionButton {...button('wipe', 'Wipe')} confirm={[`Wipe ${id}?`, consequence]} />
     </>
   );
 }

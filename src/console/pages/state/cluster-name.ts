@@ -2,11 +2,11 @@ import { printableName } from '../../../core/text/printable-text.js';
 import { clusters, type Cluster } from './live.js';
 
 /** Says what a cluster is for. */
-function describePurpose({ isOwn, isForKms, region, keyStore, nextStep }: Cluster): string {
+function describePurpose({ isOwn, isForKms, region, keyStore }: Cluster): string {
   if (isOwn) return 'Default cluster';
   if (isForKms) return `KMS keys of ${region}`;
   if (keyStore !== undefined) return `Key store ${printableName(keyStore)}`;
-  return nextStep ? 'New cluster' : 'Your own cluster';
+  return 'Your own cluster';
 }
 
 /** A cluster that has been deleted has only its id. */
