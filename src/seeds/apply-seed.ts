@@ -157,7 +157,9 @@ async function seedKeys(
       }
     }
   };
-  await Promise.all(Array.from({ length: LIMITS.seed_keys_concurrent_max }, work));
+  // in place of local-kms, `ListKeys` shows the order of their creation
+  const length = skipped ? 1 : LIMITS.seed_keys_concurrent_max;
+  await Promise.all(Array.from({ length }, work));
   if (failure !== undefined) throw failure;
   return result;
 }

@@ -91,6 +91,10 @@ export async function parseSeed(content: string, folder = '.', skip?: Skip): Pro
 }
 
 async function parseLocalKmsSeed(content: string, skip?: Skip): Promise<Seed> {
+  // the file is known to be valid if duplicates are allowed
+  const noteDuplicates = (): void =>
+    skip?.(new SchemaError('of fields with the same name, only the last counts', ['duplicates']));
+  if (skip) await parseInputYaml(content).catch(noteDuplicates);
   const value = dropIgnoredSections(
     await parseInputYaml(content, { schema: 'failsafe', allowsDuplicates: !!skip }),
   );

@@ -108,13 +108,14 @@ test('in place of local-kms, the first request waits for all that can be used of
     start "{ Keys: [${key('b', 'ab')}, ${key('c', 'x')}],
       Aliases: [{ AliasName: alias/one,
         TargetKeyId: 'arn:aws:kms:eu-west-2:111122223333:key/b' }] }" one
-    start "{ Keys: [${key('b', 'cd')}], Aliases: [{ AliasName: alias/two, TargetKeyId: b }] }" two
+    start "{ Keys: [], Keys: [${key('b', 'cd')}],
+      Aliases: [{ AliasName: alias/two, TargetKeyId: b }] }" two
     start '{ broken' two`,
     { KEYSPAN_HOME: '/data/home' },
   );
   expect(stdout.match(/"KeyId":"b"/g), stdout + stderr).toHaveLength(3);
   expect(stdout).toMatch(
-    /Odd: is unknown[^]*Keys\[1\].BackingKeys[^]*other key material[^]*all of/,
+    /Odd: is unknown[^]*Keys\[1\].BackingKeys[^]*duplicates[^]*other key material[^]*all of/,
   );
 });
 
@@ -123,19 +124,25 @@ test('in place of LocalStack, hooks keep their options and region, and run again
   const { stdout, stderr } = contained(`port=4566; ${KMS}; ${AWAIT}
     export HOME=/tmp INIT_SCRIPTS_PATH=/tmp/hooks; mkdir /tmp/hooks /tmp/.aws; cd /tmp/hooks
     printf '#!/bin/sh -e\\nfalse\\necho unreachable\\n' > 1.sh
-    printf '#!/bin/bash\\r\\nword=letters\\r\\necho "$word."\\r\\n' > 2.sh; chmod +x 2.sh
+    echo word=letters > /tmp/words
+    { printf '#!/bin/bash\\r\\n'; yes '# more than one argument can hold' | head -n 9999
+      printf 'load() { . "$(dirname "$BASH_SOURCE")/../words"; }\\r\\nload\\r\\necho "$word."\\r\\n'
+    } > 2.sh; chmod +x 2.sh
     printf '%s\\n' 'rm -f ~/.aws/config; ${region}' \\
       'printf "[default]\\nregion=x" > ~/.aws/config; ${region}' > 3.sh
     keyspan container localstack >/tmp/log 2>&1 & pid=$!; await '^Ready' 1
     for id in B-2 A-1; do
       kms CreateKey '{"Tags":[{"TagKey":"_custom_id_","TagValue":"'$id'"}]}' >&2
     done
+    curl -fsS -X PUT 127.0.0.1:$port/bucket >&2 \\
+      -H 'Authorization: AWS4-HMAC-SHA256 Credential=test/20250101/us-east-1/s3/aws4_request'
     restart() { curl -s -o /dev/null -w '%{http_code}\\n' "$@" \\
       -d '{"action":"restart"}' 127.0.0.1:$port/_localstack/health; }
     restart -H 'Origin: http://localhost'; kms ListKeys; restart; await '^Ready' 2; kms ListKeys
     keyspan report | grep CreateKey; kill $pid; wait $pid; cat /tmp/log`);
   expect(stdout, stderr).toMatch(/^403\n.*"B-2".*"A-1".*\n200\n.*"Keys":\[\].*\n.*CreateKey \(2\)/);
   expect(stdout.match(/^letters\.\nus-east-1\nNone$/gm), stdout).toHaveLength(2);
+  expect(stdout).toContain('CreateBucket (1)');
   expect(stdout).not.toContain('unreachable');
 });
 

@@ -106,7 +106,7 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
 }
 
 /** Start scripts write such a header by hand. Only a signature that is verified needs a date. */
-function acceptUndated<Key extends SigningKey>(
+export function acceptUndated<Key extends SigningKey>(
   headers: HeaderValues,
   { keys, service }: Verification<Key>,
 ): Signer<Key> | undefined {

@@ -1,7 +1,18 @@
 // LocalStack's initialization hooks.
-import { spawn } from 'node:child_process';
-import { constants, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { spawn, type SpawnOptions } from 'node:child_process';
+import {
+  constants,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { packageFile } from '../../core/package-file.js';
 import { readVariable } from '../../core/system/environment.js';
@@ -35,6 +46,19 @@ function listFiles(folder: string): string[] {
 /** The interpreter of a first line, with its options. */
 const SHEBANG = /^#! *(?:\S*\/env +(?:-S +)?)?(\S+)([^#\r\n]*)/;
 
+/** The links stand for the original's neighbours, which a script finds by its own path. */
+function copyAmongLinks(path: string, text: string): string {
+  const root = mkdtempSync(join(tmpdir(), 'keyspan-hook-'));
+  mkdirSync(join(root, dirname(path)), { recursive: true });
+  for (let entry = path; entry !== '/'; entry = dirname(entry)) {
+    const folder = dirname(entry);
+    for (const other of tryOr(() => readdirSync(folder), []).map((name) => join(folder, name)))
+      if (other !== entry) symlinkSync(other, join(root, other));
+  }
+  writeFileSync(join(root, path), text);
+  return join(root, path);
+}
+
 /** Projects often lose a script's mode, leave out its first line, or check it out on Windows. */
 function findCommand(path: string): [string, string[]] {
   if (path.endsWith('.py')) return ['python3', [path]];
@@ -44,8 +68,16 @@ function findCommand(path: string): [string, string[]] {
   if (shebang && permits(path, constants.X_OK) && !hasCrlf) return [path, []];
   if (!interpreter.endsWith('sh')) return [interpreter, [...options, path]];
   if (!hasCrlf) return ['bash', [...options, path]];
-  print(line`Warning: the hook ${path} has CRLF line ends. Keyspan runs it as if it had LF.`);
-  return ['bash', [...options, '-c', text.replaceAll('\r\n', '\n'), path]];
+  const others = 'Files that it reads are not converted.';
+  print(line`Warning: the hook ${path} has CRLF line ends, so a copy with LF runs. ${others}`);
+  return ['bash', [...options, copyAmongLinks(resolve(path), text.replaceAll('\r\n', '\n'))]];
+}
+
+async function runHook(path: string, options: SpawnOptions): ReturnType<typeof waitForExit> {
+  const [program, words] = findCommand(path);
+  return await waitForExit(
+    spawn(program, words, { ...options, stdio: ['ignore', 'inherit', 'inherit'] }),
+  );
 }
 
 export class Hooks {
@@ -85,9 +117,7 @@ export class Hooks {
     for (const script of this.#scripts.filter((one) => one.stage === stage)) {
       script.state = 'RUNNING';
       this.#save();
-      const [program, words] = findCommand(script.path);
-      const child = spawn(program, words, { env, signal, stdio: ['ignore', 'inherit', 'inherit'] });
-      const failure = await waitForExit(child).then(
+      const failure = await runHook(script.path, { env, signal }).then(
         ({ code }) => code !== 0 && `exit code ${code}`,
         (error: Error) => error.message,
       );

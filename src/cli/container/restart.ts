@@ -31,7 +31,7 @@ export async function offerRestart(
   const restart = async (socket: Socket): Promise<void> => {
     const explain = ({ message }: Error): string => line`Keyspan could not be emptied. ${message}`;
     const error = await empty().then(() => '', explain);
-    if (error) print(`Error: ${error}`);
+    if (error) print(`Error: ${error} The hooks run again on the old data.`);
     socket.end(error);
     if (await hooks.run('START')) await setUp();
   };

@@ -58,11 +58,14 @@ export function readCustomId(
   if (id === undefined) return undefined;
   const isId = isStandIn ? isStoredKeyId : isKmsKeyId;
   if (isId(id) && isMultiRegionKeyId(id) === MultiRegion) return id;
+  const single = isStandIn
+    ? 'have at most 64 letters, digits, dots, dashes and underscores'
+    : 'be a UUID in lower case';
   throw refuse(
     ID_TAG,
     MultiRegion
       ? 'of a multi-Region key must be mrk- and 32 hex digits in lower case'
-      : 'of a single-Region key must be a UUID in lower case',
+      : `of a single-Region key must ${single}`,
   );
 }
 

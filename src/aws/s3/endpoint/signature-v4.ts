@@ -8,7 +8,7 @@ import {
   type AccessKeys,
 } from '../../../auth/callers/credentials.js';
 import type { HmacSha256 } from '../../../auth/callers/hmac-sha256.js';
-import { readClaim, type Claim } from '../../../auth/callers/sigv4.js';
+import { acceptUndated, readClaim, type Claim } from '../../../auth/callers/sigv4.js';
 import {
   canonicalRequest,
   extractQuery,
@@ -58,7 +58,14 @@ export function verifyVersion4(
   address: Address,
   { keys, nowMs }: SignatureVerification,
 ): Signed | undefined {
-  const claim = parseClaim(head);
+  const undated =
+    keys.unknownKey &&
+    withS3Errors(head, () => acceptUndated(head.headers, { keys, nowMs, service: 's3' }));
+  if (undated) {
+    const { key, region } = undated;
+    return { key, region, signature: { version: 4, isPresigned: false, ageMs: 0 } };
+  }
+  const claim = withS3Errors(head, () => readClaim({ ...head, body: NO_BODY }));
   if (!claim) return undefined;
   const { accessKeyId, scope, token, presigned, dateMs } = claim;
   const region = resolveRegion(keys, scope.region);
@@ -110,10 +117,10 @@ export function findAccessKey(
   throw token ? s3Error('InvalidToken') : s3Error('InvalidAccessKeyId', { AWSAccessKeyId });
 }
 
-function parseClaim(head: RequestHead): Claim | undefined {
+function withS3Errors<T>(head: RequestHead, readSignature: () => T): T {
   const isPresigned = !head.headers.has('authorization');
   try {
-    return readClaim({ ...head, body: NO_BODY });
+    return readSignature();
   } catch (error) {
     throw isKeyspanError(error) ? malformed({ isPresigned }, error.message) : error;
   }
