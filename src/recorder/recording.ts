@@ -123,6 +123,7 @@ export class Recording {
       gaps: [],
       running: (tracer.source?.listPrograms() ?? []).map(({ program }) => program),
       hasLastingChange: this.#requests.hasLastingChange,
+      hasCreatedHsm: this.#requests.slowSteps.has('cloudhsm:CreateHsm') || undefined,
       selection: this.#programs?.selection,
       role: this.#role?.observation,
       drill: this.#drill?.observation,

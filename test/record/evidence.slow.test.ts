@@ -28,6 +28,7 @@ test.each([
   ['check', 'keyspan encrypt seed.json -o out --key app; keyspan pkcs11 show'],
   ['drill', 'keyspan encrypt seed.json --key app -o $RANDOM'],
   ['check --token a:1234', `softhsm2-util --show-slots; ${ENCRYPT}`],
+  ['check --cloudhsm', `keyspan cluster create --hsms 1; ${ENCRYPT}`],
   ['drill --softhsm', `${ENCRYPT} || ${ENCRYPT}`],
 ])('%s does not pass on "%s"', async (command, script) => {
   const { code, stdout, stderr } = await runScript(command, SEED, script);

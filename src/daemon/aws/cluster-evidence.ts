@@ -2,13 +2,16 @@
 import type { AwsService } from '../../aws/endpoint/service.js';
 import { LOCAL_ORIGIN } from '../../aws/endpoint/service.js';
 import { parsePrincipal } from '../../auth/principal.js';
+import { isActivated } from '../../cluster/records/cluster-states.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { ClusterUsers } from '../../cluster/users/cluster-users.js';
 import { listAnchors } from '../../cluster/users/mtls-changes.js';
 import { quorumValues } from '../../cluster/users/quorum.js';
 import { rootArn } from '../../core/arn.js';
 import { newCall } from '../../core/call.js';
+import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { EvidenceFile } from '../../protocol/cloudhsm/review.js';
 import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 import {
@@ -90,8 +93,19 @@ async function describeOnHsms({ secrets }: AwsOptions, cluster: RunningCluster):
   }
 }
 
+/** It is taken a moment after activation. A review before that would find a fault that is none. */
+async function awaitFirstBackup({ hsms }: AwsOptions, cluster: RunningCluster): Promise<void> {
+  const deadline = deadlineIn(LIMITS.backup_quiet_ms + LIMITS.backup_poll_interval_ms);
+  const isDue = (): boolean =>
+    isActivated(cluster.record) &&
+    cluster.members.some(({ channel }) => channel) &&
+    !hsms.backups.present().some((one) => one.cluster === cluster.id);
+  while (isDue() && !hasPassed(deadline)) await pause(LIMITS.backup_quiet_poll_ms);
+}
+
 export async function collectEvidence(options: AwsOptions, id: string): Promise<EvidenceFile[]> {
   const cluster = options.hsms.control.find(id);
+  await awaitFirstBackup(options, cluster);
   const outputs = {
     ...(await describeOnAws(options, cluster)),
     ...(await describeOnHsms(options, cluster)),

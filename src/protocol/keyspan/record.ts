@@ -81,6 +81,8 @@ export interface RunRecord {
   readonly running: readonly string[];
   /** whether a request has changed something that no snapshot restores */
   readonly hasLastingChange: boolean;
+  /** whether the program itself has created an HSM, and not a set-up command */
+  readonly hasCreatedHsm?: boolean | undefined;
   /** the PKCS #11 library that the installation watches, if any */
   readonly library?: string | undefined;
   readonly selection?: ProgramSelection | undefined;

@@ -56,6 +56,7 @@ export function mergeRecords(all: Parts<RunRecord>): RunRecord {
     ),
     gaps: mergeGaps(all.flatMap((one) => one.gaps)),
     running: unite(all.map((one) => one.running)),
+    hasCreatedHsm: all.some((one) => one.hasCreatedHsm),
     selection: mergeField(all, (one) => one.selection, mergeSelections),
     role: mergeField(all, (one) => one.role, mergeRoles),
     drill: mergeField(all, (one) => one.drill, mergeDrills),

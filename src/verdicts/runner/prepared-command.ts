@@ -65,8 +65,7 @@ export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<Pr
 /** Whether the options say that the command makes PKCS #11 calls. */
 export function isForPkcs11(plan: PreparedCommand, record: RunRecord | undefined): boolean {
   // a runbook needs the client only for cloudhsm-cli
-  const isRunbook = record?.requests.actions['cloudhsm:CreateHsm'] !== undefined;
-  return plan.expectsCalls || (plan.isForClient && !isRunbook);
+  return plan.expectsCalls || (plan.isForClient && !record?.hasCreatedHsm);
 }
 
 async function canRedirect(): Promise<boolean> {
