@@ -31,7 +31,7 @@ async function followAsOnAws(commands: readonly string[]): Promise<string> {
     'eval "$(keyspan env)"; unset CLOUDHSM_PIN CLOUDHSM_ROLE',
     'aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }',
     'keyspan cloudhsm-client install --prefix "$PWD/opt"; PATH=$PWD/opt/bin:$PATH',
-    'settle() { while keyspan status | grep -E ' +
+    'settle() { while keyspan status 2>&1 | grep -E ' +
       '"STARTING|JOINING|CATCHING|CONNECTING|Wait"; do :; done; }',
     'ADMIN_PASSWORD=changeme-please KMSUSER_PASSWORD=kmsPassword1',
     ...steps,

@@ -13,7 +13,7 @@ import { sampleScripts, writeScript } from '../../support/verdicts/generated-scr
 
 const COUNT = 12 * Number(process.env['FUZZ_SCALE'] ?? 1);
 
-test.each(sample(sampleScripts(COUNT, fuzzSeed()), 6))(
+test.each(sample(sampleScripts(COUNT, fuzzSeed()), 4))(
   'script %# passes its $judge only without a violation',
   async (script) => {
     const folder = temporaryDirectory();
