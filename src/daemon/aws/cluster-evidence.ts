@@ -93,7 +93,7 @@ async function describeOnHsms({ secrets }: AwsOptions, cluster: RunningCluster):
   }
 }
 
-/** It is taken a moment after activation. A review before that would find a fault that is none. */
+/** It is taken a moment after activation. An earlier review would wrongly report it as missing. */
 async function awaitFirstBackup({ hsms }: AwsOptions, cluster: RunningCluster): Promise<void> {
   const deadline = deadlineIn(LIMITS.backup_quiet_ms + LIMITS.backup_poll_interval_ms);
   const isDue = (): boolean =>
