@@ -19,7 +19,12 @@ export function installOnce(name: string, install: (folder: string) => void): st
   const unfinished = mkdtempSync(`${place}-`);
   try {
     install(unfinished);
-    if (!existsSync(place)) renameSync(unfinished, place);
+    try {
+      renameSync(unfinished, place);
+    } catch (error) {
+      // another test file may have finished first
+      if (!existsSync(place)) throw error;
+    }
     return place;
   } finally {
     rmSync(unfinished, { recursive: true, force: true });
