@@ -2,6 +2,8 @@ import type {
   ClusterStatus,
   HsmStatus,
   InstallationStatus,
+  ListenerName,
+  RemoteListener,
   TokenStatus,
 } from '../protocol/keyspan/operator.js';
 import { line } from '../core/text/printable-text.js';
@@ -73,6 +75,26 @@ const inOneLine = (text: string): string => text.replace(/[\p{C}\p{Z}]+/gu, ' ')
 export const describeFaults = (count: number): string =>
   `${count} injected ${count === 1 ? 'fault is' : 'faults are'} active`;
 
+const LISTENERS: Readonly<Record<ListenerName, string>> = {
+  aws: 'the AWS endpoint',
+  tunnel: 'the tunnel to the HSMs',
+  websocket: 'the HSMs',
+  pkcs11: 'the PKCS #11 port',
+  xks: 'the XKS proxy',
+  console: 'the console',
+  machines: 'the port for its other daemons',
+};
+
+function describeRemote(remote: readonly RemoteListener[]): string[] {
+  if (remote.length === 0) return ['remote    other machines can reach nothing'];
+  return Object.entries(LISTENERS).flatMap(([name, title]) => {
+    const found = remote.filter(({ listener }) => listener === name);
+    if (!found[0]) return [];
+    const heading = line`remote    other machines can reach ${title}, with ${found[0].needs}`;
+    return [heading, ...found.map(({ address }) => line`          ${address}`)];
+  });
+}
+
 /** Formats the status. */
 export function statusText(status: InstallationStatus): string {
   const { cluster, clusters, tokens, keyStores } = status;
@@ -89,10 +111,10 @@ export function statusText(status: InstallationStatus): string {
     ...(cluster ? [formatClusterHeading(cluster)] : ['cluster   none']),
     ...status.endpoints.websocket.map((url) => line`endpoint  ${url}`),
     ...(status.endpoints.aws === '' ? [] : [line`aws       ${status.endpoints.aws}`]),
-    ...(status.endpoints.awsRemote ? [line`          ${status.endpoints.awsRemote}`] : []),
     ...(status.endpoints.metrics ? [`metrics   ${status.endpoints.metrics}`] : []),
     ...(status.endpoints.xks ? [`xks       ${status.endpoints.xks}`] : []),
     ...(pkcs11.length > 0 ? [line`pkcs11    ${pkcs11.join(', ')}`] : []),
+    ...(status.remote ? describeRemote(status.remote) : []),
     ...(status.activeFaults
       ? [`faults    ${describeFaults(status.activeFaults)}; see keyspan fault list`]
       : []),

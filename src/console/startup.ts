@@ -7,13 +7,18 @@ import type { WebConsole } from './web-console.js';
 /**
  * Adds the actions of `keyspan console` and `keyspan load`. Their code is loaded when they are
  * first used, or now if a page was open when the daemon last stopped.
+ * @returns the console as one of the daemon's endpoints
  */
-export async function prepareConsole(parts: ConsoleParts): Promise<void> {
+export async function prepareConsole(parts: ConsoleParts) {
   const { operator, cleanup, config, log } = parts;
   const load = addLoadActions(parts);
   let loaded: Promise<WebConsole> | undefined;
-  const create = async (): Promise<WebConsole> =>
-    new (await import('./web-console.js')).WebConsole(parts, await parts.loadViews(), load);
+  let created: WebConsole | undefined;
+  const create = async (): Promise<WebConsole> => {
+    const module = await import('./web-console.js');
+    created = new module.WebConsole(parts, await parts.loadViews(), load);
+    return created;
+  };
   const getConsole = (): Promise<WebConsole> => (loaded ??= create());
   cleanup.defer(async () => await (await loaded)?.[Symbol.asyncDispose]());
   operator.add({
@@ -24,9 +29,12 @@ export async function prepareConsole(parts: ConsoleParts): Promise<void> {
     },
   });
   const saved = readSavedConsole(config.home);
-  if (!saved?.isWatched) return;
   const warn = (err: unknown): void => log.warn({ err }, 'the console could not be reopened');
-  await (await getConsole()).open(saved).catch(warn);
+  if (saved?.isWatched) await (await getConsole()).open(saved).catch(warn);
+  return {
+    listening: () =>
+      created?.address ? [{ listener: 'console' as const, ...created.address }] : [],
+  };
 }
 
 /** @returns a function that returns the load that is running */

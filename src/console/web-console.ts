@@ -72,6 +72,12 @@ export class WebConsole implements AsyncDisposable {
     this.#actions = listPageActions({ operator, views, events, pressed });
   }
 
+  /** undefined while the console is closed */
+  get address(): { host: string; port: number } | undefined {
+    const at = this.#listening?.at;
+    return at && { host: at.bind, port: at.port };
+  }
+
   /**
    * @returns the URL, with the secret
    * @throws KeyspanError KeyspanUsage, KeyspanConfig

@@ -25,6 +25,8 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly arnAccount?: string | undefined;
   /** false if `hsms` is only the default */
   readonly hsmsGiven: boolean;
+  /** false if `bind` is only the default */
+  readonly bindGiven: boolean;
   /** false if `pkcs11Profile` is only the default */
   readonly pkcs11ProfileGiven: boolean;
   /** the access key of the account's root; if undefined, the existing key is kept */
@@ -60,6 +62,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   }
   const accessKey = accessKeyId && secretAccessKey ? { accessKeyId, secretAccessKey } : undefined;
   const hsmsGiven = sources.hsms !== 'default';
+  const bindGiven = sources.bind !== 'default';
   const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
   const startedWith = { ...listOrigins(settings, sources), isDetached: 'detached' in values };
   const softhsm = settings.softhsm || settings.module !== undefined;
@@ -67,7 +70,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const fromVariables = Object.entries(sources).flatMap(([name, source]) =>
     source === 'variable' ? name : [],
   );
-  const given = { softhsm, hsmsGiven, pkcs11ProfileGiven, fromVariables, warnings };
+  const given = { softhsm, hsmsGiven, bindGiven, pkcs11ProfileGiven, fromVariables, warnings };
   return { ...others, ...splitAccount(settings), ...given, home, accessKey, startedWith };
 }
 

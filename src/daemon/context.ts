@@ -7,7 +7,7 @@ import type { Secrets } from '../cluster/records/secrets.js';
 import type { HsmHost } from '../cluster/startup/hsm-host.js';
 import type { Logger } from '../core/logs/log.js';
 import type { StreamRelay } from '../websocket/application-streams.js';
-import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { InstallationStatus, ListenerName } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
@@ -19,18 +19,30 @@ import type { OperatorClock } from './operator-clock.js';
 import type { RunningTests } from '../recorder/running-tests.js';
 import type { PermissionLog } from '../recorder/permission-log.js';
 
+/** Where a listener is bound. */
+export interface ListenAddress {
+  readonly listener: ListenerName;
+  readonly host: string;
+  readonly port: number;
+  readonly path?: string;
+}
+
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
 export interface Endpoint {
   readonly urls?: Partial<InstallationStatus['endpoints']>;
   /** requests in progress */
   readonly inflight?: number;
+  /** every endpoint that can be bound beyond loopback must have this */
+  readonly listening?: () => readonly ListenAddress[];
 }
 
 export const describeEndpoint = (
   server: { inflight: number },
   urls: Endpoint['urls'],
+  addresses: readonly ListenAddress[],
 ): Endpoint => ({
   urls,
+  listening: () => addresses,
   get inflight() {
     return server.inflight;
   },

@@ -110,7 +110,8 @@ export async function startServices(
       cloudHsm: createCloudHsmService(parts),
       listKeyStores: () => summarizeKeyStores(served.kms, hsms, context),
     });
-  if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
+  if (!context.isUnlisted)
+    context.endpoints.push(await prepareConsole({ ...parts, pkcs11, loadViews }));
   // first, while the watcher can still read what programs have sent
   if (!context.isUnlisted) cleanup.use(recorder);
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, seedWarning, loadViews };

@@ -10,6 +10,7 @@ import { findNextStep } from '../steps/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
+import { listRemoteListeners } from './remote-listeners.js';
 
 export type KeyStoreSource = Pick<Kms, 'listKeyStores'>;
 
@@ -52,6 +53,7 @@ export async function collectStatus(
     ...(activeFaults > 0 && { activeFaults }),
     ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms.clusters.all) }),
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
+    remote: listRemoteListeners(context),
     endpoints,
   };
   return context.describeMachines?.(status) ?? status;

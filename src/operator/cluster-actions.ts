@@ -3,7 +3,7 @@ import type { Clusters, ClusterSet } from '../cluster/clusters.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { describeCertificates } from '../cluster/trust/certificate-status.js';
 import { KeyspanError } from '../core/errors.js';
-import { isWildcardAddress } from '../core/system/server.js';
+import { formatAddress, toLocalHost } from '../core/system/server.js';
 import type { CertificateStatus } from '../protocol/keyspan/credential-actions.js';
 import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
@@ -44,9 +44,8 @@ function describeEndpoints(
     throw new KeyspanError('KeyspanRefused', `${id} ${why}, so it accepts no clients.`);
   }
   const websocket = members.map((member) => {
-    const address = locate?.(member).host ?? member.record.eniIp;
-    const host = isWildcardAddress(address) ? '127.0.0.1' : address;
-    return `wss://${host}:${member.record.eniPort}/v1/${region}`;
+    const host = toLocalHost(locate?.(member).host ?? member.record.eniIp);
+    return `wss://${formatAddress(host, member.record.eniPort)}/v1/${region}`;
   });
   return { region, websocket, trustAnchor: origin === 'caller' ? trustAnchor : undefined };
 }

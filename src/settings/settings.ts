@@ -153,19 +153,19 @@ export const SETTINGS = {
     flag: '--eni-mode <mode>',
     help: 'give each HSM its own address or its own port',
   },
-  /** For the AWS endpoint, XKS proxy and PKCS #11 port, and new HSMs with `eniMode: ports`. */
+  /** See [what it opens](docs/guides/connect-from-another-machine.md#who-gets-in). */
   bind: {
     type: types.string(256),
     default: '127.0.0.1',
     flag: '--bind <address>',
     help: 'an address for other machines, or 0.0.0.0 for all',
   },
-  /** It applies to the AWS endpoint and the XKS proxy. */
+  /** It applies to the AWS endpoint, the default cluster and the XKS proxy. */
   names: {
     type: types.listOf(types.serverName, 64),
     default: [],
     flag: '--name <name>',
-    help: 'an additional name for the HTTPS certificate; repeatable',
+    help: 'a name by which other machines know this one, for its certificates; repeatable',
   },
   seed: {
     type: types.path,

@@ -44,6 +44,7 @@ import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
 import type { Idempotency } from './idempotency.js';
 import type { SignatureVerification } from './signed-upgrade.js';
+import { getPeerAddress } from '../core/system/server.js';
 
 export interface WebSocketEndpointOptions {
   readonly kms: Kms;
@@ -123,7 +124,7 @@ export class Connection {
     this.#options = options;
     this.hsm = options.hsm;
     const { webSocket, socket, principal, region } = options;
-    const origin = { sourceIp: socket.remoteAddress, isSecure: true };
+    const origin = { sourceIp: getPeerAddress(socket), isSecure: true };
     const marks = (options.isSetUp || options.isFromHook?.(socket)) && { isSetUp: true };
     this.#caller = { principal, region, origin: { ...origin, ...marks } };
     this.#write = createMessageWriter(webSocket, socket);

@@ -4,6 +4,7 @@ import { extractQuery, readHeaders } from '../protocol/aws/canonical-request.js'
 import { INVALID_TOKEN, type AccessKeys } from '../auth/callers/credentials.js';
 import type { Principal } from '../auth/principal.js';
 import { verifySignature } from '../auth/callers/sigv4.js';
+import { restrictKeys } from '../auth/remote-access.js';
 
 /** What is needed to verify the signature of an upgrade request. */
 export interface SignatureVerification {
@@ -41,7 +42,7 @@ export function signedCaller(
   const headers = readHeaders(rawHeaders);
   const signer = verifySignature(
     { method, target: url, headers, body: new Uint8Array() },
-    { keys, service: 'kms', nowMs: real() },
+    { keys: restrictKeys(keys, request.socket), service: 'kms', nowMs: real() },
   );
   const { key, token } = signer;
   if (signer.region !== region) {

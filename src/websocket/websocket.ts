@@ -245,7 +245,7 @@ function limitPongs(webSocket: WebSocket): void {
 /** Returns the host name or address that the client used to reach this machine. */
 function readHost({ headers }: IncomingMessage): string | undefined {
   const url = `wss://${headers.host ?? ''}`;
-  return URL.canParse(url) ? new URL(url).hostname : undefined;
+  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[(.*)\]$/, '$1') : undefined;
 }
 
 const isSubprotocol = (name: string): boolean => (SUBPROTOCOLS as readonly string[]).includes(name);

@@ -22,6 +22,7 @@ import { NO_BODY, type AwsAnswer, type Failure } from './response.js';
 import { rpcCodec } from './rpc-codec.js';
 import { readOrigin, type AwsService } from './service.js';
 import { refuseRemotePage } from './web-page.js';
+import { restrictKeys } from '../../auth/remote-access.js';
 
 export interface PipelineOptions {
   readonly services: readonly AwsService[];
@@ -96,7 +97,8 @@ export class Pipeline {
         refuseRemotePage(head.headers);
         if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
         if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
-        verified = codec.verify(exchange, this.#options.keys, this.#options.clock.real());
+        const keys = restrictKeys(this.#options.keys, request.socket);
+        verified = codec.verify(exchange, keys, this.#options.clock.real());
         const { faults } = this.#options;
         answer = await (faults?.isArmed
           ? performWithFaults(faults, codec, { exchange, verified })

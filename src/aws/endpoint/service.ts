@@ -13,6 +13,7 @@ import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
 import type { AwsAnswer } from './response.js';
+import { getPeerAddress } from '../../core/system/server.js';
 
 /** The caller and region established by a request's signature. */
 export interface AwsCaller {
@@ -119,14 +120,6 @@ export const LOCAL_ORIGIN: RequestOrigin = { sourceIp: '127.0.0.1', isSecure: fa
 
 const isSecure = (socket: Socket): boolean => (socket as Partial<TLSSocket>).encrypted === true;
 
-const MAPPED = '::ffff:';
-/**
- * Returns the client's IP address. An IPv6 socket reports an IPv4 address as `::ffff:10.0.0.1`,
- * which would not match any policy.
- */
-const getSourceIp = ({ remoteAddress: address }: Socket): string | undefined =>
-  address?.startsWith(MAPPED) ? address.slice(MAPPED.length) : address;
-
 export function readOrigin(
   socket: Socket,
   headers: HeaderValues,
@@ -135,7 +128,12 @@ export function readOrigin(
   const userAgent = headers.get('user-agent')?.[0];
   const referer = headers.get('referer')?.[0];
   // an object literal is faster than a spread, and this runs for every request
-  const direct = { sourceIp: getSourceIp(socket), isSecure: isSecure(socket), userAgent, referer };
+  const direct = {
+    sourceIp: getPeerAddress(socket),
+    isSecure: isSecure(socket),
+    userAgent,
+    referer,
+  };
   if (!trustServiceHeader) return direct;
   const claimed = (name: keyof typeof ORIGIN_HEADERS): string | undefined => {
     const values = headers.get(ORIGIN_HEADERS[name]);

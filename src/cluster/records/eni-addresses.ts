@@ -1,9 +1,8 @@
 import { createHash } from 'node:crypto';
 import { createServer } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isLoopback, isWildcardAddress } from '../../core/system/server.js';
+import { isLoopback, isWildcardAddress, listOwnAddresses } from '../../core/system/server.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 import type { Reservations } from './address-reservations.js';
 
@@ -37,9 +36,7 @@ export async function canListen(eni: Eni): Promise<boolean> {
 
 /** Whether an address belongs to this machine. */
 export const isOwnAddress = (ip: string): boolean =>
-  isLoopback(ip) ||
-  isWildcardAddress(ip) ||
-  Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));
+  isLoopback(ip) || isWildcardAddress(ip) || listOwnAddresses().includes(ip);
 
 /** Returns the ENI at a zero-based index in a block. */
 export function eniAt(block: Block, index: number): Eni {

@@ -1,5 +1,6 @@
 import type { Server as HttpServer } from 'node:http';
-import type { ListenOptions, Server } from 'node:net';
+import type { ListenOptions, Server, Socket } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { chmodSync, rmSync } from 'node:fs';
 import { LIMITS } from '../limits.js';
 
@@ -20,6 +21,22 @@ export const isLoopback = (address: string): boolean =>
 /** Whether a listen address is a wildcard for all of this machine's addresses. */
 export const isWildcardAddress = (address: string): boolean =>
   address === '0.0.0.0' || address === '::';
+
+/** The address at which this machine's own clients reach a listener. */
+export const toLocalHost = (address: string): string =>
+  isWildcardAddress(address) ? '127.0.0.1' : address;
+
+/** The addresses of all network interfaces, including the loopback interface. */
+export const listOwnAddresses = (): string[] =>
+  Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
+
+const MAPPED = '::ffff:';
+
+/** A client's IP address. An IPv6 socket reports the IPv4 address 10.0.0.1 as `::ffff:10.0.0.1`. */
+export const getPeerAddress = ({
+  remoteAddress: address,
+}: Pick<Socket, 'remoteAddress'>): string | undefined =>
+  address?.startsWith(MAPPED) ? address.slice(MAPPED.length) : address;
 
 /** Formats HOST:PORT, putting an IPv6 address in brackets. */
 export const formatAddress = (host: string, port: number): string =>

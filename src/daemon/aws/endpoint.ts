@@ -4,7 +4,7 @@ import type { Logger } from '../../core/logs/log.js';
 import { isWildcardAddress, isLoopback, originAt } from '../../core/system/server.js';
 import { resolveAddress } from '../../core/system/resolve-address.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
-import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
+import { objectToAwsEndpoint } from '../../auth/remote-access.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
 import { DEFAULT_AWS_PORT } from '../../settings/settings.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -68,7 +68,9 @@ export async function listenForAws(server: AwsServer, options: EndpointOptions):
     ? listenOnAnyPort(listenOn, store, log)
     : listenOnConfiguredPort(options, 'port', listenOn));
   options.cleanup.use(server);
-  options.endpoints.push(describeEndpoint(server, { aws, ...describeRemoteAccess(reach, aws) }));
+  const urls = { aws, ...describeRemoteAccess(reach, aws) };
+  const at = { host: reach.address ?? '127.0.0.1', port: Number(new URL(aws).port || 80) };
+  options.endpoints.push(describeEndpoint(server, urls, [{ listener: 'aws', ...at }]));
 }
 
 /** Who can reach the endpoint: always this machine, and other machines through `address`. */
@@ -77,26 +79,18 @@ interface Reach {
   readonly notice?: string;
 }
 
-/**
- * Decides whether the AWS endpoint listens on `bind`. It is not exposed to other machines while the
- * root has the well-known default access key. The HSMs and the XKS proxy have separate credentials
- * and listen on `bind` regardless.
- */
-async function decideReach({ config: { bind }, callers, log }: EndpointOptions): Promise<Reach> {
+async function decideReach({ config, callers, log }: EndpointOptions): Promise<Reach> {
+  const { bind } = config;
   const address = await resolveAddress(bind);
   if (isLoopback(address)) return { address };
-  const { secretAccessKey } = callers.rootAccessKey();
-  if (secretAccessKey === KNOWN_ACCESS_KEY.secretAccessKey && !callers.acceptsAny) {
-    log.warn({ bind }, NOTICE);
-    return { notice: NOTICE };
+  const notice = objectToAwsEndpoint(config, callers.rootAccessKey().secretAccessKey);
+  if (notice !== undefined) {
+    log.warn({ bind }, notice);
+    return { notice };
   }
   log.warn({ bind }, 'the AWS endpoint is reachable from other machines');
   return { address };
 }
-
-const NOTICE =
-  'Other machines cannot reach the AWS endpoint, because it uses the well-known default ' +
-  'access key: set accessKeyId and secretAccessKey, or start with --auth any.';
 
 function describeRemoteAccess({ address, notice }: Reach, url: string): Endpoint['urls'] {
   if (notice !== undefined) return { awsNotice: notice };

@@ -20,6 +20,7 @@ import { loadAddressBlock, ensureAuthorities } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 import { requireMode } from '../../settings/cluster-mode.js';
+import { getEniIp } from '../../cluster/records/cluster.js';
 
 export interface ClusterServicesOptions
   extends SimulatedTime, Pick<ClustersOptions, 'changed' | 'repaired' | 'host'> {
@@ -82,6 +83,8 @@ export async function openClusterServices(
     }),
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
+  // the default cluster of a copied home gets new addresses anyway
+  if (block.mode === 'ports' && !config.ephemeral) await moveEnis(clusters, block.bind);
   await ensureOwn(clusters, block, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
@@ -113,6 +116,22 @@ export async function openClusterServices(
   // first, because the control plane waits for changes that may be waiting for a backup
   cleanup.defer(() => jobs[Symbol.asyncDispose]());
   return { block, clusters, control, networks, backups: requests, jobs };
+}
+
+/**
+ * Lets all HSMs listen on the block's address. Each keeps the `EniIp` that the API shows, because
+ * clients have it in their configuration.
+ */
+async function moveEnis(clusters: Clusters, address: string): Promise<void> {
+  for (const { members, clusterRecords } of clusters.all) {
+    for (const member of members.filter(({ record }) => record.eniIp !== address)) {
+      member.record = await clusterRecords.changeHsm(member.id, (hsm) => ({
+        ...hsm,
+        eniIp: address,
+        privateIp: getEniIp(hsm),
+      }));
+    }
+  }
 }
 
 async function ensureOwn(

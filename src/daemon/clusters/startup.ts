@@ -16,9 +16,6 @@ export interface HsmServices
 /** Opens the clusters without starting them, and records their changes in the audit log. */
 export async function openClusters(context: DaemonContext): Promise<HsmServices> {
   const { config, events, log } = context;
-  if (!context.isUnlisted && config.eniMode === 'ports' && !isLoopback(config.bind)) {
-    log.warn({ bind: config.bind }, 'the HSMs are reachable from other machines');
-  }
   const changes: HsmServices['changes'] = new EventEmitter();
   const services = await openClusterServices({
     ...context,
@@ -27,6 +24,10 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
     changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
     repaired: (cluster, hsm, repair) => events.repairEvent({ cluster, hsm, ...repair }),
   });
+  const { block } = services;
+  if (!context.isUnlisted && block.mode === 'ports' && !isLoopback(block.bind)) {
+    log.warn({ bind: block.bind }, 'the HSMs are reachable from other machines');
+  }
   const previous = new Map<HsmId, HsmState>();
   changes.on('hsm', (cluster, hsm, state) => {
     events.hsmStateEvent({ cluster, hsm, from: previous.get(hsm) ?? '', to: state ?? 'REMOVED' });

@@ -7,7 +7,7 @@ import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { isWildcardAddress } from '../../core/system/server.js';
+import { formatAddress, isWildcardAddress } from '../../core/system/server.js';
 import { Broadcast } from '../../websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../../websocket/eni-listener.js';
 import type { EniDataPlane } from '../../hsm-users/data-plane.js';
@@ -19,7 +19,7 @@ import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';
 import type { ClientServices } from '../kms/kms-services.js';
 import { computeState } from '../status.js';
-import type { DaemonContext } from '../context.js';
+import type { DaemonContext, ListenAddress } from '../context.js';
 import type { Member } from '../../cluster/records/member.js';
 
 export interface ClusterEnisOptions {
@@ -204,12 +204,23 @@ export class ClusterEnis implements AsyncDisposable {
    * @param host the host through which a client reached this machine; it replaces a wildcard listen
    * address
    */
-  urls(host?: string): string[] {
+  urls(host = '127.0.0.1'): string[] {
     const { members, record } = this.#options.cluster;
     return members.map((member) => {
       const { host: own } = this.#locate(member);
-      const address = host !== undefined && isWildcardAddress(own) ? host : own;
-      return `wss://${address}:${member.record.eniPort}/v1/${record.region}`;
+      const address = formatAddress(isWildcardAddress(own) ? host : own, member.record.eniPort);
+      return `wss://${address}/v1/${record.region}`;
+    });
+  }
+
+  /** Lists where this machine's ENIs listen while their HSMs are active. */
+  listening(): ListenAddress[] {
+    const { members, record } = this.#options.cluster;
+    const path = `/v1/${record.region}`;
+    return members.flatMap((member) => {
+      const host = this.#locate(member).listen;
+      const port = member.record.eniPort;
+      return host === undefined ? [] : { listener: 'websocket', host, port, path };
     });
   }
 

@@ -6,6 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';
+import type { ListenAddress } from '../context.js';
 
 export interface CustomerEnisOptions extends Omit<ClusterEnisOptions, 'cluster' | 'tls'> {
   readonly clusters: ClusterSet;
@@ -30,6 +31,10 @@ export class CustomerEnis implements AsyncDisposable {
   /** requests in progress */
   get inflight(): number {
     return [...this.#opened].reduce((sum, { inflight }) => sum + inflight, 0);
+  }
+
+  listening(): ListenAddress[] {
+    return [...this.#opened].flatMap((enis) => enis.listening());
   }
 
   /** Called when a cluster receives its certificate. */

@@ -6,6 +6,7 @@ import type { TlsIdentity } from '../../websocket/eni-listener.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';
+import type { ListenAddress } from '../context.js';
 
 /** The services that ENIs need before they can open. */
 type RequiredServices = Pick<ClusterEnisOptions, 'served' | 'pkcs11'>;
@@ -45,6 +46,10 @@ export class InstallationEnis implements AsyncDisposable {
 
   get urls(): { websocket: string[] } {
     return { websocket: this.#enis?.urls() ?? [] };
+  }
+
+  listening(): ListenAddress[] {
+    return this.#enis?.listening() ?? [];
   }
 
   /** Starts accepting clients. */

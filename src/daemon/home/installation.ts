@@ -21,7 +21,12 @@ import { createExclusively } from '../../core/system/exclusive-file.js';
 import { ownUserId, type Home } from '../../core/system/home.js';
 import { isPermanent, removeState } from '../../home/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-identity.js';
-import { blockName, claimBlock, type Block } from '../../cluster/records/eni-addresses.js';
+import {
+  blockName,
+  canListen,
+  claimBlock,
+  type Block,
+} from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import {
@@ -169,26 +174,48 @@ export async function readAddressBlock(store: Store): Promise<Block | undefined>
   return entry && decodeValue(entry.value, schema).block;
 }
 
-/** Loads the installation's address block, choosing one on the first start. */
+/**
+ * Loads the installation's address block, choosing one on the first start. An explicit `bind` moves
+ * a block of ports, unless several machines share it.
+ * @throws KeyspanError KeyspanConfig
+ */
 export async function loadAddressBlock(
   store: Store,
   config: DaemonConfig,
   reservations: Reservations,
 ): Promise<Block> {
-  const known = await readAddressBlock(store);
-  if (known) {
-    reservations.renew(blockName(known));
-    return known;
+  const { home, eniMode: mode, bind, bindGiven, hsms } = config;
+  const entry = await store.get(KEYSPACE.installation);
+  if (!entry) {
+    const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
+    return await saveAddressBlock(store, block, null);
   }
-  const { home, eniMode: mode, bind, hsms } = config;
-  const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
+  const { block } = decodeValue(entry.value, schema);
+  reservations.renew(blockName(block));
+  if (block.mode === 'addresses' || store.isShared) return block;
+  const wanted = bindGiven ? bind : block.bind;
+  if (!(await canListen({ ip: wanted, port: 0 }))) {
+    const message =
+      `The HSMs cannot listen on ${wanted}, which is not an address of this machine. ` +
+      'Choose another with --bind.';
+    throw new KeyspanError('KeyspanConfig', message);
+  }
+  if (wanted === block.bind) return block;
+  return await saveAddressBlock(store, { ...block, bind: wanted }, entry.modRevision);
+}
+
+async function saveAddressBlock(
+  store: Store,
+  block: Block,
+  modRevision: number | null,
+): Promise<Block> {
   const partition = getAwsPartition();
   const value =
     partition === 'aws'
       ? encodeValue(VERSION, { block })
       : encodeValue(PARTITION_VERSION, { block, partition });
   await store.commit({
-    compares: [{ key: KEYSPACE.installation, modRevision: null }],
+    compares: [{ key: KEYSPACE.installation, modRevision }],
     writes: [{ op: 'put', key: KEYSPACE.installation, value }],
   });
   return block;

@@ -100,7 +100,9 @@ export async function startFollower(
   await listenForAws(aws, { ...context, callers, store: local });
   enis.admit({ kms, callers, faults: context.faults }, pkcs11.endpoint);
   const shown = { ...context, kms, hsms, pkcs11, operator, status };
-  await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) });
+  context.endpoints.push(
+    await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) }),
+  );
   const open = async (): Promise<void> => {
     await enis.open();
     await xks.listen();
@@ -130,7 +132,7 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
     secrets: new Secrets(store, daemon.sealer),
     clock,
     ...pickSimulatedTime(clock),
-    locateEni: (member) => locateEni(member, machine, daemon.config.bind),
+    locateEni: (member) => locateEni(member, machine, daemon.config),
     streamRelay: createStreamRelay(machine),
   };
 }

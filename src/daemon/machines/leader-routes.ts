@@ -116,9 +116,9 @@ export class LeaderRoutes {
     );
     this.#route(calls.SEED, (seed, { seedTarget }) => applySeed(seed, seedTarget));
     this.#route(calls.CONFIRM, () => Promise.resolve());
-    this.#tunnel(calls.AWS, (stream, { remoteAddress, tlsVersion }, { aws }) => {
+    this.#tunnel(calls.AWS, (stream, { tlsVersion, ...addresses }, { aws }) => {
       const tls = tlsVersion !== undefined && { encrypted: true, getProtocol: () => tlsVersion };
-      aws.accept(Object.assign(stream, { remoteAddress, ...tls }));
+      aws.accept(Object.assign(stream, { ...addresses, ...tls }));
     });
   }
 }

@@ -95,7 +95,7 @@ async function createContext(
     endpoints: [],
     isUnlisted: true,
     locateEni: (member) => ({
-      ...locateEni(member, machine, daemon.config.bind),
+      ...locateEni(member, machine, daemon.config),
       listen: undefined,
     }),
     host: new LeadingHost(term, machine.roster, machine.access),

@@ -95,6 +95,7 @@ export async function openMachine(context: DaemonContext): Promise<Machine> {
   server.handle(REACH, reach);
   server.handle(CLOCK, () => Date.now());
   const port = await server.listen(options.address);
+  context.endpoints.push({ listening: () => [{ listener: 'machines', ...options.address, port }] });
   const presence = { ...describePresence(context), host: options.address.host, port };
   const refused = (error: Error): void => stop(context, error);
   const lease = new ReadLease({ ...parts, store: context.store, presence, reach, refused });

@@ -6,6 +6,7 @@ import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { DaemonConfig } from '../config.js';
 import { listenOnConfiguredPort } from '../configured-port.js';
 import type { DaemonContext } from '../context.js';
+import { objectToPkcs11Port } from '../../auth/remote-access.js';
 
 /**
  * Finds where the PKCS #11 port listens, if there is one.
@@ -14,14 +15,12 @@ import type { DaemonContext } from '../context.js';
 export async function locatePkcs11Port(
   config: DaemonConfig,
 ): Promise<{ host: string; port: number } | undefined> {
-  const { pkcs11Port: port, pkcs11Secret, bind, auth } = config;
+  const { pkcs11Port: port, bind } = config;
   if (port === undefined) return undefined;
   const host = await resolveAddress(bind);
-  if (isLoopback(host) || pkcs11Secret !== undefined || auth === 'any') return { host, port };
-  const message =
-    `Other machines could reach the PKCS #11 port on ${bind}, so it needs a secret. ` +
-    'Set KEYSPAN_PKCS11_SECRET, or pass --auth any to allow everyone.';
-  throw new KeyspanError('KeyspanConfig', message);
+  const objection = isLoopback(host) ? undefined : objectToPkcs11Port(config, bind);
+  if (objection !== undefined) throw new KeyspanError('KeyspanConfig', objection);
+  return { host, port };
 }
 
 /**
@@ -45,7 +44,10 @@ export async function openPkcs11Port(context: DaemonContext, endpoint: P11Endpoi
   );
   context.cleanup.defer(() => listener[Symbol.dispose]());
   const host = isWildcardAddress(at.host) ? hostname() : at.host;
-  context.endpoints.push({ urls: { pkcs11Address: formatAddress(host, port) } });
+  context.endpoints.push({
+    urls: { pkcs11Address: formatAddress(host, port) },
+    listening: () => [{ listener: 'pkcs11', host: at.host, port }],
+  });
   if (isLoopback(at.host)) return;
   const who = secret === undefined ? 'without a secret' : 'with the secret';
   log.warn({ bind: config.bind }, `other machines can use the PKCS #11 port ${who}, unencrypted`);

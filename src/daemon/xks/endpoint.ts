@@ -51,7 +51,8 @@ export class XksEndpoint implements AsyncDisposable {
       server.listen({ port, host }),
     );
     this.#served = { server, proxy };
-    parts.endpoints.push(describeEndpoint(server, { xks }));
+    const port = Number(new URL(xks).port || 443);
+    parts.endpoints.push(describeEndpoint(server, { xks }, [{ listener: 'xks', host, port }]));
     if (!isLoopback(host)) {
       parts.log.warn({ bind: host }, 'the XKS proxy is reachable from other machines');
     }

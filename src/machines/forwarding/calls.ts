@@ -56,7 +56,9 @@ export const SEED: Method<Seed, SeedResult> = { name: 'seed' };
 export const COMMIT: Method<CommitPart, number> = { name: 'commit' };
 
 /** One HTTP request for the AWS endpoint, with what its policies may ask about the connection. */
-export const AWS: Tunnel<{ remoteAddress: string | undefined; tlsVersion: string | undefined }> = {
+export const AWS: Tunnel<
+  Record<'remoteAddress' | 'localAddress' | 'tlsVersion', string | undefined>
+> = {
   tunnel: 'aws',
 };
 

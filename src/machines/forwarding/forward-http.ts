@@ -59,6 +59,7 @@ async function relay(
   const tlsVersion = (socket as Partial<TLSSocket>).getProtocol?.() ?? undefined;
   const { stream, leader } = await link.open(AWS, {
     remoteAddress: socket.remoteAddress,
+    localAddress: socket.localAddress,
     tlsVersion,
   });
   if (response.destroyed || socket.destroyed) return void stream.destroy();

@@ -170,6 +170,8 @@ export interface StatusDocument {
   readonly tokens?: readonly TokenStatus[];
   /** the settings that the daemon started with, except secrets; absent up to 0.2.0 */
   readonly settings?: Readonly<Record<string, unknown>>;
+  /** what other machines can reach; absent up to 0.8.0 */
+  readonly remote?: readonly RemoteListener[];
   readonly endpoints: {
     readonly websocket: readonly string[];
     /** the endpoint for all AWS services; empty while the daemon starts */
@@ -189,6 +191,24 @@ export interface StatusDocument {
     /** the XKS proxy's URL, if enabled */
     readonly xks?: string;
   };
+}
+
+export type ListenerName =
+  | 'aws'
+  | 'tunnel'
+  | 'websocket'
+  | 'pkcs11'
+  | 'xks'
+  | 'console'
+  | 'machines';
+
+/** A listener that other machines can reach. */
+export interface RemoteListener {
+  readonly listener: ListenerName;
+  /** a URL, or HOST:PORT, that another machine can dial */
+  readonly address: string;
+  /** what a client must present, in words */
+  readonly needs: string;
 }
 
 /** The status of any installation, including one without a default cluster (`up --no-cluster`). */
