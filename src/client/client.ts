@@ -28,7 +28,7 @@ import {
 } from './requests.js';
 import { isSlow } from '../protocol/aws/kms.js';
 import { areCredentialsRejected, isTransient, needsToken } from './retry.js';
-import { readServiceError } from './service-error.js';
+import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions, type EventListener } from './subscriptions.js';
 import { readTlsOptions } from './tls-options.js';
 
@@ -349,10 +349,11 @@ export class KeyspanClient {
 
   /**
    * Tries each endpoint in turn. Without a deadline it continues until it connects or the client is
-   * closed. Meanwhile requests wait until their own deadlines pass or every ENI has rejected this
-   * client.
+   * closed. Meanwhile requests wait until their own deadlines pass or every ENI that responds has
+   * rejected this client.
    */
   async #connect(deadline: Deadline | undefined): Promise<void> {
+    let refusal: ServiceError | undefined;
     while (!this.#closing.signal.aborted) {
       await pause(this.#failover.delayMs(), this.#closing.signal);
       try {
@@ -360,11 +361,18 @@ export class KeyspanClient {
         return;
       } catch (error) {
         this.#failover.failed({ fatal: isFatal(error) });
-        if (deadline === undefined) {
-          this.#failIfRefused(error);
-        } else if (this.#failover.allRefused || (this.#failover.allFailed && hasPassed(deadline))) {
+        if (error instanceof ServiceError) refusal = error;
+        const { allRefused, allFailed } = this.#failover;
+        // the ENIs that are down would refuse the same credentials
+        const isRefused = allRefused || (allFailed && refusal !== undefined);
+        const reason = refusal ?? error;
+        if (isRefused) {
+          for (const request of this.#requests.clear()) request.settlement.reject(reason);
+          refusal = undefined;
+        }
+        if (deadline !== undefined && (isRefused || (allFailed && hasPassed(deadline)))) {
           await this.close();
-          throw error;
+          throw reason;
         }
       }
     }
@@ -385,12 +393,6 @@ export class KeyspanClient {
     this.#connection = connection;
     this.#subscriptions.renew();
     this.#pump();
-  }
-
-  /** Fails the waiting requests once every ENI has refused this client. */
-  #failIfRefused(error: unknown): void {
-    if (!this.#failover.allRefused) return;
-    for (const request of this.#requests.clear()) request.settlement.reject(error);
   }
 }
 

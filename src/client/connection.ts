@@ -1,6 +1,5 @@
 import type { Duplex } from 'node:stream';
-import type { PeerCertificate } from 'node:tls';
-import { WebSocket, type ClientOptions, type RawData } from 'ws';
+import { WebSocket, type RawData } from 'ws';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import {
@@ -11,10 +10,8 @@ import {
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
 import { createMessageWriter } from '../core/streams/message-writer.js';
-import { sendHandshake } from './handshake.js';
-import { KEY_EXCHANGE } from './key-exchange.js';
-import { checkHsmIdentity } from './server-identity.js';
-import { readServiceError, ServiceError } from './service-error.js';
+import { openEniSocket } from './eni-socket.js';
+import { ServiceError, UnexpectedResponse } from './service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
 import type { TlsOptions } from './tls-options.js';
 
@@ -62,6 +59,7 @@ export function isFatal(error: unknown): boolean {
   if (error instanceof ServiceError) return true;
   const cause = error instanceof KeyspanError ? error.cause : error;
   if (cause instanceof KeyspanError) return true;
+  if (cause instanceof UnexpectedResponse) return cause.isPermanent;
   const code = (cause as { code?: unknown } | undefined)?.code;
   return typeof code === 'string' && TLS_REFUSAL.test(code);
 }
@@ -117,10 +115,26 @@ export class Connection {
     const signed = credentials && (await signUpgrade(endpoint, credentials));
     const marks = options.isSetUp && { [SET_UP_HEADER]: 'yes' };
     const headers = { ...signed, ...marks, [FOLLOW_HEADER]: ENDPOINTS_EVENT };
-    const settings = { ...socketOptions(options), headers };
-    const socket = new WebSocket(endpoint, options.subprotocol, settings);
+    const { tls, subprotocol, hsmName } = options;
+    const settings = {
+      ...tls,
+      subprotocol,
+      hsmName,
+      headers,
+      maxPayload: LIMITS.client_answer_max_bytes,
+      // CBOR messages are binary
+      skipUTF8Validation: subprotocol === 'keyspan.v1.cbor',
+    };
     const setup = { endpoint, options, owner };
-    return await opened(socket, endpoint, (stream) => new Connection(socket, stream, setup));
+    try {
+      return await openEniSocket(
+        endpoint,
+        settings,
+        (socket, stream) => new Connection(socket, stream, setup),
+      );
+    } catch (error) {
+      throw findServiceError(error) ?? connectionLost(endpoint, error);
+    }
   }
 
   /** Closes the connection, by force after `graceMs`. */
@@ -178,66 +192,12 @@ export class Connection {
   }
 }
 
-function socketOptions(options: ConnectionOptions): ClientOptions {
-  return {
-    ...KEY_EXCHANGE,
-    ...options.tls,
-    checkServerIdentity: (_host: string, certificate) => {
-      // ws declares a boolean, but Node.js, which calls this, expects an error or undefined
-      const peer = certificate as unknown as PeerCertificate;
-      return checkHsmIdentity(peer, options.hsmName) as unknown as boolean;
-    },
-    perMessageDeflate: false,
-    finishRequest: sendHandshake,
-    maxPayload: LIMITS.client_answer_max_bytes,
-    followRedirects: false,
-    // CBOR messages are binary
-    skipUTF8Validation: options.subprotocol === 'keyspan.v1.cbor',
-  };
-}
-
-/**
- * Waits for the handshake to finish.
- * @param take called synchronously, because the first message may have arrived with the handshake
- */
-async function opened(
-  socket: WebSocket,
-  endpoint: string,
-  take: (stream: Duplex) => Connection,
-): Promise<Connection> {
-  return await new Promise<Connection>((resolve, reject) => {
-    socket.once('upgrade', ({ socket: stream }) => {
-      socket.once('open', () => {
-        socket.removeAllListeners();
-        resolve(take(stream));
-      });
-    });
-    socket.on('error', (error) => reject(connectionLost(endpoint, error)));
-    socket.once('unexpected-response', (_request, response) => {
-      const chunks: Buffer[] = [];
-      response.on('data', (chunk: Buffer) => {
-        if (chunks.length < 16) chunks.push(chunk);
-      });
-      const done = (): void => {
-        reject(refusal(endpoint, response.statusCode ?? 0, Buffer.concat(chunks)));
-        socket.terminate();
-      };
-      response.once('end', done).once('error', done);
-    });
-  });
-}
-
-/** Converts a rejected upgrade to an error. */
-function refusal(endpoint: string, status: number, body: Buffer): Error {
-  if (status !== 401 && status !== 403) {
-    return connectionLost(endpoint, undefined, `responded with status ${status}`);
-  }
-  try {
-    const { error } = JSON.parse(body.toString('utf8')) as { error?: unknown };
-    if (error !== undefined) return readServiceError(error);
-  } catch {
-    // fall back to the status code
-  }
+/** Refused credentials are the service's error. Mutual TLS, for one, belongs to the connection. */
+function findServiceError(error: unknown): ServiceError | undefined {
+  if (!(error instanceof UnexpectedResponse)) return undefined;
+  const { status, reason } = error;
+  if (status !== 401 && status !== 403) return undefined;
+  if (reason) return reason.code.endsWith('Exception') ? reason : undefined;
   const code = status === 401 ? 'UnrecognizedClientException' : 'AccessDeniedException';
   return new ServiceError(code, 'the server does not accept this client');
 }

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import type { PeerCertificate } from 'node:tls';
-import { WebSocket } from 'ws';
+import type { WebSocket } from 'ws';
 import { deadlineIn, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -19,9 +18,9 @@ import {
 import { ResumableStream } from '../core/streams/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { reconnectMs } from './failover.js';
-import { sendHandshake, waitForSlowEnis } from './handshake.js';
-import { KEY_EXCHANGE } from './key-exchange.js';
-import { checkHsmIdentity } from './server-identity.js';
+import { openEniSocket } from './eni-socket.js';
+import { waitForSlowEnis } from './handshake.js';
+import { UnexpectedResponse } from './service-error.js';
 import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
@@ -37,9 +36,6 @@ export interface Pkcs11StreamOptions extends LookupOptions {
     readonly credentials: CredentialSource;
   };
 }
-
-/** Matches the ws error for a 4xx response, which a retry would get again. */
-const REFUSAL = /response: 4\d\d$/;
 
 /**
  * Opens one PKCS #11 application's stream to a remote cluster. The stream speaks p11-kit's
@@ -78,9 +74,11 @@ class StreamConnection {
         return await this.#open(url);
       } catch (cause) {
         const message = `${url.host} cannot be reached: ${(cause as Error).message}`;
-        failure = new KeyspanError('KeyspanConnection', message, { cause });
+        // a refusal says more than another ENI's being down
+        if (!isRefusal(failure.cause))
+          failure = new KeyspanError('KeyspanConnection', message, { cause });
         this.#urls.push(...this.#urls.splice(0, 1));
-        if (this.#state === 'known' && REFUSAL.test(message)) {
+        if (this.#state === 'known' && isRefusal(cause)) {
           this.#state = 'refused';
           break;
         }
@@ -104,13 +102,10 @@ class StreamConnection {
   async #open(url: URL): Promise<void> {
     const { ca, certificate, privateKey, cloudHsm } = this.#options;
     const settings = {
-      ...KEY_EXCHANGE,
+      subprotocol: P11_RESUMABLE_SUBPROTOCOL,
       ca,
       cert: certificate,
       key: privateKey,
-      checkServerIdentity: (_host: string, found: PeerCertificate) => checkHsmIdentity(found),
-      finishRequest: sendHandshake,
-      perMessageDeflate: false,
       headers: {
         ...(cloudHsm && (await signUpgrade(url.href, cloudHsm.credentials))),
         ...(cloudHsm && { [P11_CLOUDHSM_HEADER]: formatCloudHsmSettings(cloudHsm.settings) }),
@@ -118,19 +113,16 @@ class StreamConnection {
         ...(this.#state === 'known' && { [P11_RESUME_HEADER]: 'yes' }),
       },
     };
-    const socket = new WebSocket(url, P11_RESUMABLE_SUBPROTOCOL, settings);
-    await new Promise<void>((resolve, reject) => {
-      socket.once('error', reject);
-      socket.once('open', () => {
-        this.#state = 'known';
-        terminateWhenSilent(socket);
-        // attach synchronously, because the first message may have arrived with the handshake
-        this.stream.attach(socket);
-        resolve();
-      });
+    await openEniSocket(url.href, settings, (socket) => {
+      this.#state = 'known';
+      terminateWhenSilent(socket);
+      this.stream.attach(socket);
     });
   }
 }
+
+const isRefusal = (error: unknown): boolean =>
+  error instanceof UnexpectedResponse && error.isPermanent;
 
 /** Builds an ENI's URL for PKCS #11 applications. TLS is required because PINs are sent over it. */
 function applicationsUrl(endpoint: string): URL {

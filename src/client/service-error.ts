@@ -13,6 +13,28 @@ export class ServiceError extends Error {
   }
 }
 
+/**
+ * A server's HTTP response in place of a WebSocket.
+ * @internal
+ */
+export class UnexpectedResponse extends Error {
+  readonly status: number;
+  /** the error in its body, if there is one */
+  readonly reason: ServiceError | undefined;
+
+  constructor(status: number, error: unknown) {
+    const reason = error === undefined ? undefined : readServiceError(error);
+    super(`responded with status ${status}${reason ? `: ${reason.message}` : ''}`);
+    this.status = status;
+    this.reason = reason;
+  }
+
+  /** whether a retry would get the same response */
+  get isPermanent(): boolean {
+    return this.status >= 400 && this.status < 500;
+  }
+}
+
 /** Parses the `{code, message}` of a response. */
 export function readServiceError(value: unknown): ServiceError {
   const { code, message } = (value ?? {}) as { code?: unknown; message?: unknown };

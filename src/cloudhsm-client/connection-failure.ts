@@ -1,11 +1,10 @@
+import { ServiceError, UnexpectedResponse } from '../client/service-error.js';
+
 /** AWS's messages, which do not tell the causes apart. */
 export const UNREACHABLE = 'Failed to initialize hsm1 context';
 const DISCONNECTED = 'HSM is disconnected';
 
-const CLOSED =
-  'The cluster closed the connection. Either it enforces mutual TLS and this client has no ' +
-  "certificate, or the client's certificate is not from one of its trust anchors. " +
-  'Keyspan may also have just stopped.';
+const CLOSED = 'The cluster closed the connection. Keyspan may have just stopped.';
 const NOT_LISTENING =
   'Keyspan must be running, and the cluster must be initialized and have an active HSM.';
 const UNAUTHORIZED =
@@ -13,18 +12,32 @@ const UNAUTHORIZED =
 
 interface Failure {
   readonly message: string;
-  readonly code?: string;
   /** has the system's or OpenSSL's code */
   readonly cause?: { readonly code?: string };
 }
 
-export const isNotListening = (error: unknown): boolean =>
-  (error as Failure).cause?.code === 'ECONNREFUSED';
+export function isNotListening(error: unknown): boolean {
+  const { cause } = error as Failure;
+  return cause instanceof UnexpectedResponse
+    ? cause.status === 503
+    : cause?.code === 'ECONNREFUSED';
+}
+
+/** The reason that the cluster gave for refusing this client. */
+function findRefusal(error: unknown): ServiceError | undefined {
+  if (error instanceof ServiceError) return error;
+  const { cause } = error as Failure;
+  const isRefusal = cause instanceof UnexpectedResponse && [401, 403].includes(cause.status);
+  return isRefusal ? cause.reason : undefined;
+}
 
 /** Finds AWS's message for a failed connection to an ENI, and the reason that the log adds. */
 export function explainFailure(error: unknown, caFile: string): [message: string, reason: string] {
-  const { message, code = '', cause: { code: cause = '' } = {} } = error as Failure;
+  const { message, cause: { code: cause = '' } = {} } = error as Failure;
   if (cause === 'ECONNRESET' || cause === 'EPIPE') return [DISCONNECTED, CLOSED];
+  const refusal = findRefusal(error);
+  // AWS's HSMs end the TLS handshake in these cases
+  if (refusal?.message.includes('client certificate')) return [DISCONNECTED, refusal.message];
   const advise = (advice: string): [string, string] => [
     UNREACHABLE,
     `${message.replace(/\.?$/, '.')} ${advice}`,
@@ -33,6 +46,6 @@ export function explainFailure(error: unknown, caFile: string): [message: string
     return advise(`${caFile} must be the CA with which the cluster was initialized.`);
   }
   if (isNotListening(error)) return advise(NOT_LISTENING);
-  if (code.endsWith('Exception') || message.endsWith('response: 401')) return advise(UNAUTHORIZED);
+  if (refusal?.code.endsWith('Exception')) return advise(UNAUTHORIZED);
   return [UNREACHABLE, message];
 }

@@ -31,6 +31,8 @@ import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../recorder/roles.js';
+import { CertificateRecords } from '../auth/callers/client-certificates.js';
+import { revocationHandlers } from '../operator/revocation-actions.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
@@ -65,7 +67,7 @@ export async function openOperatorSocket(
     ...faultHandlers(context.faults, clusters),
     ...recorder.handlers(),
     ...backupHandlers({ ...context, ...hsms, region: config.region }),
-    ...certificateHandlers(config.home, secrets, events),
+    ...certificateHandlers(config.home, secrets, events, new CertificateRecords(context.store)),
     ...csrHandlers(hsms.control, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
@@ -166,6 +168,11 @@ export function serviceHandlers(
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
     ...keyHandlers({ kms, callers, clusters, account, region }),
     ...credentialHandlers({ callers, account, events }),
+    ...revocationHandlers({
+      ...context,
+      records: new CertificateRecords(store),
+      directory: callers.directory,
+    }),
     ...roles.handlers(),
     ...reviewHandlers({ ...context, ...parts.served, hsms: parts.hsms }),
     ...seedHandlers(parts.seedTarget),

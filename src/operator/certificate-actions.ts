@@ -11,16 +11,29 @@ import type { Home } from '../core/system/home.js';
 import { parsePrincipal } from '../auth/principal.js';
 import { basicConstraints, readSubject } from '../core/x509.js';
 import type { OperatorHandlers } from './server.js';
+import {
+  toCertificateRecord,
+  type CertificateRecords,
+} from '../auth/callers/client-certificates.js';
 
 /** Its access key never expires, so it lasts as long as the root's certificate. */
 const ROLE_CERTIFICATE_DAYS = 3652;
 
 /** Issues client certificates, for any valid principal. */
-export function certificateHandlers(home: Home, secrets: Secrets, events: Events) {
+export function certificateHandlers(
+  home: Home,
+  secrets: Secrets,
+  events: Events,
+  records: CertificateRecords,
+) {
   const certify = async (params: { principal: string; days: number; accessKeyId?: string }) => {
     const { arn } = parsePrincipal(params.principal);
     const authority = await secrets.authority('clients');
     const issued = certifyClient({ ...params, authority, principal: arn });
+    // a certificate of `--as` ends with its access key, so the operator need not track it
+    if (params.accessKeyId === undefined) {
+      await records.add(toCertificateRecord(new X509Certificate(issued.certificate)));
+    }
     events.operatorEvent({ action: 'cert issue', target: arn });
     return {
       certificate: issued.certificate,

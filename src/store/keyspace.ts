@@ -27,6 +27,10 @@ export const KEYSPACE = {
   accessKeys: 'access-key/',
   accessKey: (id: string): string => `access-key/${id}`,
 
+  /** client certificates; a serial number follows the prefix. A restore reverts neither. */
+  issuedCertificates: 'certificate/issued/',
+  revokedCertificates: 'certificate/revoked/',
+
   /** encrypted: the tenants of the XKS proxy, by path */
   xksTenants: 'xks-tenant/',
   /** `uriPath` begins with a slash */

@@ -25,6 +25,24 @@ export function rememberChain(socket: TLSSocket): ClientChain | undefined {
 /** The certificates that a connection's client presented, if any. */
 export const getChain = (socket: Socket): ClientChain | undefined => chains.get(socket);
 
+export const describeExpiry = (notAfterMs: number): string =>
+  `The client certificate expired at ${new Date(notAfterMs).toISOString()}.`;
+
+/**
+ * Says why neither the client CA nor a trust anchor vouches for a certificate.
+ * @param now real time, in milliseconds
+ */
+export function explainDistrust({ validFrom, validTo }: X509Certificate, now: number): string {
+  if (now > Date.parse(validTo)) return describeExpiry(Date.parse(validTo));
+  if (now < Date.parse(validFrom)) {
+    return `The client certificate is not valid before ${new Date(validFrom).toISOString()}.`;
+  }
+  return (
+    'The client certificate is unknown: it is neither from keyspan cert issue on this ' +
+    "installation, nor from one of the cluster's trust anchors."
+  );
+}
+
 /** id-kp-clientAuth */
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 

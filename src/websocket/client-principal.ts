@@ -2,20 +2,9 @@ import type { TLSSocket } from 'node:tls';
 import { KeyspanError } from '../core/errors.js';
 import { INVALID_TOKEN, type AccessKeys } from '../auth/callers/credentials.js';
 import { readPrincipal, type Principal } from '../auth/principal.js';
-import type { SignedCaller } from './signed-upgrade.js';
-
-/**
- * A subject alternative name as node:tls prints it: `KIND:…`, in JSON quotes if it contains a comma
- * or a quote. Names of every kind are parsed, so that none can pretend to be another.
- */
-const NAME = /(?:^|, )([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)/g;
-
-/** The URIs among a certificate's subject alternative names. */
-export function uriNames(subjectAltName: string): string[] {
-  return Array.from(subjectAltName.matchAll(NAME), ([, kind, name = '']) =>
-    kind === 'URI' ? [name.startsWith('"') ? (JSON.parse(name) as string) : name] : [],
-  ).flat();
-}
+import type { AuthenticatedCaller } from './signed-upgrade.js';
+import { uriNames, type Revocations } from '../auth/callers/client-certificates.js';
+import { describeExpiry } from './client-certificate.js';
 
 /**
  * Returns the principal of a connection. The client certificate must be signed by the client CA and
@@ -28,13 +17,42 @@ export function readClientPrincipal(socket: TLSSocket): Principal | undefined {
 }
 
 /**
+ * Identifies a caller by its client certificate.
+ * @returns undefined unless the certificate is from the client CA and names a principal
+ * @throws KeyspanError UnrecognizedClientException, as does `check`
+ */
+export function readCertifiedCaller(
+  socket: TLSSocket,
+  revocations: Revocations,
+  keys: AccessKeys | undefined,
+): AuthenticatedCaller | undefined {
+  const principal = readClientPrincipal(socket);
+  if (!principal) return undefined;
+  const bound = readBoundCaller(socket, keys);
+  const { serialNumber, valid_to: validTo } = socket.getPeerCertificate();
+  const notAfterMs = Date.parse(validTo);
+  const check = (): void => {
+    if (revocations.has(serialNumber)) {
+      const message = `The client certificate ${serialNumber} has been revoked.`;
+      throw new KeyspanError('UnrecognizedClientException', message);
+    }
+    if (Date.now() > notAfterMs) {
+      throw new KeyspanError('UnrecognizedClientException', describeExpiry(notAfterMs));
+    }
+    bound?.check();
+  };
+  check();
+  return { principal: bound?.principal ?? principal, check };
+}
+
+/**
  * A certificate of `--as` has an access key's id as its OU, and stands for that key. Its ARN alone
  * would also match a later role or user of the same name.
  * @param socket one for which `readClientPrincipal` has found a principal
  * @returns undefined for any other certificate
  * @throws KeyspanError UnrecognizedClientException once its role or user has been deleted
  */
-export function readBoundCaller(socket: TLSSocket, keys?: AccessKeys): SignedCaller | undefined {
+function readBoundCaller(socket: TLSSocket, keys?: AccessKeys): AuthenticatedCaller | undefined {
   const id: unknown = socket.getPeerCertificate().subject.OU;
   if (typeof id !== 'string') return undefined;
   const findPrincipal = (): Principal => {

@@ -14,7 +14,6 @@ import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
-import type { Principal } from '../auth/principal.js';
 import type { KmsCaller } from '../aws/kms/requests/request.js';
 import { THROTTLED } from '../aws/kms/requests/vault-errors.js';
 import type { Kms } from '../aws/kms/kms.js';
@@ -43,8 +42,9 @@ import type { RemoteClient } from '../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
 import type { Idempotency } from './idempotency.js';
-import type { SignatureVerification } from './signed-upgrade.js';
+import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/system/server.js';
+import type { Revocations } from '../auth/callers/client-certificates.js';
 
 export interface WebSocketEndpointOptions {
   readonly kms: Kms;
@@ -53,6 +53,7 @@ export interface WebSocketEndpointOptions {
    * required
    */
   readonly callers?: SignatureVerification | undefined;
+  readonly revocations: Revocations;
   readonly dataPlane: Pick<DataPlane, 'perform' | 'getUser'>;
   /** the cluster that the ENIs belong to */
   readonly cluster: ClusterId;
@@ -80,16 +81,9 @@ export interface RequestLoad {
   inflight: number;
 }
 
-export interface ConnectionOptions extends WebSocketEndpointOptions {
+export interface ConnectionOptions extends WebSocketEndpointOptions, AuthenticatedCaller {
   readonly webSocket: WebSocket;
   readonly socket: Socket;
-  readonly principal: Principal;
-  /**
-   * Checks that the credentials that signed the upgrade are still valid. Absent if the client used
-   * a certificate.
-   * @throws KeyspanError
-   */
-  readonly check?: (() => void) | undefined;
   readonly region: string;
   /** the name or address of this machine that the client used */
   readonly host: string | undefined;
@@ -154,7 +148,7 @@ export class Connection {
    */
   #isAuthorized(): boolean {
     try {
-      this.#options.check?.();
+      this.#options.check();
       return true;
     } catch {
       return false;
@@ -238,7 +232,7 @@ export class Connection {
   /** Not async: this runs up to 30,000 times a second, and each promise costs time. */
   #perform(request: ClientRequest, call: Call): Result | Promise<Result> {
     const { action, params } = request;
-    this.#options.check?.();
+    this.#options.check();
     if (!isKmsAction(action)) {
       if (action === 'Subscribe') return this.#subscribe(params);
       if (isHsmSessionAction(action)) return this.#performForUser(action, request, call);

@@ -7,7 +7,13 @@ import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS } from '../core/system/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { listen } from '../core/system/server.js';
-import { getChain, isValidClientCertificate, rememberChain } from './client-certificate.js';
+import {
+  explainDistrust,
+  getChain,
+  isValidClientCertificate,
+  rememberChain,
+} from './client-certificate.js';
+import { refuse, unauthorized, type Refusal } from './refusal.js';
 
 /** The cluster's key and certificate, and the client CA, all in PEM format. */
 export interface TlsIdentity {
@@ -27,6 +33,9 @@ export interface EniListenerOptions {
   /** handles a WebSocket handshake */
   upgrade(request: import('node:http').IncomingMessage, socket: Socket, head: Buffer): void;
 }
+
+const NEEDS_ANCHOR =
+  'The cluster enforces mutual TLS, so it needs a client certificate from one of its trust anchors.';
 
 /** The HTTPS server of one HSM's ENI. It listens while the HSM is in service. */
 export class EniListener {
@@ -48,8 +57,8 @@ export class EniListener {
       ca: [],
       minVersion: 'TLSv1.2',
       requestCert: true,
-      // a client without a certificate may sign its upgrade instead; #accept rejects untrusted
-      // certificates
+      // a client without a certificate may sign its upgrade instead, and an untrusted one is told
+      // why it is refused
       rejectUnauthorized: false,
       handshakeTimeout: LIMITS.handshake_timeout_ms,
       ...HTTP_TIMEOUTS,
@@ -58,9 +67,11 @@ export class EniListener {
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#server.on('clientError', (_error, socket) => socket.destroy());
-    this.#server.on('upgrade', (request, socket, head) =>
-      options.upgrade(request, socket as Socket, head),
-    );
+    this.#server.on('upgrade', (request, socket: TLSSocket, head) => {
+      const refusal = this.#judge(socket);
+      if (refusal) refuse(socket, refusal);
+      else options.upgrade(request, socket, head);
+    });
     this.#server.on('request', (_request, response) => {
       response.writeHead(426, { upgrade: 'websocket', connection: 'close' });
       response.end('Upgrade to WebSocket required.\n');
@@ -105,24 +116,46 @@ export class EniListener {
       isValidClientCertificate(this.#clientCa, certificate, Date.now());
     this.#secured.add(socket);
     socket.once('close', () => this.#secured.delete(socket));
-    this.#closeUnlessAdmitted(socket);
+    // a refused client gets only the time to send its request and read the reason
+    if (this.#findRefusal(socket))
+      setTimeout(() => socket.destroy(), LIMITS.close_grace_ms).unref();
   }
 
   /** Closes the connections that the cluster's policy for mutual TLS no longer admits. */
   applyMtls(): void {
-    for (const socket of this.#secured) this.#closeUnlessAdmitted(socket);
+    for (const socket of this.#secured) if (this.#judge(socket)) socket.destroy();
   }
 
-  /** A certificate from the client CA, or none, is enough only while mutual TLS is not enforced. */
-  #closeUnlessAdmitted(socket: TLSSocket): void {
-    const { mtls, log } = this.#options;
+  /** Like `findRefusal`, but logs the refusal. */
+  #judge(socket: TLSSocket): Refusal | undefined {
+    const refusal = this.#findRefusal(socket);
+    if (!refusal) return undefined;
     const chain = getChain(socket);
-    if (mtls.trusts(chain) || (!mtls.isEnforced && (!chain || socket.authorized))) return;
     const { subject, issuer, validTo } = chain?.[0] ?? {};
     const message = chain
       ? 'refused a client certificate'
       : 'refused a client without a certificate';
-    log.info({ subject, issuer, validTo }, message);
-    socket.destroy();
+    const details = {
+      peer: socket.remoteAddress,
+      subject,
+      issuer,
+      validTo,
+      reason: refusal.message,
+    };
+    this.#options.log.info(details, message);
+    return refusal;
+  }
+
+  /** A certificate from the client CA, or none, is enough only while mutual TLS is not enforced. */
+  #findRefusal(socket: TLSSocket): Refusal | undefined {
+    const { mtls } = this.#options;
+    const chain = getChain(socket);
+    if (mtls.trusts(chain)) return undefined;
+    const untrusted = socket.authorized ? undefined : chain?.[0];
+    const distrust = untrusted && explainDistrust(untrusted, Date.now());
+    if (mtls.isEnforced)
+      return { status: 403, code: 'HsmMtlsRequired', message: distrust ?? NEEDS_ANCHOR };
+    if (distrust) return unauthorized(distrust);
+    return undefined;
   }
 }

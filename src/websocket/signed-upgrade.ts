@@ -13,12 +13,12 @@ export interface SignatureVerification {
   readonly real: () => number;
 }
 
-/** The signer of a WebSocket upgrade. The connection outlives the signature. */
-export interface SignedCaller {
+/** The client of a WebSocket. Its connection may outlive its credentials. */
+export interface AuthenticatedCaller {
   readonly principal: Principal;
   /**
    * Checks before each request that the credentials are still valid, since only the upgrade is
-   * signed.
+   * authenticated.
    * @throws ExpiredTokenException, UnrecognizedClientException
    */
   readonly check: () => void;
@@ -37,7 +37,7 @@ export function signedCaller(
   request: IncomingMessage,
   region: string,
   { keys, real }: SignatureVerification,
-): SignedCaller {
+): AuthenticatedCaller {
   const { method = '', url = '', rawHeaders } = request;
   const headers = readHeaders(rawHeaders);
   const signer = verifySignature(

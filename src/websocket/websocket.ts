@@ -5,7 +5,7 @@ import { TLSSocket } from 'node:tls';
 import { createWebSocketStream, WebSocketServer, type WebSocket } from 'ws';
 import { isRegion } from '../core/arn.js';
 import { monotonic } from '../core/clock.js';
-import { isKeyspanError } from '../core/errors.js';
+import { isKeyspanError, type KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import type { HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
@@ -26,12 +26,30 @@ import {
 } from '../protocol/keyspan/cloudhsm-client.js';
 import { ApplicationStreams, pickRelayedHeaders, type FindStream } from './application-streams.js';
 import { getChain } from './client-certificate.js';
-import { readBoundCaller, readClientPrincipal } from './client-principal.js';
+import { readCertifiedCaller } from './client-principal.js';
 import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
-import { isSigned, signedCaller } from './signed-upgrade.js';
+import { isSigned, signedCaller, type AuthenticatedCaller } from './signed-upgrade.js';
+import { badRequest, refuse, unauthorized, unavailable, type Refusal } from './refusal.js';
 
 const P11_PATH = /^\/p11\/([a-z0-9-]+)\/?$/;
 const PATH = /^\/(?:v1\/([a-z0-9-]+)\/?)?(?:\?.*)?$/;
+
+const NOT_FOUND: Refusal = {
+  status: 404,
+  code: 'NotFoundException',
+  message: 'The path must be /v1/REGION, such as /v1/us-east-1.',
+};
+const STREAM_LOST: Refusal = {
+  status: 410,
+  code: 'NotFoundException',
+  message: 'The stream has ended, and cannot be resumed.',
+};
+const NO_CREDENTIALS = unauthorized(
+  'Present a certificate from keyspan cert issue, or sign the request with an access key.',
+);
+const NO_CERTIFICATE = unauthorized('Present a certificate from keyspan cert issue.');
+const needsSubprotocol = (names: readonly string[]): Refusal =>
+  badRequest(`Offer the subprotocol ${names.join(' or ')} in Sec-WebSocket-Protocol.`);
 
 /** The WebSocket endpoint: authenticates upgrade requests and creates connections. */
 export class WebSocketEndpoint {
@@ -42,6 +60,8 @@ export class WebSocketEndpoint {
   /** applications that have not answered the last ping */
   readonly #silent = new WeakSet<WebSocket>();
   readonly #streams = new ApplicationStreams();
+  /** the caller that opened each PKCS #11 stream */
+  readonly #owners = new Map<Duplex, AuthenticatedCaller>();
   readonly #load: RequestLoad = { inflight: 0 };
   readonly #ping: NodeJS.Timeout;
   readonly #offer: Disposable | undefined;
@@ -79,12 +99,13 @@ export class WebSocketEndpoint {
     socket.on('error', () => socket.destroy());
     if (P11_PATH.test(request.url ?? '')) return this.#pkcs11(request, socket, head);
     const region = this.#parseRegion(request.url ?? '/');
-    if (region === undefined) return refuse(socket, 404, 'Not Found');
+    if (region === undefined) return refuse(socket, NOT_FOUND);
     const caller = this.#authenticate(request, socket, region);
-    if (!caller) return refuse(socket, 401, 'Unauthorized');
-    if ('error' in caller) return refuse(socket, 401, 'Unauthorized', caller.error);
+    if ('status' in caller) return refuse(socket, caller);
     const offered = request.headers['sec-websocket-protocol'] ?? '';
-    if (!offered.split(/ *, */).some(isSubprotocol)) return refuse(socket, 400, 'Bad Request');
+    if (!offered.split(/ *, */).some(isSubprotocol)) {
+      return refuse(socket, needsSubprotocol(SUBPROTOCOLS));
+    }
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
       limitPongs(webSocket);
       const connection = new Connection({
@@ -105,24 +126,23 @@ export class WebSocketEndpoint {
     });
   }
 
-  /**
-   * Authenticates the caller by client certificate, or else by signature. `error` says why the
-   * credentials were rejected.
-   */
+  /** Authenticates the caller by client certificate, or else by signature. */
   #authenticate(
     request: IncomingMessage,
     socket: Socket,
     region: string,
-  ): { principal: Principal; check?: () => void } | { error: unknown } | undefined {
-    const principal = socket instanceof TLSSocket ? readClientPrincipal(socket) : undefined;
-    const { callers, events } = this.#options;
+  ): AuthenticatedCaller | Refusal {
+    const { callers, revocations, events } = this.#options;
     try {
-      if (principal) return readBoundCaller(socket as TLSSocket, callers?.keys) ?? { principal };
-      return callers && isSigned(request) ? signedCaller(request, region, callers) : undefined;
+      const certified =
+        socket instanceof TLSSocket && readCertifiedCaller(socket, revocations, callers?.keys);
+      if (certified) return certified;
+      return callers && isSigned(request) ? signedCaller(request, region, callers) : NO_CREDENTIALS;
     } catch (error) {
       const code = isKeyspanError(error) ? error.code : 'InternalFailure';
       events.refusalEvent({ door: 'websocket', peer: socket.remoteAddress, code });
-      return { error };
+      if (isAwsError(error)) return { status: 401, code, message: error.message };
+      return unavailable('The credentials cannot be checked at the moment.');
     }
   }
 
@@ -130,18 +150,25 @@ export class WebSocketEndpoint {
   #pkcs11(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const { pkcs11 } = this.#options;
     const region = P11_PATH.exec(request.url ?? '')?.[1] ?? '';
-    if (!pkcs11 || !isRegion(region)) return refuse(socket, 404, 'Not Found');
+    if (!pkcs11 || !isRegion(region)) return refuse(socket, NOT_FOUND);
     const header = request.headers[P11_CLOUDHSM_HEADER];
     const isCertified = socket instanceof TLSSocket && socket.authorized;
-    const caller = (isCertified || header) && this.#authenticate(request, socket, region);
-    if (!caller || 'error' in caller) return refuse(socket, 401, 'Unauthorized');
+    if (!isCertified && !header) return refuse(socket, NO_CERTIFICATE);
+    const caller = this.#authenticate(request, socket, region);
+    if ('status' in caller) return refuse(socket, caller);
     const cloudHsm = header === undefined ? undefined : readCloudHsmSettings(String(header));
-    if (header !== undefined && !cloudHsm) return refuse(socket, 400, 'Bad Request');
-    const serve = (stream: Duplex): void => pkcs11(stream, { chain: getChain(socket), cloudHsm });
+    if (header !== undefined && !cloudHsm) {
+      return refuse(socket, badRequest(`The header ${P11_CLOUDHSM_HEADER} is invalid.`));
+    }
+    const serve = (stream: Duplex): void => {
+      this.#owners.set(stream, caller);
+      stream.once('close', () => this.#owners.delete(stream));
+      pkcs11(stream, { chain: getChain(socket), cloudHsm, isRevoked: () => isRevoked(caller) });
+    };
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
     const isResumable = offered.includes(P11_RESUMABLE_SUBPROTOCOL);
     if (!isResumable && !offered.includes(P11_SUBPROTOCOL)) {
-      return refuse(socket, 400, 'Bad Request');
+      return refuse(socket, needsSubprotocol([P11_RESUMABLE_SUBPROTOCOL, P11_SUBPROTOCOL]));
     }
     const carry = isResumable
       ? this.#streams.find(request.headers, caller.principal, serve)
@@ -157,8 +184,10 @@ export class WebSocketEndpoint {
     const headers = pickRelayedHeaders(request.headers);
     const resumption = { cluster, principal: { arn }, url: request.url, headers };
     const outcome = streamRelay ? await streamRelay.resume(resumption, socket) : 'gone';
-    if (outcome === 'gone') refuse(socket, 410, 'Gone');
-    if (outcome === 'unreachable') refuse(socket, 503, 'Service Unavailable');
+    if (outcome === 'gone') refuse(socket, STREAM_LOST);
+    if (outcome === 'unreachable') {
+      refuse(socket, unavailable('The machine that has the stream does not respond.'));
+    }
   }
 
   readonly #findRelayed: FindStream = ({ cluster, principal, url, headers }) => {
@@ -220,6 +249,7 @@ export class WebSocketEndpoint {
     if (sinceMs > 1.5 * LIMITS.ping_interval_ms) return;
     for (const connection of this.#connections) connection.ping();
     for (const webSocket of this.#applications) this.#pingApplication(webSocket);
+    for (const [stream, caller] of this.#owners) if (isRevoked(caller)) stream.destroy();
   }
 
   /** A client that stops in the middle of a frame cannot answer, and is cut off. */
@@ -259,12 +289,15 @@ async function closeApplication(webSocket: WebSocket): Promise<void> {
   clearTimeout(timer);
 }
 
-/** @param error included in the response if it is an AWS error, as the AWS endpoint does */
-function refuse(socket: Socket, status: number, reason: string, error?: unknown): void {
-  const isAwsError = isKeyspanError(error) && error.code.endsWith('Exception');
-  const { code, message } = isAwsError ? error : {};
-  const body = isAwsError ? JSON.stringify({ error: { code, message } }) : '';
-  const length = `Content-Length: ${Buffer.byteLength(body)}`;
-  socket.end(`HTTP/1.1 ${status} ${reason}\r\nConnection: close\r\n${length}\r\n\r\n${body}`);
-  setTimeout(() => socket.destroy(), LIMITS.close_grace_ms).unref();
+const isAwsError = (error: unknown): error is KeyspanError =>
+  isKeyspanError(error) && error.code.endsWith('Exception');
+
+/** A store that is briefly unavailable does not count, because the application would lose its login. */
+function isRevoked({ check }: AuthenticatedCaller): boolean {
+  try {
+    check();
+    return false;
+  } catch (error) {
+    return isAwsError(error);
+  }
 }

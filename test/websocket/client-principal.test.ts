@@ -3,7 +3,8 @@ import { X509Certificate } from 'node:crypto';
 // in Node 20, `toLegacyObject` breaks node:tls for the whole process unless that is loaded first
 import { TLSSocket } from 'node:tls';
 import { describe, expect, test } from 'vitest';
-import { readClientPrincipal, uriNames } from '../../src/websocket/client-principal.js';
+import { uriNames } from '../../src/auth/callers/client-certificates.js';
+import { readClientPrincipal } from '../../src/websocket/client-principal.js';
 
 const ALICE = 'arn:aws:iam::123456789012:user/alice';
 

@@ -24,6 +24,13 @@ export function define(program: Command): void {
     .option('--days <n>', 'days of validity', integer(1, 3650))
     .handle(issueCertificate);
   cert
+    .add('list', 'list the client certificates')
+    .handleLazily(async () => (await import('./client-certificates.js')).listCertificates);
+  cert
+    .add('revoke', 'revoke a client certificate for good, also on its open connections')
+    .argument('<certificate>', 'its serial number, its file, or its client folder')
+    .handleLazily(async () => (await import('./client-certificates.js')).revokeCertificate);
+  cert
     .add('sign', "sign an uninitialized cluster's CSR with the installation's CA")
     .requiredOption('--cluster <id>', 'cluster-…')
     .option('--out <dir>', 'directory for the certificate and customerCA.crt', '.')

@@ -25,8 +25,8 @@ export function chainsTo(authority: X509Certificate, chain: ClientChain, nowMs: 
   return false;
 }
 
-const isCurrent = ({ validFrom, validTo }: X509Certificate, nowMs: number): boolean =>
+export const isCurrent = ({ validFrom, validTo }: X509Certificate, nowMs: number): boolean =>
   Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
 
-const isIssuedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
+export const isIssuedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
   certificate.checkIssued(issuer) && tryOr(() => certificate.verify(issuer.publicKey), false);

@@ -27,6 +27,8 @@ export const CLIENT_LIMITS = {
   client_retired_addresses_max: 1_000,
   client_answer_max_bytes: 4 << 20,
   // operator's tools
+  /** the certificates of `cert issue` that have neither expired nor been revoked */
+  client_certificates_max: 10_000,
   /** for the status, which shows that the daemon is alive */
   operator_timeout_ms: 60_000,
   operator_probe_interval_ms: 10_000,

@@ -62,6 +62,7 @@ export class ClusterEnis implements AsyncDisposable {
     this.#endpoint = new WebSocketEndpoint({
       kms: served.kms,
       callers: served.callers,
+      revocations: served.revocations,
       dataPlane,
       cluster: cluster.id,
       events,

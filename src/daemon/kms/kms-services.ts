@@ -16,11 +16,13 @@ import { readAttestationRoots } from './attestation-roots.js';
 import { Callers } from '../../auth/callers.js';
 import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
+import { watchRevocations, type Revocations } from '../../auth/callers/client-certificates.js';
 
 /** The services offered on a cluster's ENIs and on the AWS endpoint. */
 export interface ClientServices {
   readonly kms: Kms;
   readonly callers: Callers;
+  readonly revocations: Revocations;
   readonly completions?: CompletedRequests;
   readonly faults?: DaemonContext['faults'];
   /** present in the image that replaces LocalStack */
@@ -86,7 +88,8 @@ export async function openKms(
   // the leader's machine also has a follower's KMS
   if (!context.isUnlisted) context.proxies.follow(() => kms.listKeyStores(), context.simulated);
   const hooks = config.hookState !== undefined && { isFromHook };
-  return { kms, callers, faults: context.faults, ...hooks };
+  const revocations = cleanup.use(await watchRevocations(store));
+  return { kms, callers, revocations, faults: context.faults, ...hooks };
 }
 
 /** Like `openKms`, for the daemon that makes the changes. */

@@ -82,7 +82,7 @@ export async function startFollower(
   const pkcs11 = await serveApplications(context, hsms, operator);
 
   const keyStores = new CloudHsmOpener(() => hsms.control.present());
-  const { kms, callers } = await openKms(context, hsms, keyStores, {
+  const { kms, callers, revocations } = await openKms(context, hsms, keyStores, {
     forward: forwardKms(machine),
   });
   opened.kms = kms;
@@ -98,7 +98,7 @@ export async function startFollower(
     },
   );
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, faults: context.faults }, pkcs11.endpoint);
+  enis.admit({ kms, callers, revocations, faults: context.faults }, pkcs11.endpoint);
   const shown = { ...context, kms, hsms, pkcs11, operator, status };
   context.endpoints.push(
     await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) }),

@@ -57,6 +57,8 @@ const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, whic
 export interface ConnectionOptions extends P11Options {
   readonly faults?: ApplicationFaults | undefined;
   readonly largeFrames: LargeFrames;
+  /** whether the credentials with which a remote application connected are no longer valid */
+  readonly isRevoked?: (() => boolean) | undefined;
 }
 
 /**
@@ -131,6 +133,7 @@ export class P11Connection {
   }
 
   #receive(chunk: Buffer): void {
+    if (this.#options.isRevoked?.()) return this.end();
     if (!this.#application && chunk[0] === P11_HAS_3_2) return this.#answerHas32();
     this.#isReceiving = true;
     try {

@@ -26,6 +26,7 @@ export interface RemoteClient {
   /** the certificates of its connection, if it has any */
   readonly chain?: ClientChain | undefined;
   readonly cloudHsm?: ConnectionOptions['cloudHsm'];
+  readonly isRevoked?: ConnectionOptions['isRevoked'];
 }
 
 /** An application that connects to the TCP port. It sees the same clusters as a local one. */
@@ -118,10 +119,10 @@ export class P11Server implements Disposable {
   #optionsFor(remote: RemoteClient | PortClient | undefined): ConnectionOptions {
     if (!remote) return this.#options;
     if ('peer' in remote) return { ...this.#options, isLocal: false, peer: remote.peer };
-    const { cluster: id, chain, cloudHsm } = remote;
+    const { cluster: id, chain, cloudHsm, isRevoked } = remote;
     const slots = (): readonly Slot[] =>
       this.#present().filter(({ cluster }) => cluster.id === id && cluster.mtls.admits(chain));
-    const options = { ...this.#options, slots, isLocal: false };
+    const options = { ...this.#options, slots, isRevoked, isLocal: false };
     if (!cloudHsm) return options;
     return {
       ...options,

@@ -23,6 +23,21 @@ export interface CertificateDocument {
   readonly serverCa: string;
 }
 
+/** A certificate of `cert issue`. */
+export interface ClientCertificateStatus {
+  /** in upper-case hex */
+  readonly serial: string;
+  readonly principal: string;
+  /** false if IAM has no such user or role, because it was deleted or never created */
+  readonly principalExists: boolean;
+  /** by the machine's clock, which TLS uses */
+  readonly state: 'valid' | 'expired' | 'revoked';
+  /** ISO 8601, UTC */
+  readonly notBefore: string;
+  readonly notAfter: string;
+  readonly revokedAt?: string;
+}
+
 export interface CertificateStatus {
   /** the cluster's own certificate, a CA of its trust anchor, or a CA for mutual TLS */
   readonly role: 'cluster' | 'ca' | 'mtls-ca';
@@ -70,6 +85,17 @@ export const CREDENTIAL_ACTIONS = {
       days: orElse(int({ min: 1, max: 3_650 }), 365),
     }),
     returns<CertificateDocument>(),
+  ),
+  CertificateList: action(
+    object({}),
+    returns<{ readonly certificates: readonly ClientCertificateStatus[] }>(),
+  ),
+  CertificateRevoke: action(
+    object({
+      /** a serial number in upper-case hex, or a certificate in PEM */
+      certificate: text({ max: 65_536 }),
+    }),
+    returns<ClientCertificateStatus>(),
   ),
   /** for the result of `RoleKey`: a certificate that is valid only as long as that access key is */
   IssueRoleCertificate: action(

@@ -1,0 +1,79 @@
+import { X509Certificate } from 'node:crypto';
+import type { Events } from '../audit/events.js';
+import {
+  toCertificateRecord,
+  type CertificateRecord,
+  type CertificateRecords,
+} from '../auth/callers/client-certificates.js';
+import type { Directory } from '../auth/directory/directory.js';
+import { readPrincipal } from '../auth/principal.js';
+import type { Secrets } from '../cluster/records/secrets.js';
+import { isIssuedBy } from '../cluster/trust/client-chain.js';
+import { KeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
+import type { ClientCertificateStatus } from '../protocol/keyspan/credential-actions.js';
+import type { OperatorHandlers } from './server.js';
+
+interface RevocationParts {
+  readonly records: CertificateRecords;
+  readonly directory: Directory;
+  readonly secrets: Secrets;
+  readonly events: Events;
+}
+
+/** The actions of `keyspan cert list` and `keyspan cert revoke`. */
+export function revocationHandlers({ records, directory, secrets, events }: RevocationParts) {
+  return {
+    CertificateList: async () => ({
+      certificates: (await records.list()).map((record) => describeCertificate(record, directory)),
+    }),
+    CertificateRevoke: async ({ certificate }) => {
+      const record = /^[\dA-F]{1,64}$/.test(certificate)
+        ? await findBySerial(certificate, records)
+        : await readOwnCertificate(certificate, secrets);
+      const revoked = await records.revoke(record);
+      events.operatorEvent({ action: 'cert revoke', target: record.serial });
+      return describeCertificate(revoked, directory);
+    },
+  } satisfies Partial<OperatorHandlers>;
+}
+
+/** An unknown number is refused, because a typing error must not pass for a revocation. */
+async function findBySerial(
+  serial: string,
+  records: CertificateRecords,
+): Promise<CertificateRecord> {
+  const record = await records.find(serial);
+  if (record) return record;
+  const message =
+    `No listed certificate has the serial number ${serial}. ` +
+    'To revoke one that `keyspan cert list` does not show, give its file.';
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+async function readOwnCertificate(pem: string, secrets: Secrets): Promise<CertificateRecord> {
+  const ca = new X509Certificate((await secrets.authority('clients')).certificate);
+  const certificate = tryOr(() => new X509Certificate(pem), undefined);
+  if (certificate && isIssuedBy(certificate, ca)) return toCertificateRecord(certificate);
+  const message =
+    'This is not a client certificate of this installation. ' +
+    "To shut out the clients of a cluster's trust anchor, deregister that anchor.";
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+function describeCertificate(
+  record: CertificateRecord,
+  directory: Directory,
+): ClientCertificateStatus {
+  const principal = readPrincipal(record.principal);
+  const status: ClientCertificateStatus = {
+    serial: record.serial,
+    principal: record.principal,
+    principalExists: principal !== undefined && directory.findId(principal) !== undefined,
+    state: record.notAfterMs < Date.now() ? 'expired' : 'valid',
+    notBefore: new Date(record.notBeforeMs).toISOString(),
+    notAfter: new Date(record.notAfterMs).toISOString(),
+  };
+  if (record.revokedMs === null) return status;
+  return { ...status, state: 'revoked', revokedAt: new Date(record.revokedMs).toISOString() };
+}
