@@ -14,6 +14,7 @@ import {
   handleUncaughtErrors,
   exitOnOutputError,
 } from '../terminal/output.js';
+import { applyClientFolderRule } from './client-folder-rule.js';
 
 /**
  * Runs one command line. The module of a command is loaded only when needed.
@@ -28,6 +29,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     json: hasFlag(args, '--json'),
     command: program.name(),
     home: undefined,
+    isRemote: false,
   });
   if (!errorStyle.json) reportSuspension(note);
   const [first = 'help', ...words] = args.filter((arg) => arg !== '--all');
@@ -37,6 +39,11 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   followSubcommands(program, (command) => {
     current = command;
     errorStyle.command += ` ${command.name()}`;
+  });
+  const findHomeOption = (): string | undefined =>
+    current.optsWithGlobals<{ home?: string }>().home;
+  program.hook('preAction', () => {
+    applyClientFolderRule(errorStyle.command.replace(/^keyspan /, ''), findHomeOption());
   });
   try {
     if (readTimeoutFactor() === undefined) {
@@ -51,8 +58,8 @@ export async function runProgram(args: readonly string[]): Promise<number> {
       await reportUsageError(error, current, () => loadProgram([]));
       return EXIT.usage;
     }
-    errorStyle.home = current.optsWithGlobals<{ home?: string }>().home;
-    if (error instanceof Error && error.message.includes('external key')) {
+    errorStyle.home = findHomeOption();
+    if (!errorStyle.isRemote && error instanceof Error && error.message.includes('external key')) {
       const { explainProxyError } = await import('./key-stores/proxy-hint.js');
       await explainProxyError(error, errorStyle.home);
     }

@@ -2,7 +2,7 @@
 // network. Clients therefore ask the installation where the HSM listens, and never dial `EniIp`.
 import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../core/errors.js';
-import { isLoopback, isWildcardAddress } from '../core/system/server.js';
+import { formatAddress, isLoopback, isWildcardAddress } from '../core/system/server.js';
 import type { HsmAddress, HsmAddresses } from '../protocol/keyspan/hsm-addresses.js';
 import {
   readAddresses,
@@ -10,10 +10,16 @@ import {
   type AddressSources,
   type KnownAddresses,
 } from './address-sources.js';
+import { formatClusterUrl } from './remote/client-folder.js';
 
 export interface LookupOptions extends AddressSources {
   /** the cluster that is meant, if HSMs of several clusters have the same address */
   readonly clusterId?: string | undefined;
+  /**
+   * `http://HOST:PORT` of an installation's AWS endpoint, through which to reach its ENIs. The
+   * client then needs a certificate.
+   */
+  readonly tunnel?: string | undefined;
 }
 
 export interface FoundCluster {
@@ -37,12 +43,15 @@ export async function findCluster(
   options: LookupOptions & { readonly address?: string | undefined },
 ): Promise<FoundCluster | undefined> {
   const { address, clusterId } = options;
-  const known = await readAddresses(options, (all) => select(all, address, clusterId).length > 0);
+  const sources = { ...options, awsEndpoint: options.awsEndpoint ?? options.tunnel };
+  const known = await readAddresses(sources, (all) => select(all, address, clusterId).length > 0);
   const hsm = known && requireOneCluster(select(known, address, clusterId));
   if (!known || !hsm) return undefined;
   const { cluster: id, region } = hsm;
   const others = select(known, undefined, id).filter((one) => one !== hsm);
-  const endpoints = [hsm, ...others].map((one) => `wss://${locate(one, known)}/v1/${region}`);
+  const endpoints = options.tunnel
+    ? [formatClusterUrl({ id, region })]
+    : [hsm, ...others].map((one) => `wss://${locate(one, known)}/v1/${region}`);
   const addresses = [...new Set([hsm, ...others].map(({ eniIp }) => eniIp))];
   return { id, region, endpoints, addresses };
 }
@@ -57,7 +66,8 @@ export async function resolveEndpoints(
   options: LookupOptions,
 ): Promise<string[]> {
   const addresses = endpoints.flatMap((endpoint) => parseEniIp(endpoint) ?? []);
-  if (addresses.length === 0) return [...endpoints];
+  // the tunnel knows the private addresses, and dials none
+  if (addresses.length === 0 || options.tunnel !== undefined) return [...endpoints];
   const hasAnswer = (all: HsmAddresses): boolean => addresses.some((ip) => isListed(all, ip));
   const known = await readAddresses(options, hasAnswer);
   const resolved = endpoints.flatMap((one) => resolve(one, known, options.clusterId) ?? []);
@@ -115,9 +125,10 @@ function requireOneCluster(hsms: readonly HsmAddress[]): HsmAddress | undefined 
 /** Returns `HOST:PORT` at which this machine reaches an HSM. */
 function locate({ id, host, port }: HsmAddress, { via }: KnownAddresses): string {
   if (isWildcardAddress(host)) return `${via}:${port}`;
-  if (!isLoopback(host) || isLoopback(via) || via === '[::1]') return `${host}:${port}`;
+  if (!isLoopback(host) || isLoopback(via) || via === '[::1]') return formatAddress(host, port);
   const message =
     `${id} listens only on the loopback interface of ${via}. For clients on other machines, ` +
-    'start that installation with --eni-mode ports and --bind.';
+    'set KEYSPAN_CLIENT_DIR to a folder from keyspan cert issue, or start that installation with ' +
+    '--eni-mode ports and --bind.';
   throw new KeyspanError('KeyspanConnection', message);
 }

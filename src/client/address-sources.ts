@@ -1,19 +1,18 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
-import { recoverFrom, tryOr } from '../core/fallback.js';
-import { LIMITS } from '../core/limits.js';
-import { describeTimeout } from '../core/limits/timeouts.js';
+import { recoverFrom } from '../core/fallback.js';
 import { readVariable } from '../core/system/environment.js';
 import { findHome } from '../core/system/home.js';
 import { listKnownHomes } from '../core/system/known-homes.js';
 import {
   ADDRESS_FILE,
-  hsmAddressesSchema,
+  parseAddressFile,
   isPrivate,
   NO_ADDRESSES,
   type HsmAddresses,
 } from '../protocol/keyspan/hsm-addresses.js';
+import { downloadAddresses } from './remote/public-files.js';
 
 /** Where to look up the addresses of HSMs. */
 export interface AddressSources {
@@ -24,6 +23,8 @@ export interface AddressSources {
    * default AWS_ENDPOINT_URL_CLOUDHSM_V2 or AWS_ENDPOINT_URL
    */
   readonly awsEndpoint?: string | undefined;
+  /** PEM or DER: a CA to trust if that endpoint uses HTTPS, besides those that Node.js trusts */
+  readonly ca?: string | Uint8Array | undefined;
 }
 
 /** An installation's addresses. */
@@ -47,9 +48,8 @@ export async function readAddresses(
     readVariable('AWS_ENDPOINT_URL_CLOUDHSM_V2') ??
     readVariable('AWS_ENDPOINT_URL');
   if (endpoint === undefined || !URL.canParse(endpoint)) return undefined;
-  const url = new URL(`/public/${ADDRESS_FILE}`, endpoint);
-  const remote = await download(url);
-  return hasAnswer(remote) ? { ...remote, via: url.hostname } : undefined;
+  const remote = await downloadAddresses(endpoint, sources.ca);
+  return hasAnswer(remote) ? { ...remote, via: new URL(endpoint).hostname } : undefined;
 }
 
 /**
@@ -74,26 +74,5 @@ async function readFromHome(option: string | undefined): Promise<HsmAddresses> {
   // a user in a container may have no home directory
   const home = recoverFrom('KeyspanConfig', () => findHome(option), undefined);
   if (!home) return NO_ADDRESSES;
-  return parse(await readFile(join(home.public, ADDRESS_FILE), 'utf8').catch(() => ''));
+  return parseAddressFile(await readFile(join(home.public, ADDRESS_FILE), 'utf8').catch(() => ''));
 }
-
-/** An older Keyspan, or another emulator, responds with an error and so has no addresses. */
-async function download(url: URL): Promise<HsmAddresses> {
-  const timeoutMs = LIMITS.operator_timeout_ms;
-  const signal = AbortSignal.timeout(timeoutMs);
-  try {
-    const response = await fetch(url, { signal, redirect: 'manual' });
-    const length = Number(response.headers.get('content-length') ?? Infinity);
-    if (response.ok && length <= LIMITS.client_answer_max_bytes)
-      return parse(await response.text());
-    await response.body?.cancel();
-    return NO_ADDRESSES;
-  } catch (cause) {
-    const what = `The HSM's address cannot be looked up: ${url.origin} does not respond`;
-    const message = signal.aborted ? describeTimeout(what, timeoutMs) : `${what}.`;
-    throw new KeyspanError('KeyspanConnection', message, { cause });
-  }
-}
-
-const parse = (text: string): HsmAddresses =>
-  tryOr(() => hsmAddressesSchema(JSON.parse(text)), NO_ADDRESSES);

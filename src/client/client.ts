@@ -3,14 +3,10 @@ import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js
 import { monotonic } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import {
-  encodeMessage,
-  ENDPOINTS_EVENT,
-  type Subprotocol,
-} from '../protocol/keyspan/client-frames.js';
+import { encodeMessage, ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
 import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
-import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
-import { Connection, isFatal, type ClientIdentity, type ConnectionOptions } from './connection.js';
+import { resolveEndpoints } from './address-lookup.js';
+import { Connection, isFatal, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
 import { waitForSlowEnis } from './handshake.js';
 import { HsmSession } from './hsm-session.js';
@@ -31,6 +27,8 @@ import { areCredentialsRejected, isTransient, needsToken } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions, type EventListener } from './subscriptions.js';
 import { readTlsOptions } from './tls-options.js';
+import { completeOptions, type ClientOptions, type EnvironmentOptions } from './connect-options.js';
+import { isClusterId } from '../core/ids.js';
 
 // The public interface of the package, and the only file that re-exports names.
 export { KeyspanError } from '../core/errors.js';
@@ -39,6 +37,7 @@ export { ServiceError } from './service-error.js';
 export { decryptStream, encryptStream } from './envelope.js';
 export type { Answer, CallOptions } from './requests.js';
 export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
+export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connect-options.js';
 export type { ClientIdentity } from './connection.js';
 export type { CredentialSource } from './signed-identity.js';
 export type { Credentials } from '../protocol/aws/signing.js';
@@ -49,42 +48,6 @@ export { HsmSession } from './hsm-session.js';
 export { joinTokens, type HsmQuorum } from './hsm-quorum.js';
 export type * from '../protocol/hsm/session.js';
 export type * from '../protocol/hsm/session-results.js';
-
-/** Which cluster to connect to, and how. `ClientIdentity` holds the credentials. */
-export interface ConnectOptions extends LookupOptions {
-  /**
-   * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. Once connected,
-   * the client learns additional ENIs from the daemon. An HSM's private address, such as
-   * 10.42.0.10, is looked up in the installation instead of being dialled.
-   */
-  readonly endpoints: readonly string[];
-  /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
-  readonly ca: string | Uint8Array;
-  /** CBOR by default. With JSON, `call` takes and returns blobs in base64. */
-  readonly subprotocol?: Subprotocol;
-  /** how long a request may take, including retries; 15 s by default */
-  readonly requestTimeoutMs?: number;
-  /**
-   * how long `connect` keeps trying; by default 10 s, or 10 minutes if the ENIs are only slow.
-   * Every endpoint is tried at least once.
-   */
-  readonly connectTimeoutMs?: number;
-  /** the client abandons an ENI that is silent for this long; 3 s by default */
-  readonly silenceMs?: number;
-  /** the exact common name that the cluster's certificate must have */
-  readonly hsmName?: string;
-  /** @internal */
-  readonly isSetUp?: boolean;
-  /**
-   * With `credentials`: a certificate chain from one of the cluster's trust anchors, and its key.
-   * A cluster that enforces mutual TLS accepts no client without them.
-   */
-  readonly mtls?:
-    | { readonly certificate: string | Uint8Array; readonly privateKey: string | Uint8Array }
-    | undefined;
-}
-
-export type ClientOptions = ConnectOptions & ClientIdentity;
 
 /**
  * A client for one cluster. It keeps one WebSocket to one ENI with many requests in flight, and
@@ -112,6 +75,7 @@ export class KeyspanClient {
     this.#options = {
       tls: readTlsOptions({ ...options, ...options.mtls }),
       identity: options,
+      tunnel: options.tunnel,
       isSetUp: options.isSetUp,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,
@@ -125,24 +89,16 @@ export class KeyspanClient {
   }
 
   /**
-   * Connects to the first reachable ENI.
+   * Connects to the first reachable ENI. Without `endpoints`, it uses the folder of
+   * KEYSPAN_CLIENT_DIR, or else the variables of `keyspan env`.
    * @throws ServiceError if the service rejects this client; KeyspanError (KeyspanConnection) if no
    * ENI is reachable
    */
-  static async connect(options: ClientOptions): Promise<KeyspanClient> {
-    if (options.endpoints.length === 0) {
-      throw new KeyspanError('KeyspanConnection', 'there is no endpoint to connect to');
-    }
-    if ((options.certificate === undefined) === (options.credentials === undefined)) {
-      const message = 'give either a certificate with its privateKey, or credentials';
-      throw new KeyspanError('KeyspanUsage', message);
-    }
-    if (options.mtls && options.credentials === undefined) {
-      throw new KeyspanError('KeyspanUsage', 'mtls needs credentials, which identify the caller');
-    }
-    const endpoints = await resolveEndpoints(options.endpoints, options);
+  static async connect(options: ClientOptions | EnvironmentOptions = {}): Promise<KeyspanClient> {
+    const complete = await completeOptions(options);
+    const endpoints = await resolveEndpoints(complete.endpoints, complete);
     const connect = async (): Promise<KeyspanClient> => {
-      const client = new KeyspanClient({ ...options, endpoints });
+      const client = new KeyspanClient({ ...complete, endpoints });
       await client.#connect(
         deadlineIn(options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms),
       );
@@ -313,6 +269,8 @@ export class KeyspanClient {
    * all its configured ENIs are replaced.
    */
   #updateEndpoints({ endpoint }: Connection, data: unknown): void {
+    // in the tunnel, a cluster's id already stands for all its ENIs
+    if (isClusterId(new URL(endpoint).hostname)) return;
     const endpoints = (data as { Endpoints?: unknown } | undefined)?.Endpoints;
     if (Array.isArray(endpoints))
       this.#failover.setEndpoints(knownEndpoints(this.#configured, endpoints, endpoint));

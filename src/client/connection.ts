@@ -10,7 +10,7 @@ import {
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
 import { createMessageWriter } from '../core/streams/message-writer.js';
-import { openEniSocket } from './eni-socket.js';
+import { describeEni, openEniSocket } from './eni-socket.js';
 import { ServiceError, UnexpectedResponse } from './service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
 import type { TlsOptions } from './tls-options.js';
@@ -37,6 +37,7 @@ export interface ConnectionOptions {
   readonly identity: ClientIdentity;
   readonly subprotocol: Subprotocol;
   readonly hsmName?: string;
+  readonly tunnel?: string | undefined;
   /** the connection is dropped if the peer is silent for this long */
   readonly silenceMs: number;
   readonly isSetUp?: boolean | undefined;
@@ -115,11 +116,12 @@ export class Connection {
     const signed = credentials && (await signUpgrade(endpoint, credentials));
     const marks = options.isSetUp && { [SET_UP_HEADER]: 'yes' };
     const headers = { ...signed, ...marks, [FOLLOW_HEADER]: ENDPOINTS_EVENT };
-    const { tls, subprotocol, hsmName } = options;
+    const { tls, subprotocol, hsmName, tunnel } = options;
     const settings = {
       ...tls,
       subprotocol,
       hsmName,
+      tunnel,
       headers,
       maxPayload: LIMITS.client_answer_max_bytes,
       // CBOR messages are binary
@@ -133,7 +135,7 @@ export class Connection {
         (socket, stream) => new Connection(socket, stream, setup),
       );
     } catch (error) {
-      throw findServiceError(error) ?? connectionLost(endpoint, error);
+      throw findServiceError(error) ?? connectionLost(describeEni(endpoint, tunnel), error);
     }
   }
 

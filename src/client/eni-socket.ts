@@ -1,5 +1,7 @@
 // Opens a WebSocket to an ENI, for requests or for a PKCS #11 stream.
-import type { IncomingMessage } from 'node:http';
+import { once } from 'node:events';
+import { request, type IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
 import { WebSocket, type ClientOptions } from 'ws';
@@ -9,10 +11,13 @@ import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { UnexpectedResponse } from './service-error.js';
+import { WEBSOCKET_PORT } from '../protocol/keyspan/client-frames.js';
 
 export interface EniSocketOptions extends ClientOptions {
   readonly subprotocol: string;
   readonly hsmName?: string | undefined;
+  /** the AWS endpoint through which to reach the ENI */
+  readonly tunnel?: string | undefined;
 }
 
 /**
@@ -22,12 +27,14 @@ export interface EniSocketOptions extends ClientOptions {
  */
 export async function openEniSocket<T>(
   endpoint: string,
-  { subprotocol, hsmName, ...options }: EniSocketOptions,
+  { subprotocol, hsmName, tunnel, ...options }: EniSocketOptions,
   take: (socket: WebSocket, stream: Duplex) => T,
 ): Promise<T> {
   const socket = new WebSocket(endpoint, subprotocol, {
     ...KEY_EXCHANGE,
     ...options,
+    // ws passes this option on to `tls.connect`
+    ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint)) }),
     checkServerIdentity: (_host: string, certificate) => {
       // ws declares a boolean, but Node.js, which calls this, expects an error or undefined
       const peer = certificate as unknown as PeerCertificate;
@@ -51,6 +58,25 @@ export async function openEniSocket<T>(
         .finally(() => socket.terminate());
     });
   });
+}
+
+/** Names an ENI in a message. */
+export const describeEni = (eni: string, tunnel: string | undefined): string =>
+  tunnel === undefined ? eni : `${eni} through ${tunnel}`;
+
+async function openTunnel(tunnel: string, { hostname, port }: URL): Promise<Socket> {
+  const path = `${hostname}:${port || WEBSOCKET_PORT}`;
+  const sent = request(tunnel, { method: 'CONNECT', path, headers: { host: path }, agent: false });
+  sendHandshake(sent);
+  const [response, socket, early] = (await once(sent, 'connect')) as [
+    IncomingMessage,
+    Socket,
+    Buffer,
+  ];
+  socket.on('error', () => socket.destroy());
+  socket.unshift(early);
+  if (response.statusCode !== 200) throw await readRefusal(response, socket);
+  return socket.setNoDelay();
 }
 
 /** Reads as much of a refusal's body as arrives promptly, and closes the connection. */

@@ -18,22 +18,26 @@ import {
 import { ResumableStream } from '../core/streams/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { reconnectMs } from './failover.js';
-import { openEniSocket } from './eni-socket.js';
+import { describeEni, openEniSocket } from './eni-socket.js';
 import { waitForSlowEnis } from './handshake.js';
 import { UnexpectedResponse } from './service-error.js';
 import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
+import { isFatal } from './connection.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
 export interface Pkcs11StreamOptions extends LookupOptions {
   /** `wss://…`, as `keyspan status` shows them; the first that responds is used */
   readonly endpoints: readonly string[];
+  /** the AWS endpoint through which to reach them */
+  readonly tunnel?: string | undefined;
   readonly ca: string;
   readonly certificate?: string | undefined;
   readonly privateKey?: string | undefined;
   /** for a component of AWS's client layout: its settings, and the access key that it signs with */
   readonly cloudHsm?: {
     readonly settings: CloudHsmSettings;
-    readonly credentials: CredentialSource;
+    /** absent if the certificate names the principal */
+    readonly credentials?: CredentialSource | undefined;
   };
 }
 
@@ -46,7 +50,12 @@ export interface Pkcs11StreamOptions extends LookupOptions {
 export async function openPkcs11Stream(options: Pkcs11StreamOptions): Promise<Duplex> {
   const endpoints = await resolveEndpoints(options.endpoints, options);
   const connection = new StreamConnection({ ...options, endpoints });
-  await waitForSlowEnis(() => connection.connect());
+  // behind a load balancer, the next attempt may reach a machine that has an ENI
+  await retry(() => waitForSlowEnis(() => connection.connect()), {
+    when: (error) => options.tunnel !== undefined && !isFatal(error),
+    deadline: deadlineIn(LIMITS.client_eni_wait_ms),
+    beforeRetry: (retries) => pause(reconnectMs(retries)),
+  });
   return connection.stream;
 }
 
@@ -73,7 +82,8 @@ class StreamConnection {
       try {
         return await this.#open(url);
       } catch (cause) {
-        const message = `${url.host} cannot be reached: ${(cause as Error).message}`;
+        const eni = describeEni(url.host, this.#options.tunnel);
+        const message = `${eni} cannot be reached: ${(cause as Error).message}`;
         // a refusal says more than another ENI's being down
         if (!isRefusal(failure.cause))
           failure = new KeyspanError('KeyspanConnection', message, { cause });
@@ -100,14 +110,15 @@ class StreamConnection {
   }
 
   async #open(url: URL): Promise<void> {
-    const { ca, certificate, privateKey, cloudHsm } = this.#options;
+    const { ca, certificate, privateKey, cloudHsm, tunnel } = this.#options;
     const settings = {
+      tunnel,
       subprotocol: P11_RESUMABLE_SUBPROTOCOL,
       ca,
       cert: certificate,
       key: privateKey,
       headers: {
-        ...(cloudHsm && (await signUpgrade(url.href, cloudHsm.credentials))),
+        ...(cloudHsm?.credentials && (await signUpgrade(url.href, cloudHsm.credentials))),
         ...(cloudHsm && { [P11_CLOUDHSM_HEADER]: formatCloudHsmSettings(cloudHsm.settings) }),
         [P11_STREAM_HEADER]: this.#id,
         ...(this.#state === 'known' && { [P11_RESUME_HEADER]: 'yes' }),

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { FoundCluster } from '../client/address-lookup.js';
 import { deadlineIn, pause } from '../core/deadline.js';
@@ -13,17 +14,28 @@ import { ClientLog } from './bridge/client-log.js';
 import { invalidValue, PLACEHOLDER, type ClusterConfig, type LoadedConfig } from './config-file.js';
 import { explainFailure, isNotListening, UNREACHABLE } from './connection-failure.js';
 import { InstallationLink } from './installation-link.js';
-import type { Component, Layout } from './layout.js';
+import { CA_FILE, type Component, type Layout } from './layout.js';
+import { formatClusterUrl } from '../client/remote/client-folder.js';
+import { findFolderAccess } from '../client/remote/cluster-access.js';
+
+interface KeyPair {
+  readonly certificate: string;
+  readonly privateKey: string;
+}
+
+/** A client folder's certificate, or an access key with the certificate for mutual TLS, if any. */
+type Identity =
+  | (KeyPair & { readonly credentials?: undefined; readonly mtls?: undefined })
+  | { readonly credentials: Credentials; readonly mtls: KeyPair | undefined };
 
 /** What a client needs to connect to a cluster's ENIs. */
-export interface Access {
-  readonly endpoints: readonly string[];
-  readonly home: string;
-  readonly awsEndpoint: string;
-  readonly ca: string;
-  readonly credentials: Credentials;
-  readonly mtls: { readonly certificate: string; readonly privateKey: string } | undefined;
-}
+export type Access = Identity &
+  InstallationLink['sources'] & {
+    readonly endpoints: readonly string[];
+    readonly ca: string;
+  };
+
+type Located = Pick<FoundCluster, 'id' | 'endpoints'>;
 
 /** An error that is in the log already. */
 export class LoggedError extends KeyspanError {}
@@ -46,6 +58,16 @@ export function listClusters(
 function describeFileFailure(error: Error): string {
   if (!(error instanceof FileError)) return ((error.cause ?? error) as Error).message;
   return error.code === 'ENOENT' ? 'No such file or directory' : error.reason;
+}
+
+/** A connection has only one certificate, so with mutual TLS an access key must name the caller. */
+async function chooseIdentity(
+  link: InstallationLink,
+  mtls: KeyPair | undefined,
+): Promise<Identity> {
+  if (mtls || !link.folder) return { mtls, credentials: await link.credentials() };
+  const { certificate, privateKey } = link.folder;
+  return { certificate, privateKey };
 }
 
 interface Owner {
@@ -82,7 +104,10 @@ export class ConfiguredCluster {
 
   /** The cluster's id, which a file with only addresses does not have. */
   async findId(): Promise<string> {
-    return (this.#id ??= (await this.#lookUp(this.#readAddresses())).cluster.id);
+    if (this.#id !== undefined) return this.#id;
+    const link = this.#openLink();
+    const cluster = this.#findImplied(link) ?? (await this.#lookUp(link, this.#readAddresses()));
+    return (this.#id = cluster.id);
   }
 
   /**
@@ -90,19 +115,45 @@ export class ConfiguredCluster {
    * @throws KeyspanError with AWS's messages
    */
   async connect<T>(open: (access: Access) => Promise<T>): Promise<T> {
-    const addresses = this.#readAddresses();
-    const files = {
-      ca: this.#readFile('hsm_ca_file', readCertificatesPem),
-      mtls: this.#readMtls(),
-    };
-    const { cluster, link } = await this.#lookUp(addresses);
+    const link = this.#openLink();
+    const implied = this.#findImplied(link);
+    const addresses = implied ? [] : this.#readAddresses();
+    const findCa = this.#prepareCa(link);
+    const mtls = this.#readMtls();
+    const cluster = implied ?? (await this.#lookUp(link, addresses));
     this.#id = cluster.id;
     const { endpoints } = cluster;
     this.#log.write('debug', `The HSMs of ${cluster.id} listen at ${endpoints.join(', ')}`);
-    const access = { ...files, ...link.sources, endpoints, credentials: await link.credentials() };
+    const identity = await chooseIdentity(link, mtls);
+    const access = { ...link.sources, ...identity, endpoints, ca: await findCa(cluster.id) };
     const connection = await this.#keepTrying(() => open(access));
-    this.#log.write('info', `Connected to ${cluster.id}${files.mtls ? ' with mutual TLS' : ''}`);
+    this.#log.write('info', `Connected to ${cluster.id}${mtls ? ' with mutual TLS' : ''}`);
     return connection;
+  }
+
+  #openLink(): InstallationLink {
+    return new InstallationLink(this.#layout, this.#config.keyspan_endpoint);
+  }
+
+  /** With a client folder, a component that has never been configured uses the default cluster. */
+  #findImplied({ folder }: InstallationLink): Located | undefined {
+    const isUnconfigured = this.#config.servers[0]?.hostname === PLACEHOLDER;
+    if (!isUnconfigured || folder?.cluster === undefined) return undefined;
+    const { cluster: id, region } = folder;
+    return { id, endpoints: [formatClusterUrl({ id, region })] };
+  }
+
+  /**
+   * Reads the CA's file now, because AWS's client reports its files before it connects. A client
+   * folder takes the place of the default file, if that is missing.
+   */
+  #prepareCa({ folder }: InstallationLink): (cluster: string) => Promise<string> {
+    const path = this.#config.hsm_ca_file;
+    if (folder && path === this.#layout.path(CA_FILE) && !existsSync(path)) {
+      return async (cluster) => (await findFolderAccess(folder, cluster)).ca;
+    }
+    const ca = this.#readFile('hsm_ca_file', readCertificatesPem);
+    return async () => ca;
   }
 
   /** ENIs begin to listen a moment after their cluster is initialized or their HSM restarts. */
@@ -131,16 +182,13 @@ export class ConfiguredCluster {
   }
 
   /** As with AWS, one of the addresses must still belong to an HSM. */
-  async #lookUp(
-    addresses: readonly string[],
-  ): Promise<{ cluster: FoundCluster; link: InstallationLink }> {
-    const { cluster_id: clusterId, keyspan_endpoint: endpoint } = this.#config;
-    const link = new InstallationLink(this.#layout, endpoint);
+  async #lookUp(link: InstallationLink, addresses: readonly string[]): Promise<Located> {
+    const { cluster_id: clusterId, hsm_ca_file: caFile } = this.#config;
     for (const address of addresses) {
-      const cluster = await link.find({ address, clusterId }).catch((error: Error) => {
+      const cluster = await link.find({ address, clusterId }, caFile).catch((error: Error) => {
         throw this.#fail(UNREACHABLE, error.message);
       });
-      if (cluster) return { cluster, link };
+      if (cluster) return cluster;
     }
     const hsm = clusterId === undefined ? 'HSM' : `HSM of ${clusterId}`;
     throw this.#fail(
@@ -149,7 +197,7 @@ export class ConfiguredCluster {
     );
   }
 
-  #readMtls(): Access['mtls'] {
+  #readMtls(): KeyPair | undefined {
     const { client_cert_hsm_tls_path: certificate, client_key_hsm_tls_path: key } = this.#config;
     if (certificate === undefined && key === undefined) return undefined;
     return {

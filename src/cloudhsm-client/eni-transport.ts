@@ -1,8 +1,7 @@
-import { join } from 'node:path';
 import { KeyspanClient } from '../client/client.js';
 import { waitForSlowEnis } from '../client/handshake.js';
 import { KeyspanError } from '../core/errors.js';
-import { homeDirectory } from '../core/system/home.js';
+import { findUserHistory } from './cli/history.js';
 import {
   isKeyCreation,
   type HsmSessionAction,
@@ -24,7 +23,7 @@ interface Params {
 
 /** Takes the commands of `cloudhsm-cli` to the ENIs of the clusters in `cloudhsm-cli.cfg`. */
 export class EniTransport implements Transport {
-  readonly historyPath: string | undefined;
+  readonly historyPath = findUserHistory();
   readonly #layout: Layout;
   /** read on first use, so that `help` works without a configuration */
   #clusters: readonly ConfiguredCluster[] | undefined;
@@ -34,8 +33,6 @@ export class EniTransport implements Transport {
 
   constructor(layout: Layout) {
     this.#layout = layout;
-    const home = homeDirectory();
-    this.historyPath = home && join(home, '.cloudhsm-cli-history');
   }
 
   /** With several clusters and no choice among them, each is connected when it is first used. */

@@ -4,6 +4,10 @@ import { usageError } from './cli/context.js';
 import type { SharedOptions } from '../terminal/global-options.js';
 import { findStatus } from '../installation/operator-client.js';
 import type { Component, InstallRecord } from './layout.js';
+import { findClientFolder } from '../client/remote/client-folder.js';
+import { readPemFile } from '../client/remote/cluster-access.js';
+import { readVariable } from '../core/system/environment.js';
+import { tryOr } from '../core/fallback.js';
 
 export interface InstallOptions extends SharedOptions {
   readonly prefix: string;
@@ -20,18 +24,27 @@ const USUAL_ENDPOINT = 'http://127.0.0.1:4599';
 /** Finds out how the client will reach the installation that the options name. */
 export async function describeInstallation(
   options: InstallOptions,
-): Promise<Pick<InstallRecord, 'home' | 'endpoint' | 'accessKey'>> {
+): Promise<Omit<InstallRecord, 'version' | 'files'>> {
   const key = options.storeAccessKey && { accessKey: readAccessKey() };
   const { endpoint } = options;
   if (endpoint !== undefined) {
     if (options.home !== undefined) throw usageError('Give either --home or --endpoint');
     if (!URL.canParse(endpoint) || !/^https?:/.test(endpoint))
       throw usageError('--endpoint must be an HTTP or HTTPS URL');
-    return { endpoint, ...key };
+    const ca = endpoint.startsWith('https:') && findInstallationCa();
+    return { endpoint, ...key, ...(ca && { ca }) };
   }
+  const folder = findClientFolder(options.home);
+  if (folder) return { endpoint: folder.tunnel, clientDir: folder.path, ...key };
   const home = findHome(options.home);
   const status = await findStatus(home);
   return { home: home.root, endpoint: status?.endpoints.aws || USUAL_ENDPOINT, ...key };
+}
+
+/** The variable may be left over from an installation that is gone. */
+function findInstallationCa(): string | undefined {
+  const path = readVariable('KEYSPAN_CA');
+  return path && tryOr(() => readPemFile(path), undefined);
 }
 
 function readAccessKey(): NonNullable<InstallRecord['accessKey']> {

@@ -64,7 +64,8 @@ export async function writeClient(
   createFolder(layout.path('run'), 0o1777);
   const files = writeConfigs(layout, earlier);
   for (const [name, file] of Object.entries(programs)) files[name] = digestFile(file);
-  const record: InstallRecord = { version: 1, ...link, files };
+  const version = link.clientDir === undefined && link.ca === undefined ? 1 : 2;
+  const record: InstallRecord = { version, ...link, files };
   const content = `${JSON.stringify(record, null, 4)}\n`;
   using staged = new StagedFiles();
   const written = { [RECORD_FILE]: { content, mode: 0o644 }, ...programs };

@@ -58,11 +58,16 @@ const string = text({ max: 4_096 });
  * instead of the environment, because `sudo` and services have none.
  */
 const installRecord = object({
-  version: oneOf(1),
+  /** 2 if it has `clientDir` or `ca` */
+  version: oneOf(1, 2),
   /** absent if the installation is on another machine */
   home: optional(string),
   /** its AWS endpoint, for other machines and for users who cannot read the home */
   endpoint: string,
+  /** the absolute path of the client folder with which it connects */
+  clientDir: optional(string),
+  /** the installation's CA in PEM, for an endpoint with HTTPS */
+  ca: optional(text({ max: LIMITS.client_config_max_bytes })),
   accessKey: optional(object({ accessKeyId: string, secretAccessKey: string })),
   /** SHA-256 by path within the prefix; null for a file that users edit */
   files: mapOf(nullable(string)),

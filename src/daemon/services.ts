@@ -27,6 +27,7 @@ import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status
 import { HsmTrouble } from '../recorder/hsm-trouble.js';
 import { Recorder } from '../recorder/recorder.js';
 import { XksEndpoint } from './xks/endpoint.js';
+import { listClusterNames, renewCertificate } from './enis/cluster-certificate.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */
 export interface Services {
@@ -54,6 +55,14 @@ export async function startServices(
   const hsms = await openClusters(context);
   const { clusters } = hsms;
   const dataPlane = createDataPlane(context, hsms, logins);
+  // with several machines, each one asks the leader for this as it starts
+  if (!context.isUnlisted) {
+    const names = listClusterNames(config, hsms.block);
+    await renewCertificate(clusters.own, context.secrets, { names, keepsOthers: false }).catch(
+      // a daemon must start even on a full disk
+      (err: unknown) => context.log.warn({ err }, "could not renew the cluster's certificate"),
+    );
+  }
   const enis = prepareEnis(context, hsms, dataPlane);
   const xks = cleanup.use(await XksEndpoint.open(context, clusters));
   await Promise.all(clusters.all.map((cluster) => cluster.start()));
@@ -77,7 +86,7 @@ export async function startServices(
   const pkcs11 = await openPkcs11(context, hsms, tracing.tracer);
   const served = await openKmsServices(context, hsms);
   opened.kms = served.kms;
-  const aws = await openAwsEndpoint({ ...context, ...served, hsms });
+  const aws = await openAwsEndpoint({ ...context, ...served, hsms }, enis);
   operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
   operator.add({ ...pkcs11.handlers, AwsListen: ({ ports }) => aws.move(ports).then(() => ({})) });
 

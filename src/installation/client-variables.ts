@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
 import { ServiceError } from '../client/service-error.js';
 import { readVariable } from '../core/system/environment.js';
-import type { Home } from '../core/system/home.js';
+import { CLIENT_DIR, type Home } from '../core/system/home.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { DefaultToken, InstallationStatus } from '../protocol/keyspan/operator.js';
 import { leaveToOwner } from '../home/home-owner.js';
@@ -50,12 +50,13 @@ export const VARIABLES = [
 
 export const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
 
-/** Variables that would change the caller of AWS's SDKs and CLI, or break its access key. */
+/** Variables that would change a client's caller, or break its access key. */
 export const CALLER_VARIABLES = [
   ...PROFILE_VARIABLES,
   'AWS_SESSION_TOKEN',
   'AWS_SECURITY_TOKEN',
   'AWS_CREDENTIAL_EXPIRATION',
+  CLIENT_DIR,
 ];
 
 /**
@@ -156,6 +157,8 @@ export function clientVariables({
     KEYSPAN_CA: home.customerCa,
     KEYSPAN_CERTIFICATE: home.clientCertificate,
     KEYSPAN_PRIVATE_KEY: home.clientKey,
+    // clients would prefer the folder, and so reach another installation
+    ...(readVariable(CLIENT_DIR) !== undefined && { [CLIENT_DIR]: '' }),
     ...endpointVariables(status),
     ...(status.settings?.['tls'] === true && tlsVariables(home, status)),
     ...credentialVariables(credentials.rootAccessKey),

@@ -1,22 +1,28 @@
 import { readFile } from 'node:fs/promises';
 import type { ConnectOptions, KeyspanClient, KmsActions } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
-import { findHome, type Home } from '../core/system/home.js';
+import { CLIENT_DIR, findClientFolderPath, findHome, type Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { callOperator } from './operator-client.js';
 import { getCredentialSource, type CallerOptions } from './caller.js';
 import { openInput } from '../terminal/file-stream.js';
 import { withProgress } from '../terminal/progress.js';
+import { LIMITS } from '../core/limits.js';
+
+type ConnectionKind = Pick<ConnectOptions, 'subprotocol' | 'isSetUp'>;
 
 /**
- * Connects to a home's cluster, using the home's client certificate or the caller named by `--as`.
+ * Connects with the client folder, if there is one. Otherwise it connects to a home's cluster,
+ * using the home's client certificate or the caller named by `--as`.
  * @throws any error from `callOperator` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if
  * the certificates cannot be read, KeyspanUsage for an unknown caller
  */
 export async function connectToCluster(
   options: CallerOptions,
-  how: Pick<ConnectOptions, 'subprotocol' | 'isSetUp'>,
+  how: ConnectionKind,
 ): Promise<KeyspanClient> {
+  const folder = findClientFolderPath(options.home);
+  if (folder !== undefined) return await connectWithFolder(folder, options, how);
   const home = findHome(options.home);
   const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
   const { cluster } = options;
@@ -33,6 +39,27 @@ export async function connectToCluster(
     ...(credentials ? { credentials } : certificate),
     ...how,
     connectTimeoutMs: 0,
+  });
+}
+
+async function connectWithFolder(
+  path: string,
+  { as, cluster, region }: CallerOptions & { readonly region?: string },
+  how: ConnectionKind,
+): Promise<KeyspanClient> {
+  if (as !== undefined) {
+    const message = `--as cannot be used with ${CLIENT_DIR}, whose certificate names the caller.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const { readClientFolder } = await import('../client/remote/client-folder.js');
+  const { findFolderAccess } = await import('../client/remote/cluster-access.js');
+  const client = await import('../client/client.js');
+  const folder = { ...readClientFolder(path), ...(region !== undefined && { region }) };
+  return await client.KeyspanClient.connect({
+    ...(await findFolderAccess(folder, cluster)),
+    ...how,
+    // behind a load balancer, the next attempt may reach a machine that has an ENI
+    connectTimeoutMs: LIMITS.client_eni_wait_ms,
   });
 }
 

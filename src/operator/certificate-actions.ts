@@ -30,15 +30,16 @@ export function certificateHandlers(
     const { arn } = parsePrincipal(params.principal);
     const authority = await secrets.authority('clients');
     const issued = certifyClient({ ...params, authority, principal: arn });
+    const record = toCertificateRecord(new X509Certificate(issued.certificate));
     // a certificate of `--as` ends with its access key, so the operator need not track it
-    if (params.accessKeyId === undefined) {
-      await records.add(toCertificateRecord(new X509Certificate(issued.certificate)));
-    }
+    if (params.accessKeyId === undefined) await records.add(record);
     events.operatorEvent({ action: 'cert issue', target: arn });
     return {
       certificate: issued.certificate,
       privateKey: privateKeyPem(issued.privateKey),
       serverCa: readFileSync(home.customerCa, 'utf8'),
+      serial: record.serial,
+      notAfter: new Date(record.notAfterMs).toISOString(),
     };
   };
   return {

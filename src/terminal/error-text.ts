@@ -20,6 +20,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
     '`keyspan audit tail --denied` shows why, and what would allow it. ' +
       referToTroubleshooting('AccessDenied'),
   ],
+  [
+    /client certificate (?:\w+ has been revoked|expired)/,
+    '`keyspan cert issue --principal ARN --out DIR` issues another.',
+  ],
   [/^NotFoundException: Alias/, '`keyspan key list` shows the aliases of all regions.'],
   [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
   [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
@@ -65,6 +69,12 @@ function toSentence(message: string): string {
   const opened = OPENING.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text;
   return /[.?!]$/.test(opened) ? opened : `${opened}.`;
 }
+
+/** A client on another machine cannot run the operator's commands that a hint names. */
+export const referToDaemonMachine = (hint: string): string =>
+  hint.includes('`keyspan ') && !hint.includes('--help')
+    ? `On the daemon's machine: ${hint}`
+    : hint;
 
 /** Without the `--home` of the command that failed, advice would reach another installation. */
 function addHome(text: string, home: string | undefined): string {

@@ -5,7 +5,7 @@ import { FileError, toFileError } from '../core/text/input-file.js';
 import { InputError } from '../core/text/input-text.js';
 import { printable, printableLines } from '../core/text/printable-text.js';
 import { ServiceError } from '../client/service-error.js';
-import { findHint, formatError } from './error-text.js';
+import { findHint, formatError, referToDaemonMachine, withHint } from './error-text.js';
 
 /** Exit codes, following the AWS CLI. */
 export const EXIT = {
@@ -135,7 +135,13 @@ export function handleUncaughtErrors(): void {
 }
 
 /** How errors are printed: whether `--json` was given, and the command that hints refer to. */
-export const errorStyle: { json: boolean; command: string; home?: string | undefined } = {
+export const errorStyle: {
+  json: boolean;
+  command: string;
+  home?: string | undefined;
+  /** whether the command reaches an installation on another machine */
+  isRemote?: boolean;
+} = {
   json: false,
   command: 'keyspan',
 };
@@ -149,7 +155,8 @@ export const isErrorForPeople = (): boolean => process.stderr.isTTY && !errorSty
  */
 export function printError(error: unknown): void {
   const described = describeError(error).error;
-  const { command, home } = errorStyle;
+  const { command, home, isRemote } = errorStyle;
+  if (isRemote) withHint(error, referToDaemonMachine(findHint(error, described, command)));
   if (isErrorForPeople()) {
     note(formatError(error, described, command, home));
   } else {

@@ -1,7 +1,12 @@
 import { X509Certificate } from 'node:crypto';
 import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
-import type { TLSSocket } from 'node:tls';
+import {
+  createServer as createTlsServer,
+  type Server as TlsServer,
+  type TlsOptions,
+  type TLSSocket,
+} from 'node:tls';
 import type { Mtls } from '../cluster/trust/mtls.js';
 import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS } from '../core/system/http-limits.js';
@@ -37,6 +42,23 @@ export interface EniListenerOptions {
 const NEEDS_ANCHOR =
   'The cluster enforces mutual TLS, so it needs a client certificate from one of its trust anchors.';
 
+const TUNNEL_NEEDS_CERTIFICATE = unauthorized(
+  'The tunnel needs a client certificate, from keyspan cert issue or from a trust anchor.',
+);
+
+const toServerOptions = ({ key, cert }: TlsIdentity): TlsOptions => ({
+  key,
+  cert,
+  // empty, because `isValidClientCertificate` verifies client certificates instead
+  ca: [],
+  minVersion: 'TLSv1.2',
+  requestCert: true,
+  // a client without a certificate may sign its upgrade instead, and an untrusted one is told why
+  // it is refused
+  rejectUnauthorized: false,
+  handshakeTimeout: LIMITS.handshake_timeout_ms,
+});
+
 /** The HTTPS server of one HSM's ENI. It listens while the HSM is in service. */
 export class EniListener {
   readonly #options: EniListenerOptions;
@@ -45,24 +67,16 @@ export class EniListener {
   /** TCP connections, including those that have not finished the TLS handshake */
   readonly #sockets = new Set<Socket>();
   readonly #secured = new Set<TLSSocket>();
+  readonly #tunnelled = new WeakSet<TLSSocket>();
+  #tls: TlsIdentity;
+  /** does the handshakes of tunnelled connections, which lets us tell them from direct ones */
+  #tunnelServer: TlsServer | undefined;
 
   constructor(options: EniListenerOptions) {
     this.#options = options;
-    const { key, cert, clientCa } = options.tls;
-    this.#clientCa = new X509Certificate(clientCa);
-    this.#server = createServer({
-      key,
-      cert,
-      // empty, because `isValidClientCertificate` verifies client certificates instead
-      ca: [],
-      minVersion: 'TLSv1.2',
-      requestCert: true,
-      // a client without a certificate may sign its upgrade instead, and an untrusted one is told
-      // why it is refused
-      rejectUnauthorized: false,
-      handshakeTimeout: LIMITS.handshake_timeout_ms,
-      ...HTTP_TIMEOUTS,
-    });
+    this.#tls = options.tls;
+    this.#clientCa = new X509Certificate(options.tls.clientCa);
+    this.#server = createServer({ ...toServerOptions(options.tls), ...HTTP_TIMEOUTS });
     this.#server.on('connection', (socket: Socket) => this.#count(socket));
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
@@ -80,6 +94,24 @@ export class EniListener {
 
   async listen(): Promise<void> {
     await listen(this.#server, { port: this.#options.port, host: this.#options.ip });
+  }
+
+  /** Serves a connection that came through the tunnel, and has yet to begin its TLS handshake. */
+  adopt(socket: Socket): void {
+    this.#count(socket);
+    if (socket.destroyed) return;
+    this.#tunnelServer ??= createTlsServer(toServerOptions(this.#tls), (secured) => {
+      this.#tunnelled.add(secured);
+      this.#server.emit('secureConnection', secured);
+    }).on('tlsClientError', (_error, failed) => failed.destroy());
+    this.#tunnelServer.emit('connection', socket);
+  }
+
+  /** Presents another certificate to new connections. */
+  useIdentity(tls: TlsIdentity): void {
+    this.#tls = tls;
+    this.#server.setSecureContext(toServerOptions(tls));
+    this.#tunnelServer = undefined;
   }
 
   /** Stops listening. Open connections stay until their owners close them. */
@@ -156,6 +188,7 @@ export class EniListener {
     if (mtls.isEnforced)
       return { status: 403, code: 'HsmMtlsRequired', message: distrust ?? NEEDS_ANCHOR };
     if (distrust) return unauthorized(distrust);
+    if (!chain && this.#tunnelled.has(socket)) return TUNNEL_NEEDS_CERTIFICATE;
     return undefined;
   }
 }

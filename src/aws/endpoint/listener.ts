@@ -99,6 +99,15 @@ export class Listener implements AsyncDisposable {
     this.#serveHttp(socket);
   }
 
+  /** Stops counting a connection toward the limit, because another server has taken it over. */
+  release(socket: Socket): void {
+    const servers = this.#servers.get(socket.localPort ?? 0) ?? [];
+    for (const server of servers) server.maxConnections += 1;
+    socket.once('close', () => {
+      for (const server of servers) server.maxConnections -= 1;
+    });
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     const { server } = this.#options;
     const added = [...this.#servers.values()]

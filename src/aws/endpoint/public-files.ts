@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { isKeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -24,6 +24,8 @@ export type FindDownload = (name: string) => Promise<Buffer | undefined>;
 export interface PublicFiles {
   readonly publicDirectory: string;
   readonly findDownload?: FindDownload;
+  /** the content of `CLUSTER_ID.crt` */
+  readonly findTrustAnchor?: (cluster: string) => string | undefined;
 }
 
 /** Serves a download, or a file from the home's public directory, such as a certificate. */
@@ -49,7 +51,7 @@ export async function servePublicFile(
 
 /** @returns the file, or a message if there is none */
 async function findFile(
-  { publicDirectory, findDownload }: PublicFiles,
+  { publicDirectory, findDownload, findTrustAnchor }: PublicFiles,
   name: string,
 ): Promise<{ type: string; content: Buffer } | string> {
   try {
@@ -59,7 +61,8 @@ async function findFile(
     if (!isKeyspanError(error)) throw error;
     return error.message;
   }
-  const content = await readRegular(join(publicDirectory, name));
+  const anchor = name.endsWith('.crt') && findTrustAnchor?.(basename(name, '.crt'));
+  const content = anchor ? Buffer.from(anchor) : await readRegular(join(publicDirectory, name));
   const type = /\.(?:crt|pem)$/.test(name) ? 'application/x-pem-file' : 'text/plain';
   return content ? { type, content } : NOT_FOUND;
 }

@@ -33,6 +33,8 @@ export interface AwsServerOptions extends PipelineOptions, PublicFiles {
   readonly seeded?: AbortSignal | undefined;
   /** Keyspan's, which some of those routes report */
   readonly version?: string | undefined;
+  /** answers `CONNECT target`, and returns true if an ENI has taken the socket */
+  readonly tunnel?: (target: string, socket: Socket) => boolean;
   /** sees each request first, and returns true if it has passed it on to another daemon */
   readonly forward?: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined;
 }
@@ -42,15 +44,20 @@ export class AwsServer implements AsyncDisposable {
   readonly #options: AwsServerOptions;
   readonly #listener: Listener;
   readonly #pipeline: Pipeline;
+  readonly #lastResponses = new WeakMap<Socket, ServerResponse>();
 
   constructor(options: AwsServerOptions) {
     this.#options = options;
     this.#pipeline = new Pipeline(options);
     if (options.seeded) setMaxListeners(0, options.seeded);
-    const serve = limitPipelining(
+    const serveInTurn = limitPipelining(
       (request, response) => this.#route(request, response),
       (request, response) => askToRetry(request, response, 429, 'Rate exceeded'),
     );
+    const serve = (request: IncomingMessage, response: ServerResponse): void => {
+      this.#lastResponses.set(request.socket, response);
+      serveInTurn(request, response);
+    };
     const server = createServer(
       {
         maxHeaderSize: LIMITS.aws_header_max_bytes,
@@ -63,6 +70,7 @@ export class AwsServer implements AsyncDisposable {
     );
     // S3 asks for a body only after it has accepted the request
     server.on('checkContinue', serve);
+    server.on('connect', (request, _socket, early) => this.#connect(request, early));
     server.maxConnections = LIMITS.aws_connections_max;
     this.#listener = new Listener({ server, identity: options.identity, log: options.log });
   }
@@ -94,6 +102,18 @@ export class AwsServer implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#listener[Symbol.asyncDispose]();
+  }
+
+  /** @param early the bytes that the client has sent without waiting for our response */
+  #connect({ url = '', socket }: IncomingMessage, early: Buffer): void {
+    const { tunnel } = this.#options;
+    socket.on('error', () => socket.destroy());
+    // the response to a pipelined request would be written into the tunnel
+    const isBusy = this.#lastResponses.get(socket)?.writableFinished === false;
+    if (!tunnel || isBusy) return void socket.destroy();
+    socket.setTimeout(0);
+    socket.unshift(early);
+    if (tunnel(url, socket)) this.#listener.release(socket);
   }
 
   #isPolling(head: RequestHead): boolean {

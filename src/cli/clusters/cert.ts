@@ -19,10 +19,14 @@ export function define(program: Command): void {
     .requiredOption('--principal <arn>', "ARN of the certificate's owner")
     .option(
       '--out <dir>',
-      'directory for client.crt, client.key and customerCA.crt; by default it prints them',
+      'write a folder for KEYSPAN_CLIENT_DIR; by default it prints the key and certificate',
     )
-    .option('--days <n>', 'days of validity', integer(1, 3650))
-    .handle(issueCertificate);
+    .option(
+      '--endpoint <url>',
+      'where the client reaches the AWS endpoint, such as a mapped port: http://HOST:PORT',
+    )
+    .option('--days <n>', 'days of validity (365)', integer(1, 3650))
+    .handleLazily(async () => (await import('./issue-certificate.js')).issueCertificate);
   cert
     .add('list', 'list the client certificates')
     .handleLazily(async () => (await import('./client-certificates.js')).listCertificates);
@@ -35,34 +39,6 @@ export function define(program: Command): void {
     .requiredOption('--cluster <id>', 'cluster-…')
     .option('--out <dir>', 'directory for the certificate and customerCA.crt', '.')
     .handle(signCsr);
-}
-
-/** Issues a client certificate. Without `out` it prints the key, then the certificate. */
-async function issueCertificate(
-  options: SharedOptions & {
-    readonly principal: string;
-    readonly out?: string;
-    readonly days?: number;
-  },
-): Promise<number> {
-  const { principal, days } = options;
-  const params = days === undefined ? { principal } : { principal, days };
-  const issued = await callOperator(findHome(options.home), 'IssueCertificate', params);
-  if (options.out === undefined) {
-    const text = `${issued.privateKey.trim()}\n${issued.certificate.trim()}`;
-    return printResult(options, issued, text);
-  }
-  const { out } = options;
-  await withFileAsync(out, 'written', () => mkdir(out, { recursive: true }));
-  const files = {
-    certificate: join(out, 'client.crt'),
-    privateKey: join(out, 'client.key'),
-    serverCa: join(out, 'customerCA.crt'),
-  };
-  writeOutputFile(files.privateKey, issued.privateKey, { isPrivate: true });
-  writeOutputFile(files.certificate, issued.certificate, { mode: 0o644 });
-  writeOutputFile(files.serverCa, issued.serverCa, { mode: 0o644 });
-  return printResult(options, files, Object.values(files).join('\n'));
 }
 
 /** Writes the two files that InitializeCluster takes, named as in the CloudHSM User Guide. */

@@ -13,6 +13,7 @@ import { checked } from '../../terminal/option-values.js';
 import { EXIT, note, printJson } from '../../terminal/output.js';
 import { suggestAction, formatActionHelp } from './action-help.js';
 import { callKms } from './key-verbs.js';
+import { findClientFolderPath } from '../../core/system/home.js';
 
 interface CallOptions extends CallerOptions {
   readonly action: string;
@@ -49,8 +50,9 @@ async function call(options: CallOptions): Promise<number> {
   const { action, region } = options;
   const params = readParams(action, options.params);
   try {
-    // an HSM's address belongs to one region, but the operator socket reaches them all
-    if (region === undefined) await callThroughHsm(options, params);
+    // an HSM's address belongs to one region, but the tunnel and the operator socket reach all
+    if (region === undefined || findClientFolderPath(options.home))
+      await callThroughHsm(options, params);
     else printJson(await callKms({ ...options, isDirect: true }, action as KmsAction, params));
     return EXIT.ok;
   } catch (error) {

@@ -9,7 +9,12 @@ import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/system/environment.js';
 import { reportRefusedConnections } from '../../core/system/refused-connections.js';
 import { printError, note } from '../../terminal/output.js';
-import { pump, remoteCluster, type RemoteOptions } from '../../cloudhsm-client/bridge/stdio.js';
+import {
+  findFolderCluster,
+  pump,
+  remoteCluster,
+  type RemoteOptions,
+} from '../../cloudhsm-client/bridge/stdio.js';
 
 export type ForwardOptions = RemoteOptions & {
   /** the path of the socket */
@@ -29,12 +34,7 @@ export async function forwardApplications(
   options: ForwardOptions,
   ready: (socket: string) => void,
 ): Promise<void> {
-  const endpoint = options.endpoint ?? readVariable('KEYSPAN_ENDPOINTS');
-  if (endpoint === undefined) {
-    const message = 'Give --endpoint, or set KEYSPAN_ENDPOINTS with keyspan env.';
-    throw new KeyspanError('KeyspanUsage', message);
-  }
-  const cluster = remoteCluster({ ...options, endpoint });
+  const cluster = (await findFolderCluster(options)) ?? readNamedCluster(options);
   await testConnection(cluster);
   const path = resolve(options.listen);
   await removeStaleSocket(path);
@@ -52,6 +52,14 @@ export async function forwardApplications(
   // this removes the socket, too
   server.close();
   for (const socket of open) socket.destroy();
+}
+
+function readNamedCluster(options: RemoteOptions): Pkcs11StreamOptions {
+  const endpoint = options.endpoint ?? readVariable('KEYSPAN_ENDPOINTS');
+  if (endpoint !== undefined) return remoteCluster({ ...options, endpoint });
+  const message =
+    'Give --endpoint, set KEYSPAN_CLIENT_DIR, or set KEYSPAN_ENDPOINTS with keyspan env.';
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /**

@@ -104,7 +104,10 @@ const stock = (): Option =>
 const withRemote = (command: Command): Command =>
   command
     .option('--endpoint <url>', 'ENIs of a cluster on another machine, separated by commas')
-    .option('--cluster <id>', 'the cluster, if several have an HSM with that private address')
+    .option(
+      '--cluster <id>',
+      'the cluster, with KEYSPAN_CLIENT_DIR or an ambiguous private address',
+    )
     .option('--ca <file>', 'CA certificate of the cluster')
     .option('--certificate <file>', 'client certificate')
     .option('--private-key <file>', 'private key of the client certificate');

@@ -6,9 +6,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-stream.js';
 import { readVariable } from '../../core/system/environment.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
+import { findClientFolder } from '../../client/remote/client-folder.js';
+import { findFolderAccess, readPemFile } from '../../client/remote/cluster-access.js';
 
 export interface RemoteOptions {
   /** `wss://…` URLs of ENIs from `keyspan status`, separated by commas */
@@ -30,8 +31,8 @@ interface Ends {
 const STANDARD: Ends = { input: process.stdin, output: process.stdout };
 
 /**
- * Connects to the given ENIs. Without any, tries the local daemon and then the ENIs in the
- * environment.
+ * Connects to the given ENIs, or else with the client folder. Without either, it tries the local
+ * daemon and then the ENIs in the environment.
  * @throws KeyspanError KeyspanConnection if nothing responds, KeyspanUsage, KeyspanConfig
  */
 export async function pipeApplication(
@@ -41,6 +42,8 @@ export async function pipeApplication(
 ): Promise<void> {
   const { endpoint } = options;
   if (endpoint !== undefined) return await pipeRemote({ ...options, endpoint }, ends);
+  const cluster = await findFolderCluster(options);
+  if (cluster) return await pump(await openPkcs11Stream(cluster), ends);
   try {
     await pipeLocal(path, ends);
   } catch (error) {
@@ -73,6 +76,24 @@ export async function pipeRemote(
   await pump(await openPkcs11Stream(remoteCluster(options)), ends);
 }
 
+/**
+ * The cluster of KEYSPAN_CLIENT_DIR, unless an option names another installation.
+ * @throws the errors of `findClientFolder` and `findFolderAccess`
+ */
+export async function findFolderCluster(
+  options: RemoteOptions,
+): Promise<Pkcs11StreamOptions | undefined> {
+  const { endpoint, home, cluster, ca, certificate, privateKey } = options;
+  const folder = endpoint === undefined ? findClientFolder(home) : undefined;
+  if (!folder) return undefined;
+  return {
+    ...(await findFolderAccess(folder, cluster)),
+    ...(ca && { ca: readPemFile(ca) }),
+    ...(certificate && { certificate: readPemFile(certificate) }),
+    ...(privateKey && { privateKey: readPemFile(privateKey, readPrivateKeyPem) }),
+  };
+}
+
 /** @throws KeyspanError KeyspanConfig when a file cannot be read */
 export const remoteCluster = (
   options: RemoteOptions & { readonly endpoint: string },
@@ -94,11 +115,7 @@ function pem(path: string | undefined, option: string, read = readCertificatesPe
     const message = `Give ${option}, or set the variables from keyspan env.`;
     throw new KeyspanError('KeyspanConfig', message);
   }
-  try {
-    return readInputFile(path, LIMITS.certificate_file_max_bytes, read);
-  } catch (cause) {
-    throw new KeyspanError('KeyspanConfig', (cause as Error).message, { cause });
-  }
+  return readPemFile(path, read);
 }
 
 /**

@@ -1,6 +1,8 @@
+import { join } from 'node:path';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
 import { leaveToOwner } from '../../home/home-owner.js';
+import { homeDirectory } from '../../core/system/home.js';
 
 /** Lines that match are not saved, since they may contain a password. */
 const SECRET = /--(?:change-)?password\b|\bpin\b/i;
@@ -30,4 +32,10 @@ export function writeHistory(path: string, lines: readonly string[]): void {
   } catch {
     // the history is only a convenience, so failures are ignored
   }
+}
+
+/** Where the history is kept on a machine that may have no Keyspan home. */
+export function findUserHistory(): string | undefined {
+  const home = homeDirectory();
+  return home && join(home, '.cloudhsm-cli-history');
 }

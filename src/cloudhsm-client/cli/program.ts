@@ -77,7 +77,7 @@ export function buildProgram({ context, single }: ProgramOptions, found: Found):
     .helpCommand(false)
     .configureHelp({ showGlobalOptions: true });
   const { session } = context;
-  if (single && session.transport instanceof OperatorTransport) {
+  if (single && session.transport.takesHome) {
     program
       .option('--home <path>', 'the installation; by default $KEYSPAN_HOME or ~/.keyspan')
       .on('option:home', (path: string) => (session.transport = new OperatorTransport(path)));

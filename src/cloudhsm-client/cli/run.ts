@@ -9,10 +9,12 @@ import { CliSession } from './session.js';
 import { Terminal } from '../../terminal/terminal.js';
 import { splitWords } from './split-words.js';
 import type { Transport } from './transport.js';
+import { findClientFolderPath } from '../../core/system/home.js';
+import { FolderTransport } from './folder-transport.js';
 
 /**
  * Runs `cloudhsm-cli` with these arguments, either as a single command or in interactive mode.
- * @param transport by default the operator socket of the installation
+ * @param transport by default the client folder, or else the operator socket of the installation
  * @returns the exit code, which equals the error_code in the output
  */
 export async function runCloudhsmCli(
@@ -21,7 +23,8 @@ export async function runCloudhsmCli(
 ): Promise<number> {
   handleUncaughtErrors();
   exitOnOutputError(() => 0);
-  const session = new CliSession(transport);
+  const remote = findClientFolderPath() === undefined ? undefined : new FolderTransport();
+  const session = new CliSession(transport ?? remote);
   using terminal = new Terminal();
   try {
     const context = { session, terminal };

@@ -13,6 +13,8 @@ import {
 export interface Transport {
   /** where interactive mode keeps its history, if anywhere */
   readonly historyPath: string | undefined;
+  /** whether `--home` may select another installation instead */
+  readonly takesHome?: boolean;
   /** Connects before interactive mode starts. */
   open?(cluster: string | undefined): Promise<void>;
   /** The id of the cluster that a command uses if it names none. */
@@ -30,6 +32,7 @@ export interface Transport {
 
 /** The operator socket of an installation, which reaches all its clusters. */
 export class OperatorTransport implements Transport {
+  readonly takesHome = true;
   readonly #home: Home;
 
   constructor(home?: string) {

@@ -122,14 +122,14 @@ function checkCombinations(given: ConfigureOptions): void {
 async function changeHsms(
   layout: Layout,
   before: ClusterConfig,
-  { a: addresses, clusterId, region, endpoint: given }: ConfigureOptions,
+  { a: addresses, clusterId, region, endpoint: given, hsmCaCert }: ConfigureOptions,
 ): Promise<ClusterConfig> {
   const { cluster_id: _id, keyspan_endpoint: _endpoint, ...rest } = before;
   if (clusterId === undefined)
     return addresses ? { ...rest, servers: toServers(addresses) } : before;
   const endpoint = given === undefined || isAws(given) ? undefined : given;
   const link = new InstallationLink(layout, endpoint);
-  const found = await link.find({ clusterId });
+  const found = await link.find({ clusterId }, hsmCaCert ?? before.hsm_ca_file);
   if (!found || (region ?? found.region) !== found.region) {
     const where = region === undefined ? link.name : `${region} of ${link.name}`;
     throw usageError(`There is no cluster ${clusterId} with HSMs in ${where}`);

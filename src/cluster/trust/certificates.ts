@@ -5,7 +5,6 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { Memo } from '../../core/memo.js';
-import { deriveSpki } from '../../core/cryptography/spki.js';
 import { BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
 import {
   alternativeNames,
@@ -142,25 +141,26 @@ export function certifyBackupKey(options: {
  * Issues a cluster's certificate from the operator's CA. The CN begins with `HSM:` and the ENIs are
  * subject alternative names, so that any client can verify it. (Certificates from `openssl x509
  * -req` have neither extensions nor alternative names.)
- * @param privateKey the cluster's key in PKCS #8: P-256, or RSA if created by an older version
+ * @param spki the cluster's public key: P-256, or RSA if created by an older version
+ * @param names besides the cluster's id, which is its name in the tunnel
  */
 export function certifyCluster(options: {
   operator: KeyAndCertificate;
   cluster: string;
-  privateKey: Uint8Array;
-  addresses: readonly string[];
+  spki: Uint8Array;
+  names: readonly string[];
 }): string {
-  const { operator, cluster, privateKey, addresses } = options;
+  const { operator, cluster, spki, names } = options;
   return issue({
     subject: { O: 'Keyspan (emulated)', OU: cluster, CN: `HSM:${cluster}:PARTN:1` },
-    spki: deriveSpki(privateKey),
+    spki,
     issuer: operator,
     days: 3652,
     extensions: [
       basicConstraints(false),
       keyUsages('digitalSignature', 'keyEncipherment'),
       extendedKeyUsage('serverAuth'),
-      alternativeNames('host', ['localhost', ...addresses]),
+      alternativeNames('host', [...new Set([cluster, ...names])]),
     ],
   });
 }

@@ -34,6 +34,10 @@ export const ENDPOINT_LIMITS = {
   frame_stall_ms: 10_000,
   frame_progress_min_bytes: 16_384,
   subscriptions_max: 32,
+  /** with several machines, the names that were asked for longest ago give way */
+  cluster_certificate_names_max: 512,
+  /** a start renews the default cluster's certificate if it expires within a year */
+  cluster_certificate_renewal_ms: 365 * 86_400_000,
   // AWS endpoint
   aws_connections_max: 512,
   aws_header_max_bytes: 16_384,

@@ -71,6 +71,13 @@ export function findHome(option?: string): Home {
   return findOriginalHome(folder === undefined ? root : locateReplacement(folder).root);
 }
 
+/** Names the folder with which a client reaches an installation on another machine. */
+export const CLIENT_DIR = 'KEYSPAN_CLIENT_DIR';
+
+/** @param home the option `--home`, which overrides the variable */
+export const findClientFolderPath = (home?: string): string | undefined =>
+  home === undefined ? readVariable(CLIENT_DIR) : undefined;
+
 /** Lists the folders of the commands that judge this process (src/verdicts/DESIGN.md). */
 export const OUTER_RECORDS = 'KEYSPAN_OUTER_RECORDS';
 export const listOuterFolders = (): string[] => readVariable(OUTER_RECORDS)?.split(delimiter) ?? [];

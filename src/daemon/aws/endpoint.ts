@@ -16,14 +16,15 @@ import { offerModules } from '../pkcs11/module-downloads.js';
 import { newServerIdentity } from '../server-certificates.js';
 import { followHooks } from '../../recorder/hooks.js';
 import { createAwsServices, type AwsOptions } from './services.js';
+import type { Enis } from '../enis/enis.js';
 
 /**
  * Opens the installation's AWS endpoint, with all its services.
  * @throws KeyspanError KeyspanConfig when the configured port is unavailable
  */
-export async function openAwsEndpoint(options: AwsOptions): Promise<AwsServer> {
+export async function openAwsEndpoint(options: AwsOptions, enis: Enis): Promise<AwsServer> {
   const isReady = (): boolean => options.hsms.clusters.own?.isServing !== false;
-  const server = createAwsServer(options, { ...createAwsServices(options), isReady });
+  const server = createAwsServer(options, enis, { ...createAwsServices(options), isReady });
   if (options.isUnlisted) options.cleanup.use(server);
   else await listenForAws(server, options);
   return server;
@@ -33,6 +34,7 @@ type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
 
 export function createAwsServer(
   options: EndpointOptions,
+  { tunnel, findTrustAnchor }: Enis,
   { isReady, ...services }: Pick<AwsServerOptions, 'services' | 'isReady' | 'forward'>,
 ): AwsServer {
   const { config, callers, secrets, state, clock, events, faults, log, version } = options;
@@ -43,6 +45,8 @@ export function createAwsServer(
     keys: callers.keys,
     trustServiceHeader: config.trustServiceHeader,
     publicDirectory: config.home.public,
+    tunnel,
+    findTrustAnchor,
     findDownload: offerModules({ config, log }),
     isReady: () => state() === 'READY' && isReady(),
     identity: () => newServerIdentity(config, secrets),
@@ -70,7 +74,8 @@ export async function listenForAws(server: AwsServer, options: EndpointOptions):
   options.cleanup.use(server);
   const urls = { aws, ...describeRemoteAccess(reach, aws) };
   const at = { host: reach.address ?? '127.0.0.1', port: Number(new URL(aws).port || 80) };
-  options.endpoints.push(describeEndpoint(server, urls, [{ listener: 'aws', ...at }]));
+  const listening = (['aws', 'tunnel'] as const).map((listener) => ({ listener, ...at }));
+  options.endpoints.push(describeEndpoint(server, urls, listening));
 }
 
 /** Who can reach the endpoint: always this machine, and other machines through `address`. */

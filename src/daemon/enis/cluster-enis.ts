@@ -51,11 +51,15 @@ export class ClusterEnis implements AsyncDisposable {
   #published: string;
   /** the `cluster` event that was last published, as JSON */
   #health: string;
+  #tls: TlsIdentity;
+  /** how many tunnelled clients have left the choice of an ENI to us */
+  #picks = 0;
   #closing = false;
   readonly #unwatch: () => void;
 
   constructor(options: ClusterEnisOptions) {
     this.#options = options;
+    this.#tls = options.tls;
     this.#published = this.urls().join();
     this.#health = JSON.stringify(describeHealth(options.cluster));
     const { served, dataPlane, pkcs11, events, log, cluster } = options;
@@ -100,6 +104,31 @@ export class ClusterEnis implements AsyncDisposable {
   async open(): Promise<void> {
     const { members } = this.#options.cluster;
     await Promise.all(members.map((member) => this.#follow(member.id)));
+  }
+
+  get cluster(): ServedCluster {
+    return this.#options.cluster;
+  }
+
+  /**
+   * Chooses the listener for a tunnelled client. An ENI of this machine answers only for itself. In
+   * place of another machine's ENI, or if the client names none, the open ones take turns.
+   * @returns undefined if none can take the client now
+   */
+  pickListener(hsm: HsmId | undefined): EniListener | undefined {
+    if (this.#closing || this.#connections.count >= LIMITS.connections_max) return undefined;
+    if (hsm && this.#locate(this.cluster.member(hsm)).listen) return this.#listeners.get(hsm);
+    const open = [...this.#listeners.values()];
+    this.#picks += 1;
+    return open[this.#picks % open.length];
+  }
+
+  /** Presents the cluster's certificate from now on, if it has been issued again. */
+  followCertificate(): void {
+    const { certificate } = this.cluster.record;
+    if (certificate === null || certificate === this.#tls.cert) return;
+    this.#tls = { ...this.#tls, cert: certificate };
+    for (const listener of this.#listeners.values()) listener.useIdentity(this.#tls);
   }
 
   /** Opens or closes the ENI of an HSM whose state changed, and notifies subscribers. */
@@ -177,7 +206,8 @@ export class ClusterEnis implements AsyncDisposable {
   }
 
   async #openEni(hsm: HsmId): Promise<void> {
-    const { cluster, tls, log } = this.#options;
+    const { cluster, log } = this.#options;
+    const tls = this.#tls;
     const member = cluster.member(hsm);
     const { eniIp, eniPort: port } = member.record;
     const ip = this.#locate(member).listen ?? eniIp;
@@ -197,6 +227,7 @@ export class ClusterEnis implements AsyncDisposable {
       const message = `The ENI of ${hsm} cannot listen on ${ip}:${port} (${reason}).`;
       throw new KeyspanError('KeyspanConfig', message, { cause });
     }
+    if (tls !== this.#tls) listener.useIdentity(this.#tls);
     this.#listeners.set(hsm, listener);
   }
 

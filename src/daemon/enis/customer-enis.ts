@@ -5,7 +5,7 @@ import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
-import { loadClusterTls } from '../server-certificates.js';
+import { loadClusterTls } from './cluster-certificate.js';
 import type { ListenAddress } from '../context.js';
 
 export interface CustomerEnisOptions extends Omit<ClusterEnisOptions, 'cluster' | 'tls'> {
@@ -35,6 +35,10 @@ export class CustomerEnis implements AsyncDisposable {
 
   listening(): ListenAddress[] {
     return [...this.#opened].flatMap((enis) => enis.listening());
+  }
+
+  find({ id }: ServedCluster): ClusterEnis | undefined {
+    return [...this.#opened].find(({ cluster }) => cluster.id === id);
   }
 
   /** Called when a cluster receives its certificate. */

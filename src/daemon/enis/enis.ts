@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { ServedClusters } from '../../cluster/clusters.js';
 import type { EniDataPlane } from '../../hsm-users/data-plane.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
@@ -6,6 +7,8 @@ import type { ClientServices } from '../kms/kms-services.js';
 import { AddressFile } from './address-file.js';
 import { CustomerEnis } from './customer-enis.js';
 import { InstallationEnis } from './installation-enis.js';
+import { listClusterNames } from './cluster-certificate.js';
+import { enterTunnel, type TunnelParts } from './tunnel.js';
 
 /** The ENIs of all clusters. */
 export interface Enis {
@@ -13,6 +16,10 @@ export interface Enis {
   admit(served: ClientServices, pkcs11: P11Endpoint): void;
   /** Waits until the ENIs of the default cluster are open. */
   open(): Promise<void>;
+  /** See `enterTunnel`. */
+  readonly tunnel: (target: string, socket: Socket) => boolean;
+  /** Returns the CA with which a cluster was initialized, in PEM. */
+  readonly findTrustAnchor: (cluster: string) => string | undefined;
 }
 
 /** Call this before the HSMs start, so that the first active one can supply the TLS key. */
@@ -22,8 +29,11 @@ export function prepareEnis(
   dataPlane: EniDataPlane,
 ): Enis {
   const { cleanup, endpoints } = context;
-  const own = new InstallationEnis({ ...context, cluster: () => clusters.own, block, dataPlane });
+  const names = listClusterNames(context.config, block);
+  const own = new InstallationEnis({ ...context, cluster: () => clusters.own, names, dataPlane });
+  let customers: CustomerEnis | undefined;
   endpoints.push(own);
+  changes.on('claimed', () => own.opened?.followCertificate());
   changes.on('hsm', (cluster, hsm, state) => {
     if (cluster === clusters.own?.id) own.changed(hsm, state);
   });
@@ -35,10 +45,21 @@ export function prepareEnis(
   }
   const admit: Enis['admit'] = (served, pkcs11) => {
     cleanup.use(own).admit({ served, pkcs11 });
-    const customers = new CustomerEnis({ ...context, clusters, served, dataPlane, pkcs11 });
+    customers = new CustomerEnis({ ...context, clusters, served, dataPlane, pkcs11 });
     endpoints.push(cleanup.use(customers));
-    changes.on('claimed', (cluster) => customers.claimed(cluster));
-    changes.on('hsm', (cluster, hsm, state) => customers.changed(cluster, hsm, state));
+    changes.on('claimed', (cluster) => customers?.claimed(cluster));
+    changes.on('hsm', (cluster, hsm, state) => customers?.changed(cluster, hsm, state));
   };
-  return { admit, open: () => own.open() };
+  const parts: TunnelParts = {
+    ...context,
+    clusters,
+    names,
+    findEnis: (cluster) => (cluster === clusters.own ? own.opened : customers?.find(cluster)),
+  };
+  return {
+    admit,
+    open: () => own.open(),
+    tunnel: (target, socket) => enterTunnel(parts, target, socket),
+    findTrustAnchor: (id) => clusters.get(id)?.record.trustAnchor ?? undefined,
+  };
 }

@@ -1,11 +1,10 @@
-import { allEnis, type Block } from '../../cluster/records/eni-addresses.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { HsmId } from '../../core/ids.js';
 import type { TlsIdentity } from '../../websocket/eni-listener.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
-import { loadClusterTls } from '../server-certificates.js';
+import { loadClusterTls } from './cluster-certificate.js';
 import type { ListenAddress } from '../context.js';
 
 /** The services that ENIs need before they can open. */
@@ -18,7 +17,8 @@ export interface InstallationEnisOptions extends Omit<
   /** the cluster that backs KMS, if there is one */
   readonly cluster: () => ServedCluster | undefined;
   readonly secrets: Secrets;
-  readonly block: Block;
+  /** the names and addresses for a new certificate */
+  readonly names: readonly string[];
 }
 
 /**
@@ -46,6 +46,11 @@ export class InstallationEnis implements AsyncDisposable {
 
   get urls(): { websocket: string[] } {
     return { websocket: this.#enis?.urls() ?? [] };
+  }
+
+  /** undefined until they have been opened */
+  get opened(): ClusterEnis | undefined {
+    return this.#enis;
   }
 
   listening(): ListenAddress[] {
@@ -102,8 +107,8 @@ export class InstallationEnis implements AsyncDisposable {
   }
 
   #loadTls(cluster: ServedCluster): Promise<TlsIdentity> {
-    const { secrets, block } = this.#options;
-    return loadClusterTls(cluster, secrets, allEnis(block));
+    const { secrets, names } = this.#options;
+    return loadClusterTls(cluster, secrets, names);
   }
 
   #open(cluster: ServedCluster): Promise<void> {
@@ -126,7 +131,8 @@ export class InstallationEnis implements AsyncDisposable {
       throw error;
     }
     this.#enis = enis;
-    // apply any state changes that happened in the meantime
+    // apply any changes that happened in the meantime
+    enis.followCertificate();
     await enis.open();
   }
 

@@ -32,7 +32,7 @@ import { createTracing } from '../pkcs11/tracing.js';
 import { collectStatus, type KeyStoreSource } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
 import { auditHandlers } from '../../machines/forwarding/audit-files.js';
-import { WRITE_USAGE } from '../../machines/forwarding/calls.js';
+import { CERTIFY, WRITE_USAGE } from '../../machines/forwarding/calls.js';
 import { connectConsole } from '../../machines/forwarding/console.js';
 import { forwardKms } from '../../machines/forwarding/forward-calls.js';
 import { forwardHttp } from '../../machines/forwarding/forward-http.js';
@@ -42,6 +42,9 @@ import { locateEni } from '../../machines/hsms/locate-eni.js';
 import { serveLogs } from '../../machines/forwarding/log-hosts.js';
 import { completeStatus, machineMetrics } from '../../machines/forwarding/status.js';
 import { createStreamRelay } from '../../machines/forwarding/stream-relay.js';
+import { deadlineIn } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
+import { listClusterNames } from '../enis/cluster-certificate.js';
 
 export interface Follower {
   readonly hsms: ServedClusters;
@@ -89,14 +92,11 @@ export async function startFollower(
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
   // caches that were being opened took no part in the leader's waits
   await machine.reach(await currentRevision(machine.store));
-  const aws = createAwsServer(
-    { ...context, callers },
-    {
-      services: [createKmsService(kms)],
-      isReady: () => machine.lease.isHeld && canServeKms(clusters.own),
-      forward: (request, response) => forwardHttp(machine, request, response),
-    },
-  );
+  const aws = createAwsServer({ ...context, callers }, enis, {
+    services: [createKmsService(kms)],
+    isReady: () => machine.lease.isHeld && canServeKms(clusters.own),
+    forward: (request, response) => forwardHttp(machine, request, response),
+  });
   await listenForAws(aws, { ...context, callers, store: local });
   enis.admit({ kms, callers, revocations, faults: context.faults }, pkcs11.endpoint);
   const shown = { ...context, kms, hsms, pkcs11, operator, status };
@@ -104,6 +104,9 @@ export async function startFollower(
     await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) }),
   );
   const open = async (): Promise<void> => {
+    await machine.leader
+      .call(CERTIFY, listClusterNames(config, hsms.block), deadlineIn(LIMITS.request_timeout_ms))
+      .catch((err: unknown) => log.warn({ err }, "could not renew the cluster's certificate"));
     await enis.open();
     await xks.listen();
     await openPkcs11Port(context, pkcs11.endpoint);

@@ -115,6 +115,7 @@ export class LeaderRoutes {
       (await loadViews())[name](params as never, peer),
     );
     this.#route(calls.SEED, (seed, { seedTarget }) => applySeed(seed, seedTarget));
+    this.#route(calls.CERTIFY, (names, { certify }) => certify(names));
     this.#route(calls.CONFIRM, () => Promise.resolve());
     this.#tunnel(calls.AWS, (stream, { tlsVersion, ...addresses }, { aws }) => {
       const tls = tlsVersion !== undefined && { encrypted: true, getProtocol: () => tlsVersion };

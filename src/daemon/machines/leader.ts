@@ -24,6 +24,8 @@ import { tendLogins } from '../../machines/forwarding/hsm-users.js';
 import { locateEni } from '../../machines/hsms/locate-eni.js';
 import { listLogHosts } from '../../machines/forwarding/log-hosts.js';
 import { describeMachines } from '../../machines/forwarding/status.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
+import { renewCertificate } from '../enis/cluster-certificate.js';
 
 /** The leader's services during one term. */
 export interface Leadership extends Services {
@@ -31,6 +33,8 @@ export interface Leadership extends Services {
   readonly admission: Admission;
   /** Waits until what these services have done so far binds on every machine. */
   readonly confirm: () => Promise<void>;
+  /** Adds a machine's names to the default cluster's certificate. */
+  readonly certify: (names: readonly string[]) => Promise<void>;
 }
 
 /**
@@ -114,7 +118,7 @@ async function collectUsage({ roster, peers }: Machine): Promise<void> {
 async function takeOver(
   term: Term,
   machine: Machine,
-  { version, clock, log, cleanup, events }: DaemonContext,
+  { version, clock, log, cleanup, events, secrets }: DaemonContext,
   services: Services,
 ): Promise<Leadership> {
   const { roster, peers, authority, shared, record } = machine;
@@ -145,7 +149,13 @@ async function takeOver(
       return { name };
     },
   });
-  return { ...services, term, admission, confirm };
+  // one at a time, or machines that start together would drop each other's names
+  const turns = new KeyedQueue();
+  const certify: Leadership['certify'] = (names) =>
+    turns.run('certificate', () =>
+      renewCertificate(clusters.own, secrets, { names, keepsOthers: true }),
+    );
+  return { ...services, term, admission, confirm, certify };
 }
 
 function refuseSnapshots(): never {

@@ -52,6 +52,9 @@ export const VIEW: Method<{ name: keyof ServiceViews; params: object; peer: stri
   name: 'view',
 };
 
+/** Adds a machine's names to the default cluster's certificate. */
+export const CERTIFY: Method<readonly string[], void> = { name: 'certify' };
+
 export const SEED: Method<Seed, SeedResult> = { name: 'seed' };
 export const COMMIT: Method<CommitPart, number> = { name: 'commit' };
 

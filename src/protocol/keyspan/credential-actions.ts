@@ -21,6 +21,10 @@ export interface CertificateDocument {
   readonly certificate: string;
   readonly privateKey: string;
   readonly serverCa: string;
+  /** in upper-case hex; absent up to 0.8.0 */
+  readonly serial?: string;
+  /** ISO 8601, UTC; absent up to 0.8.0 */
+  readonly notAfter?: string;
 }
 
 /** A certificate of `cert issue`. */

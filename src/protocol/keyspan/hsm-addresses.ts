@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { int, list, named, oneOf, open, type Infer } from '../schema.js';
+import { tryOr } from '../../core/fallback.js';
 
 /**
  * The file among a home's public files that says where each HSM listens. Clients need it because
@@ -31,6 +32,10 @@ export const hsmAddressesSchema = open({
 export type HsmAddresses = Infer<typeof hsmAddressesSchema>;
 
 export const NO_ADDRESSES: HsmAddresses = { version: 1, hsms: [], retired: [] };
+
+/** A damaged file has no addresses. */
+export const parseAddressFile = (text: string): HsmAddresses =>
+  tryOr(() => hsmAddressesSchema(JSON.parse(text)), NO_ADDRESSES);
 
 /** Whether the HSM does not listen on the address that the API shows. */
 export const isPrivate = ({ eniIp, host }: HsmAddress): boolean => eniIp !== host;

@@ -19,6 +19,7 @@ import {
   type KeyAndCertificate,
 } from '../../../src/cluster/trust/certificates.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
+import { deriveSpki } from '../../../src/core/cryptography/spki.js';
 
 let folder: string;
 let manufacturer: KeyAndCertificate;
@@ -85,7 +86,12 @@ describe("the cluster's certificate", () => {
     const privateKey = clusterKey();
     const cluster = 'cluster-abcdefghij2';
     const addresses = ['127.70.1.10', '127.70.1.11'];
-    const certificate = certifyCluster({ operator, cluster, privateKey, addresses });
+    const certificate = certifyCluster({
+      operator,
+      cluster,
+      spki: deriveSpki(privateKey),
+      names: ['localhost', ...addresses],
+    });
     const trust = { root: operator.certificate };
     for (const more of [
       ['-purpose', 'sslserver'],

@@ -1,0 +1,109 @@
+import { KeyspanError } from '../core/errors.js';
+import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
+import type { LookupOptions } from './address-lookup.js';
+import type { ClientIdentity } from './connection.js';
+import {
+  findClientFolder,
+  isTunnelUrl,
+  readClientFolder,
+  TUNNEL_FORMAT,
+} from './remote/client-folder.js';
+import {
+  findFolderAccess,
+  readVariableAccess,
+  type ClusterAccess,
+} from './remote/cluster-access.js';
+
+/** Which cluster to connect to, and how. `ClientIdentity` holds the credentials. */
+export interface ConnectOptions extends LookupOptions {
+  /**
+   * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. Once connected,
+   * the client learns additional ENIs from the daemon. An HSM's private address, such as
+   * 10.42.0.10, is looked up in the installation instead of being dialled.
+   */
+  readonly endpoints: readonly string[];
+  /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
+  readonly ca: string | Uint8Array;
+  /** CBOR by default. With JSON, `call` takes and returns blobs in base64. */
+  readonly subprotocol?: Subprotocol;
+  /** how long a request may take, including retries; 15 s by default */
+  readonly requestTimeoutMs?: number;
+  /**
+   * how long `connect` keeps trying; by default 10 s, or 10 minutes if the ENIs are only slow.
+   * Every endpoint is tried at least once.
+   */
+  readonly connectTimeoutMs?: number;
+  /** the client abandons an ENI that is silent for this long; 3 s by default */
+  readonly silenceMs?: number;
+  /** the exact common name that the cluster's certificate must have */
+  readonly hsmName?: string;
+  /** @internal */
+  readonly isSetUp?: boolean;
+  /**
+   * With `credentials`: a certificate chain from one of the cluster's trust anchors, and its key.
+   * A cluster that enforces mutual TLS accepts no client without them.
+   */
+  readonly mtls?:
+    | { readonly certificate: string | Uint8Array; readonly privateKey: string | Uint8Array }
+    | undefined;
+}
+
+export type ClientOptions = ConnectOptions & ClientIdentity;
+
+/**
+ * Without `endpoints`, the cluster and the credentials come from a client folder, or else from the
+ * variables of `keyspan env`. Other options take precedence over what those say.
+ */
+export interface EnvironmentOptions extends Partial<
+  Omit<ConnectOptions, 'endpoints' | 'home' | 'awsEndpoint'>
+> {
+  readonly endpoints?: undefined;
+  /** a folder from `keyspan cert issue --out`; by default KEYSPAN_CLIENT_DIR */
+  readonly clientDir?: string | undefined;
+  /** an access key in place of the certificate; through the tunnel, only with `mtls` */
+  readonly credentials?: ClientIdentity['credentials'];
+}
+
+const usageError = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
+
+/**
+ * Adds what the environment says, and checks that the options fit together.
+ * @throws KeyspanError KeyspanUsage, KeyspanConfig, KeyspanConnection
+ */
+export async function completeOptions(
+  given: ClientOptions | EnvironmentOptions,
+): Promise<ClientOptions> {
+  if (given.endpoints && 'clientDir' in given && given.clientDir !== undefined) {
+    throw usageError('give either endpoints or clientDir');
+  }
+  const options = given.endpoints === undefined ? await addEnvironment(given) : given;
+  if (options.endpoints.length === 0) {
+    throw new KeyspanError('KeyspanConnection', 'there is no endpoint to connect to');
+  }
+  if ((options.certificate === undefined) === (options.credentials === undefined)) {
+    throw usageError('give either a certificate with its privateKey, or credentials');
+  }
+  if (options.mtls && options.credentials === undefined) {
+    throw usageError('mtls needs credentials, which identify the caller');
+  }
+  if (options.tunnel !== undefined && !isTunnelUrl(options.tunnel)) {
+    throw usageError(`tunnel must be ${TUNNEL_FORMAT}`);
+  }
+  return options;
+}
+
+async function addEnvironment(given: EnvironmentOptions): Promise<ClientOptions> {
+  const own = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+  if ('home' in own || 'awsEndpoint' in own)
+    throw usageError('home and awsEndpoint need endpoints');
+  const { certificate, privateKey, ...cluster } = await findAccess(given);
+  const { credentials } = given;
+  return { ...cluster, ...(credentials ? { credentials } : { certificate, privateKey }), ...own };
+}
+
+async function findAccess({ clientDir, clusterId }: EnvironmentOptions): Promise<ClusterAccess> {
+  const folder = clientDir === undefined ? findClientFolder() : readClientFolder(clientDir);
+  if (folder) return await findFolderAccess(folder, clusterId);
+  if (clusterId === undefined) return readVariableAccess();
+  throw usageError('clusterId needs endpoints or a client folder; or use keyspan env --cluster');
+}
