@@ -1,4 +1,5 @@
 import { timingSafeEqual } from 'node:crypto';
+import { tryOr } from './fallback.js';
 
 /** A view of the same memory as a Buffer, without copying. */
 export function asBuffer(bytes: Uint8Array): Buffer {
@@ -14,6 +15,20 @@ export function wipe(...secrets: (Uint8Array | undefined)[]): void {
 export function equalConstantTime(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && timingSafeEqual(a, b);
 }
+
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/**
+ * Unlike `Buffer.toString`, it does not replace invalid bytes, which would make different texts equal.
+ * @throws TypeError
+ */
+export const decodeUtf8 = (bytes: Uint8Array): string => UTF8.decode(bytes);
+
+/** Whether a form or a query is UTF-8 once its percent escapes are decoded. */
+export const hasUtf8Escapes = (text: string): boolean =>
+  (text.match(/(?:%[\da-f]{2})+/gi) ?? []).every((escapes) =>
+    tryOr(() => decodeURIComponent(escapes) !== '', false),
+  );
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 

@@ -8,8 +8,10 @@ export interface RequestIdentity {
   /** the caller's ARN, followed by the HSM user if the request uses an HSM session */
   readonly principal: string;
   readonly token: string;
-  /** the content of the request */
+  /** the content of the request, with its fields sorted */
   readonly request: string;
+  /** the same in the client's order, by which releases up to 0.8.0 have stored it */
+  readonly requestAsSent?: string | undefined;
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Logger } from '../core/logs/log.js';
 import { encodeMessage } from '../protocol/keyspan/client-frames.js';
 import { validate, type Schema } from '../protocol/schema.js';
 import { readBody } from '../aws/endpoint/request-body.js';
+import { decodeUtf8 } from '../core/bytes.js';
 
 /**
  * Answers a POST request with a JSON body, in the format that the operator socket and the console
@@ -22,7 +23,7 @@ export async function serveAction(
     }
     const body = await readBody(response.req, LIMITS.operator_body_max_bytes);
     if (!body) throw new KeyspanError('SerializationException');
-    reply(response, 200, await perform(parseJson(Buffer.from(body).toString('utf8'))));
+    reply(response, 200, await perform(parseJson(body)));
   } catch (error) {
     if (error instanceof KeyspanError) return replyWithError(response, 400, error);
     log.error({ err: error }, 'an operator request failed');
@@ -46,9 +47,9 @@ function reply(response: ServerResponse, status: number, body: object): void {
   response.end(`${encodeMessage('keyspan.v1.json', body) as string}\n`);
 }
 
-function parseJson(text: string): unknown {
+function parseJson(body: Uint8Array): unknown {
   try {
-    return JSON.parse(text === '' ? '{}' : text);
+    return body.length === 0 ? {} : JSON.parse(decodeUtf8(body));
   } catch {
     throw new KeyspanError('SerializationException', 'the body is not JSON');
   }

@@ -46,7 +46,11 @@ export function severalPairs(
   return { ...before, [name]: [...values, value] };
 }
 
+/** Node.js has replaced each invalid byte of an argument, which makes different texts equal. */
+export const isUtf8Argument = (text: string): boolean => !text.includes('\uFFFD');
+
 function pair(text: string): [string, string] {
+  if (!isUtf8Argument(text)) throw new InvalidArgumentError('It must be UTF-8.');
   const at = text.indexOf('=');
   if (at < 1) throw new InvalidArgumentError('It must be name=value.');
   return [text.slice(0, at), text.slice(at + 1)];

@@ -41,7 +41,7 @@ import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.j
 import type { RemoteClient } from '../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
-import type { Idempotency } from './idempotency.js';
+import { serializeRequest, type Idempotency } from './idempotency.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/system/server.js';
 import type { Revocations } from '../auth/callers/client-certificates.js';
@@ -326,7 +326,7 @@ export class Connection {
     const { idempotency, principal } = this.#options;
     const { content, user, login } = of;
     const caller = user === undefined ? principal.arn : `${principal.arn} ${user}`;
-    const named = { principal: caller, login, token, request: canonicalJson(content) };
+    const named = { principal: caller, login, token, ...serializeRequest(content) };
     return idempotency.run(named, (completion, identity) => {
       call.completion = completion;
       call.identity = identity;
@@ -377,15 +377,6 @@ export class Connection {
     if (webSocket.readyState !== webSocket.OPEN) return;
     if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) return webSocket.terminate();
     this.#write(encodeMessage(subprotocol, message));
-  }
-}
-
-/** @throws SerializationException for values that CBOR has and JSON lacks: cycles, huge integers */
-function canonicalJson(value: unknown): string {
-  try {
-    return JSON.stringify(value);
-  } catch (cause) {
-    throw new KeyspanError('SerializationException', undefined, { cause });
   }
 }
 

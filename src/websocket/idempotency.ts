@@ -15,6 +15,31 @@ export interface CompletedRequests {
 }
 
 /**
+ * Serializes what must match in a retried request.
+ * @throws SerializationException for values that CBOR has and JSON lacks: cycles, huge integers
+ */
+export function serializeRequest(
+  content: unknown,
+): Pick<RequestIdentity, 'request' | 'requestAsSent'> {
+  try {
+    const requestAsSent = JSON.stringify(content);
+    return { request: JSON.stringify(sortFields(content)), requestAsSent };
+  } catch (cause) {
+    throw new KeyspanError('SerializationException', undefined, { cause });
+  }
+}
+
+function sortFields(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortFields);
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof Uint8Array || value instanceof Date) return value;
+  const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return Object.fromEntries(fields.map(([name, field]) => [name, sortFields(field)]));
+}
+
+const hash = (text: string): string => createHash('sha256').update(text).digest('base64');
+
+/**
  * Remembers the responses to mutating requests that have an idempotency token, for ten minutes. A
  * client that loses its connection before the response arrives retries the request, and the retry
  * must not create a second key. Store commits also record the request, in case the daemon restarts.
@@ -44,14 +69,15 @@ export class Idempotency {
   ): Promise<T> {
     const { principal, token, login = '' } = key;
     const name = JSON.stringify([principal, login, token]);
-    const request = createHash('sha256').update(key.request).digest('base64');
+    const request = hash(key.request);
     const known = this.#responses.get(name);
     if (known && known.expiresMs > this.#now()) {
       if (known.request === request) return known.answer as Promise<T>;
       throw new KeyspanError('ValidationException', 'the token was used with another request');
     }
     this.#evict();
-    const identity = { principal, token, request };
+    const requestAsSent = key.requestAsSent && hash(key.requestAsSent);
+    const identity = { principal, token, request, requestAsSent };
     const answer = work(this.#completed?.of(identity), identity);
     const expiresMs = this.#now() + LIMITS.idempotency_ttl_ms;
     const remembered = { request, answer, expiresMs };

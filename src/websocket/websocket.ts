@@ -74,8 +74,6 @@ export class WebSocketEndpoint {
       clientTracking: false,
       perMessageDeflate: false,
       maxPayload: LIMITS.request_size_max_bytes,
-      // JSON.parse and the CBOR decoder look at each byte anyway
-      skipUTF8Validation: true,
       handleProtocols: (offered, request) => {
         if (P11_PATH.test(request.url ?? '')) {
           return offered.has(P11_RESUMABLE_SUBPROTOCOL)

@@ -1,6 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Fields, Shape } from '../../protocol/aws/shapes.js';
+import { hasUtf8Escapes } from '../../core/bytes.js';
 
 /** AWS's Query protocol: form parameters in requests, XML in responses. */
 export type QueryParameters = ReadonlyMap<string, string>;
@@ -13,6 +14,7 @@ export type QueryParameters = ReadonlyMap<string, string>;
 export function readQuery(query: string, body: Uint8Array): QueryParameters {
   const parameters = new Map<string, string>();
   for (const text of [query, utf8(body)]) {
+    if (!hasUtf8Escapes(text)) throw unreadable('A parameter is not UTF-8.');
     for (const [name, value] of new URLSearchParams(text)) {
       if (/^x-amz-/i.test(name)) continue;
       if (parameters.has(name)) throw unreadable(`The parameter ${name} must appear only once.`);

@@ -10,6 +10,7 @@ import { looksLikeFileName } from '../../core/text/typed-paths.js';
 import { isKmsAction, KMS_ACTIONS } from '../../protocol/aws/kms.js';
 import { structure, type Fields, type Shape } from '../../protocol/aws/shapes.js';
 import { checkPolicySyntax } from './policy-file.js';
+import { isUtf8Argument } from '../../terminal/option-values.js';
 
 /**
  * Reads the parameters of `keyspan call` from JSON or a `file://` URL, and inserts the files that
@@ -26,6 +27,7 @@ export function readParams(action: string, text: string): Record<string, unknown
 }
 
 function parseGiven(text: string): unknown {
+  if (!isUtf8Argument(text)) throw new KeyspanError('KeyspanUsage', 'the parameters are not UTF-8');
   try {
     return parseInputJson(text);
   } catch (cause) {

@@ -1,4 +1,4 @@
-import { formatBase64 } from '../../core/bytes.js';
+import { decodeUtf8, formatBase64 } from '../../core/bytes.js';
 import { decodeCborItem } from '../../core/cbor/decode.js';
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { SchemaError, int, object, optional, orElse, text, type Infer } from '../schema.js';
@@ -116,5 +116,5 @@ export function encodeMessage(subprotocol: Subprotocol, message: object): Uint8A
  */
 export function decodeMessage(subprotocol: Subprotocol, data: Uint8Array): unknown {
   if (subprotocol === 'keyspan.v1.cbor') return decodeCborItem(data);
-  return JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.length).toString('utf8'));
+  return JSON.parse(decodeUtf8(data));
 }

@@ -1,4 +1,4 @@
-import { parseBase64 } from '../../../core/bytes.js';
+import { decodeUtf8, parseBase64 } from '../../../core/bytes.js';
 import { tryOr } from '../../../core/fallback.js';
 import { invalidArgument, unsupported } from '../errors.js';
 import type { Bucket } from '../records/buckets.js';
@@ -74,8 +74,8 @@ export function requireKmsTransport(
 
 function parseContext(header: string | undefined): [string, string][] {
   if (header === undefined) return [];
-  const json = Buffer.from(parseBase64(header) ?? []).toString('utf8');
-  const value: unknown = tryOr(() => JSON.parse(json), undefined);
+  const json = parseBase64(header) ?? new Uint8Array();
+  const value: unknown = tryOr(() => JSON.parse(decodeUtf8(json)), undefined);
   const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
   const pairs = isObject ? Object.entries(value) : [];
   if (isObject && pairs.every(([, one]) => typeof one === 'string')) return pairs;

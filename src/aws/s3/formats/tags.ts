@@ -1,9 +1,11 @@
+import { isUtf8 } from 'node:buffer';
 import { LIMITS } from '../../../core/limits.js';
 import type { Tag } from '../../../auth/policies/action-conditions.js';
 import { invalidArgument, S3Error } from '../errors.js';
 import type { S3Request } from '../request.js';
 import type { XmlElement } from './xml-reader.js';
 import type { XmlFields } from './xml-writer.js';
+import { hasUtf8Escapes } from '../../../core/bytes.js';
 
 const KEY = /^(?!aws:)[\p{L}\p{Z}\p{N}_.:/=+\-@]{1,128}$/u;
 const VALUE = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]{0,256}$/u;
@@ -35,9 +37,11 @@ export const formatTagSet = (tags: readonly Tag[]): XmlFields => ({
 });
 
 export function readTagHeader({ headers }: S3Request): readonly Tag[] {
-  const text = Buffer.from(headers.get('x-amz-tagging') ?? '', 'latin1').toString('utf8');
+  const bytes = Buffer.from(headers.get('x-amz-tagging') ?? '', 'latin1');
+  const text = bytes.toString('utf8');
   const tags = [...new URLSearchParams(text)].map(([key, value]) => ({ key, value }));
-  if (new Set(tags.map(({ key }) => key)).size === tags.length) {
+  const hasUniqueKeys = new Set(tags.map(({ key }) => key)).size === tags.length;
+  if (isUtf8(bytes) && hasUtf8Escapes(text) && hasUniqueKeys) {
     return requireValidTags(tags, 'Object');
   }
   throw invalidArgument(
