@@ -30,6 +30,7 @@ export interface ApiCaller {
         readonly sourceIp?: string | undefined;
         readonly userAgent?: string | undefined;
         readonly viaService?: string | undefined;
+        readonly vpcEndpoint?: { readonly id?: string | undefined } | undefined;
         readonly isSetUp?: boolean | undefined;
       }
     | undefined;
@@ -222,6 +223,7 @@ function formatCaller(event: ApiCallEvent) {
       awsRegion: region,
       sourceIPAddress: invokedBy ?? cut(origin?.sourceIp ?? 'unknown'),
       userAgent: invokedBy ?? (origin?.userAgent && cut(origin.userAgent)),
+      vpcEndpointId: origin?.vpcEndpoint?.id,
     }),
   };
 }
@@ -234,6 +236,7 @@ function isSameCaller(one: ApiCaller, other: ApiCaller): boolean {
     one.origin?.sourceIp === other.origin?.sourceIp &&
     one.origin?.userAgent === other.origin?.userAgent &&
     one.origin?.viaService === other.origin?.viaService &&
+    one.origin?.vpcEndpoint?.id === other.origin?.vpcEndpoint?.id &&
     one.credentials?.accessKeyId === other.credentials?.accessKeyId &&
     one.credentials?.issuedAtMs === other.credentials?.issuedAtMs &&
     one.credentials?.sourceIdentity === other.credentials?.sourceIdentity &&
@@ -333,6 +336,7 @@ export interface RefusedCall {
   readonly service: string;
   /** as given in the request */
   readonly action: string;
+  readonly vpcEndpointId?: string | undefined;
   /** as claimed by the request, not verified */
   readonly region?: string | undefined;
   readonly accessKeyId?: string | undefined;
@@ -359,6 +363,7 @@ export function refusalRecord(
     awsRegion: call.region && cut(call.region),
     sourceIPAddress: call.peer ?? 'unknown',
     userAgent: userAgent && cut(userAgent),
+    vpcEndpointId: call.vpcEndpointId,
     errorCode: call.code,
     errorMessage: message && cut(message),
     requestParameters: null,

@@ -6,8 +6,9 @@ import { Sessions } from './callers/sessions.js';
 import { isEnforced, listEnforcedKinds, type EnforcementSettings } from './rules/enforcement.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
+import { readVpcEndpoint, type VpcEndpoint, type VpcSettings } from './request-origin.js';
 
-export interface CallersOptions extends EnforcementSettings, PermissiveSettings {
+export interface CallersOptions extends EnforcementSettings, PermissiveSettings, VpcSettings {
   readonly store: Store;
   readonly sealer: Sealer;
   readonly deriveSecret: (purpose: string) => Uint8Array;
@@ -28,12 +29,15 @@ export class Callers implements AsyncDisposable {
   readonly sessions: Sessions;
   readonly roleKeys: RoleKeys;
   readonly acceptsAny: boolean;
+  /** the endpoint through which all callers are taken to come */
+  readonly vpcEndpoint: VpcEndpoint | undefined;
   readonly real: () => number;
 
   private constructor(directory: Directory, options: CallersOptions) {
     const { sealer, auth, real } = options;
     this.directory = directory;
     this.acceptsAny = auth === 'any';
+    this.vpcEndpoint = readVpcEndpoint(options);
     this.real = real;
     this.sessions = new Sessions({
       sealer,

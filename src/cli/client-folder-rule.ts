@@ -62,7 +62,7 @@ export function applyClientFolderRule(command: string, home: string | undefined)
     note(`Warning: clients use ${CLIENT_DIR} until you unset it, or run eval "$(keyspan env)".`);
     return;
   }
-  const message = `keyspan ${command} needs the daemon's machine, and does not work with ${CLIENT_DIR}.`;
+  const message = `keyspan ${command} needs the daemon's machine; ${CLIENT_DIR} is for clients.`;
   const hint = isAmong(['key', 'aws']) ? `\`keyspan call\` sends any KMS request. ${HINT}` : HINT;
   throw withHint(new KeyspanError('KeyspanUsage', message), hint);
 }

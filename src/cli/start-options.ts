@@ -25,7 +25,7 @@ const GROUPS: OptionGroups = [
       'time-scale',
   ],
   ['Beside another emulator:', 'per-service except with keep-aws'],
-  ['Network:', 'bind name eni-mode xks-port metrics faults'],
+  ['Network:', 'bind name eni-mode source-vpc source-vpce xks-port metrics faults'],
   ['Several machines:', MACHINE_OPTIONS],
 ];
 

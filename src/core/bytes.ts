@@ -19,7 +19,8 @@ export function equalConstantTime(a: Uint8Array, b: Uint8Array): boolean {
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
- * Unlike `Buffer.toString`, it does not replace invalid bytes, which would make different texts equal.
+ * Unlike `Buffer.toString`, it does not replace invalid bytes, which would make different texts
+ * equal.
  * @throws TypeError
  */
 export const decodeUtf8 = (bytes: Uint8Array): string => UTF8.decode(bytes);

@@ -21,7 +21,12 @@ export interface CallPurpose {
   /** Looks up the caller's `aws:PrincipalArn`: for a session, the ARN of its role. */
   readonly principalArn: () => string;
   readonly origin?:
-    | { readonly viaService?: string | undefined; readonly sourceVpc?: string | undefined }
+    | {
+        readonly viaService?: string | undefined;
+        readonly vpcEndpoint?:
+          | { readonly id?: string | undefined; readonly vpc?: string | undefined }
+          | undefined;
+      }
     | undefined;
 }
 

@@ -20,7 +20,7 @@ import { prepareEnis } from './enis/enis.js';
 import { openKmsServices, type LeaderServices } from './kms/kms-services.js';
 import { openPkcs11 } from './pkcs11/endpoint.js';
 import { openPkcs11Port } from './pkcs11/port.js';
-import { createTracing } from './pkcs11/tracing.js';
+import { createTracing, type Tracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from '../seeds/apply-seed.js';
 import type { Seed } from '../seeds/seed-file.js';
 import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status.js';
@@ -55,14 +55,7 @@ export async function startServices(
   const hsms = await openClusters(context);
   const { clusters } = hsms;
   const dataPlane = createDataPlane(context, hsms, logins);
-  // with several machines, each one asks the leader for this as it starts
-  if (!context.isUnlisted) {
-    const names = listClusterNames(config, hsms.block);
-    await renewCertificate(clusters.own, context.secrets, { names, keepsOthers: false }).catch(
-      // a daemon must start even on a full disk
-      (err: unknown) => context.log.warn({ err }, "could not renew the cluster's certificate"),
-    );
-  }
+  await renewOwnCertificate(context, hsms);
   const enis = prepareEnis(context, hsms, dataPlane);
   const xks = cleanup.use(await XksEndpoint.open(context, clusters));
   await Promise.all(clusters.all.map((cluster) => cluster.start()));
@@ -71,13 +64,7 @@ export async function startServices(
   const opened: { kms?: KeyStoreSource } = {};
   const status = (): Promise<InstallationStatus> => collectStatus(context, hsms, opened.kms);
   const tracing = createTracing(clusters, context);
-  const recorder = new Recorder({
-    ...context,
-    tracer: tracing.tracer,
-    isFips: () => clusters.own?.record.mode === 'FIPS',
-    injection: context.faults && { faults: context.faults, hsms: new HsmTrouble(clusters) },
-  });
-
+  const recorder = createRecorder(context, hsms, tracing);
   if (!context.isUnlisted) await cleanup.use(recorder).begin();
 
   const early = { hsms, dataPlane, xks, tracing, recorder, status };
@@ -119,11 +106,24 @@ export async function startServices(
       cloudHsm: createCloudHsmService(parts),
       listKeyStores: () => summarizeKeyStores(served.kms, hsms, context),
     });
-  if (!context.isUnlisted)
+  if (!context.isUnlisted) {
     context.endpoints.push(await prepareConsole({ ...parts, pkcs11, loadViews }));
-  // first, while the watcher can still read what programs have sent
-  if (!context.isUnlisted) cleanup.use(recorder);
+    // first, while the watcher can still read what programs have sent
+    cleanup.use(recorder);
+  }
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, seedWarning, loadViews };
+}
+
+/** With several machines, each one asks the leader for this instead, as it starts. */
+async function renewOwnCertificate(context: DaemonContext, hsms: HsmServices): Promise<void> {
+  if (context.isUnlisted) return;
+  const names = listClusterNames(context.config, hsms.block);
+  try {
+    await renewCertificate(hsms.clusters.own, context.secrets, { names, keepsOthers: false });
+  } catch (err) {
+    // a daemon must start even on a full disk
+    context.log.warn({ err }, "could not renew the cluster's certificate");
+  }
 }
 
 export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {
@@ -131,6 +131,18 @@ export function startJobs({ clock }: DaemonContext, { hsms, served }: Services):
   for (const job of jobs) job.start();
   clock.onMove(() => jobs.forEach((job) => job.wake()));
 }
+
+const createRecorder = (
+  context: DaemonContext,
+  { clusters }: HsmServices,
+  { tracer }: Tracing,
+): Recorder =>
+  new Recorder({
+    ...context,
+    tracer,
+    isFips: () => clusters.own?.record.mode === 'FIPS',
+    injection: context.faults && { faults: context.faults, hsms: new HsmTrouble(clusters) },
+  });
 
 const createDataPlane = (
   { secrets, events, config, steady }: DaemonContext,

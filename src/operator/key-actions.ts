@@ -54,7 +54,9 @@ export function keyHandlers(parts: KeyParts) {
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
       const call = { requestId: newRequestId(), deadline, proxyCa };
-      const caller = { principal, region, origin: isDirect ? DIRECT_ORIGIN : ORIGIN };
+      const { vpcEndpoint } = parts.callers;
+      const origin = { ...(isDirect ? DIRECT_ORIGIN : ORIGIN), vpcEndpoint };
+      const caller = { principal, region, origin };
       return await kms.perform(action, params, 'json', caller, call, ENDPOINT_LABEL);
     },
   } satisfies Partial<OperatorHandlers>;

@@ -4,12 +4,14 @@ import type { Sessions } from '../auth/callers/sessions.js';
 import type { Directory } from '../auth/directory/directory.js';
 import { actingAs, readPrincipal, type Principal } from '../auth/principal.js';
 import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
+import type { VpcEndpoint } from '../auth/request-origin.js';
 
 export interface CallerParts {
   readonly callers: {
     readonly directory: Directory;
     readonly sessions: Sessions;
     readonly keys: AccessKeys;
+    readonly vpcEndpoint: VpcEndpoint | undefined;
   };
   /** the account in which user and role names are looked up */
   readonly account: string;

@@ -28,7 +28,8 @@ export function policyHandlers(
       }
       const key = question.key && kms.inventory.toReference(question.key);
       const service = isS3 ? await s3.load() : kms;
-      return service.explain({ ...question, key }, { principal, region, origin: LOCAL_ORIGIN });
+      const origin = { ...LOCAL_ORIGIN, vpcEndpoint: parts.callers.vpcEndpoint };
+      return service.explain({ ...question, key }, { principal, region, origin });
     },
   } satisfies Partial<OperatorHandlers>;
 }

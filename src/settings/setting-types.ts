@@ -51,6 +51,13 @@ export function matching(check: (value: string) => boolean, what: string): Setti
   return { schema, values: what };
 }
 
+/** AWS's own examples use ids of any length, with any letters. */
+export function ec2Id(prefix: string): SettingType<string> {
+  const pattern = new RegExp(`^${prefix}-[\\da-zA-Z]{1,32}$`);
+  const expected = `an id such as ${prefix}-1a2b3c4d`;
+  return { ...matching((id) => pattern.test(id), expected), expected };
+}
+
 export function listOf<T>(item: SettingType<T>, max: number): SettingType<readonly T[]> {
   return { schema: list(item.schema, { max }), kind: 'list', values: item.values };
 }

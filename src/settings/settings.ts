@@ -272,6 +272,18 @@ export const SETTINGS = {
    * request came through. Any caller can forge it.
    */
   trustServiceHeader: { type: types.boolean, default: false },
+  /** It sets `aws:SourceVpc`. */
+  sourceVpc: {
+    type: types.ec2Id('vpc'),
+    flag: '--source-vpc <id>',
+    help: 'for policies: all clients come through an endpoint in this VPC',
+  },
+  /** It sets [`aws:SourceVpce`](docs/guides/vpc.md#policies-that-name-an-endpoint). */
+  sourceVpce: {
+    type: types.ec2Id('vpce'),
+    flag: '--source-vpce <id>',
+    help: 'for policies: all clients come through this VPC endpoint',
+  },
   /** With `auth: any`, every request is in the installation's region, as in local-kms. */
   singleRegion: { type: types.boolean, default: false },
   /** With `auth: any`, an unknown access key of twelve digits does not select that account. */

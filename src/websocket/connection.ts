@@ -45,6 +45,7 @@ import { serializeRequest, type Idempotency } from './idempotency.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/system/server.js';
 import type { Revocations } from '../auth/callers/client-certificates.js';
+import type { VpcEndpoint } from '../auth/request-origin.js';
 
 export interface WebSocketEndpointOptions {
   readonly kms: Kms;
@@ -54,6 +55,7 @@ export interface WebSocketEndpointOptions {
    */
   readonly callers?: SignatureVerification | undefined;
   readonly revocations: Revocations;
+  readonly vpcEndpoint?: VpcEndpoint | undefined;
   readonly dataPlane: Pick<DataPlane, 'perform' | 'getUser'>;
   /** the cluster that the ENIs belong to */
   readonly cluster: ClusterId;
@@ -117,8 +119,8 @@ export class Connection {
   constructor(options: ConnectionOptions) {
     this.#options = options;
     this.hsm = options.hsm;
-    const { webSocket, socket, principal, region } = options;
-    const origin = { sourceIp: getPeerAddress(socket), isSecure: true };
+    const { webSocket, socket, principal, region, vpcEndpoint } = options;
+    const origin = { sourceIp: getPeerAddress(socket), isSecure: true, vpcEndpoint };
     const marks = (options.isSetUp || options.isFromHook?.(socket)) && { isSetUp: true };
     this.#caller = { principal, region, origin: { ...origin, ...marks } };
     this.#write = createMessageWriter(webSocket, socket);

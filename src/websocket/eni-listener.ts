@@ -40,7 +40,7 @@ export interface EniListenerOptions {
 }
 
 const NEEDS_ANCHOR =
-  'The cluster enforces mutual TLS, so it needs a client certificate from one of its trust anchors.';
+  'The cluster enforces mutual TLS, so it needs a client certificate from a trust anchor.';
 
 const TUNNEL_NEEDS_CERTIFICATE = unauthorized(
   'The tunnel needs a client certificate, from keyspan cert issue or from a trust anchor.',

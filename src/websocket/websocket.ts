@@ -290,7 +290,9 @@ async function closeApplication(webSocket: WebSocket): Promise<void> {
 const isAwsError = (error: unknown): error is KeyspanError =>
   isKeyspanError(error) && error.code.endsWith('Exception');
 
-/** A store that is briefly unavailable does not count, because the application would lose its login. */
+/**
+ * A store that is briefly unavailable does not count, because the application would lose its login.
+ */
 function isRevoked({ check }: AuthenticatedCaller): boolean {
   try {
     check();

@@ -77,7 +77,7 @@ export class CertificateRecords {
     const issued = await readAll(this.#store, ISSUED);
     if (issued.length >= LIMITS.client_certificates_max) {
       const expired = issued.map(decode).find(({ notAfterMs }) => notAfterMs < Date.now());
-      const message = `${issued.length} client certificates are valid. Revoke one to issue another.`;
+      const message = `${issued.length} client certificates are valid. Revoke one first.`;
       if (!expired) throw new KeyspanError('KeyspanRefused', message);
       writes.push(deleteIssued(expired));
     }

@@ -49,9 +49,14 @@ const KEYS: ReadonlyMap<string, (caller: RequestAttributes) => Value> = new Map(
   // a service that calls for its user does not pass the header on
   ['aws:referer', ({ origin }) => (origin?.viaService === undefined ? origin?.referer : undefined)],
   ['aws:sourcearn', ({ origin }) => origin?.sourceArn],
-  ['aws:sourcevpc', ({ origin }) => origin?.sourceVpc],
+  ['aws:sourcevpc', ({ origin }) => origin?.vpcEndpoint?.vpc],
+  ['aws:sourcevpcarn', ({ origin }) => origin?.vpcEndpoint?.vpcArn],
+  ['aws:sourcevpce', ({ origin }) => origin?.vpcEndpoint?.id],
+  ['aws:vpceaccount', ({ origin }) => origin?.vpcEndpoint?.account],
+  ['aws:vpceorgid', (caller) => findEndpointOrganization(caller)?.id],
+  ['aws:vpceorgpaths', (caller) => findEndpointOrganization(caller)?.path],
   ['aws:sourceip', ({ origin }) => (isDirect(origin) ? origin?.sourceIp : undefined)],
-  ['aws:vpcsourceip', ({ origin }) => (origin?.sourceVpc ? origin.sourceIp : undefined)],
+  ['aws:vpcsourceip', ({ origin }) => (origin?.vpcEndpoint ? origin.sourceIp : undefined)],
   ['aws:calledvia', ({ origin }) => calledVia(origin)],
   ['aws:calledviafirst', ({ origin }) => calledVia(origin)],
   ['aws:calledvialast', ({ origin }) => calledVia(origin)],
@@ -105,7 +110,7 @@ export function tagValues(
  * or a VPC endpoint.
  */
 const isDirect = (origin: RequestOrigin | undefined): boolean =>
-  origin?.viaService === undefined && origin?.sourceVpc === undefined;
+  origin?.viaService === undefined && origin?.vpcEndpoint === undefined;
 
 /** Maps `s3.us-east-1.amazonaws.com` to the service principal `s3.amazonaws.com`. */
 function calledVia(origin: RequestOrigin | undefined): Value {
@@ -121,6 +126,11 @@ const isTemporary = ({ principal, origin }: RequestAttributes): boolean =>
 
 const findOrganization = ({ identities }: RequestAttributes, account: string) =>
   identities?.organization?.(account);
+
+function findEndpointOrganization(caller: RequestAttributes) {
+  const account = caller.origin?.vpcEndpoint?.account;
+  return account === undefined ? undefined : findOrganization(caller, account);
+}
 
 function userId({ principal, identity }: RequestAttributes): Value {
   return principal.type === 'Account' ? principal.account : identity.userId;

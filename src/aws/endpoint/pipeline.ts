@@ -20,18 +20,13 @@ import { readCredential, type RequestHead } from './request-head.js';
 import { sendAfterBody, sendAnswer } from './response-body.js';
 import { NO_BODY, type AwsAnswer, type Failure } from './response.js';
 import { rpcCodec } from './rpc-codec.js';
-import { readOrigin, type AwsService } from './service.js';
+import { readOrigin, type AwsService, type OriginSettings } from './service.js';
 import { refuseRemotePage } from './web-page.js';
 import { restrictKeys } from '../../auth/remote-access.js';
 
-export interface PipelineOptions {
+export interface PipelineOptions extends OriginSettings {
   readonly services: readonly AwsService[];
   readonly keys: AccessKeys;
-  /**
-   * whether to trust a caller's claim that it comes through another service (kms:ViaService); for
-   * tests only
-   */
-  readonly trustServiceHeader?: boolean | undefined;
   /** whether a connection comes from one of LocalStack's hooks */
   readonly isFromHook?: (socket: Socket) => boolean;
   readonly faults?: ApplicationFaults | undefined;
@@ -136,7 +131,8 @@ export class Pipeline {
     const { head, requestId, origin } = exchange;
     const { sourceIp: peer, userAgent } = origin;
     const asked = codec.readAction(exchange);
-    const call = asked && { ...asked, ...readCredential(head), requestId, userAgent, message };
+    const known = { requestId, userAgent, message, vpcEndpointId: origin.vpcEndpoint?.id };
+    const call = asked && { ...asked, ...readCredential(head), ...known };
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
   }
 

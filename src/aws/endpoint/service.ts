@@ -11,7 +11,7 @@ import type { Encoding } from '../codecs/parser.js';
 import type { Fields } from '../../protocol/aws/shapes.js';
 import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';
-import type { RequestOrigin } from '../../auth/request-origin.js';
+import type { RequestOrigin, VpcEndpoint } from '../../auth/request-origin.js';
 import type { AwsAnswer } from './response.js';
 import { getPeerAddress } from '../../core/system/server.js';
 
@@ -120,10 +120,19 @@ export const LOCAL_ORIGIN: RequestOrigin = { sourceIp: '127.0.0.1', isSecure: fa
 
 const isSecure = (socket: Socket): boolean => (socket as Partial<TLSSocket>).encrypted === true;
 
+export interface OriginSettings {
+  /**
+   * whether to trust a caller's claim that it comes through another service (kms:ViaService); for
+   * tests only
+   */
+  readonly trustServiceHeader?: boolean | undefined;
+  readonly vpcEndpoint?: VpcEndpoint | undefined;
+}
+
 export function readOrigin(
   socket: Socket,
   headers: HeaderValues,
-  { trustServiceHeader }: { readonly trustServiceHeader?: boolean | undefined } = {},
+  { trustServiceHeader, vpcEndpoint }: OriginSettings = {},
 ): RequestOrigin {
   const userAgent = headers.get('user-agent')?.[0];
   const referer = headers.get('referer')?.[0];
@@ -133,6 +142,7 @@ export function readOrigin(
     isSecure: isSecure(socket),
     userAgent,
     referer,
+    vpcEndpoint,
   };
   if (!trustServiceHeader) return direct;
   const claimed = (name: keyof typeof ORIGIN_HEADERS): string | undefined => {
@@ -141,5 +151,8 @@ export function readOrigin(
     return values?.length === 1 ? values[0] : undefined;
   };
   const [viaService, sourceArn] = [claimed('viaService'), claimed('sourceArn')];
-  return { ...direct, viaService, sourceArn, sourceVpc: claimed('sourceVpc') };
+  const origin = { ...direct, viaService, sourceArn };
+  const vpc = claimed('sourceVpc');
+  if (vpc !== undefined) return { ...origin, vpcEndpoint: { vpc } };
+  return viaService === undefined ? origin : { ...origin, vpcEndpoint: undefined };
 }

@@ -399,7 +399,10 @@ export class Kms implements AsyncDisposable {
   /** Audits what a request did in another region, as a call that KMS made for the same caller. */
   #recordRelated({ request, answer: response }: RelatedCall, arrival: KmsArrival): void {
     const { action, caller: relatedCaller } = request;
-    const caller = { ...relatedCaller, origin: { ...relatedCaller.origin, viaService: 'kms' } };
+    const caller = {
+      ...relatedCaller,
+      origin: { ...relatedCaller.origin, viaService: 'kms', vpcEndpoint: undefined },
+    };
     // the caller sent one request, whose own record has the breaches
     const call = { ...arrival.call, breaches: [] };
     this.#service.answered({ ...arrival, action, caller, call, request }, response);

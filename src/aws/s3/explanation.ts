@@ -17,6 +17,7 @@ import {
   describeExistingTags,
   toConditions,
 } from './access/conditions.js';
+import { isVpcEndpointKey } from '../../auth/request-origin.js';
 
 export type ExplainKms = (
   question: PolicyQuestion,
@@ -69,7 +70,9 @@ export async function explainS3Access(
   }
   if (!call) return own;
   const kmsCaller = asKmsCaller(caller, target.bucket.region);
-  const kms = await explainKms(call, kmsCaller).catch((error: unknown) => {
+  const passedOn = Object.entries(call.conditions).filter(([given]) => !isVpcEndpointKey(given));
+  const kmsCall = { ...call, conditions: Object.fromEntries(passedOn) };
+  const kms = await explainKms(kmsCall, kmsCaller).catch((error: unknown) => {
     // this key is created at its first use, and allows everyone who comes through S3
     if (call.key !== AWS_MANAGED_KEY || !isKeyspanError(error, 'NotFoundException')) throw error;
   });

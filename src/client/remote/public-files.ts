@@ -82,7 +82,8 @@ function explainFailure(what: string, { origin }: URL, cause: unknown): KeyspanE
 function findReason(origin: string, cause: unknown): string {
   const code = readCode(cause);
   if (UNKNOWN_CA.test(code)) {
-    return `the certificate of ${origin} is not trusted. The client needs the installation's customerCA.crt.`;
+    const advice = "The client needs the installation's customerCA.crt.";
+    return `the certificate of ${origin} is not trusted. ${advice}`;
   }
   if (BAD_CERTIFICATE.test(code)) {
     return `the certificate of ${origin} is refused: ${(cause as Error).message}`;

@@ -27,7 +27,10 @@ export type ServiceViews = Omit<ViewHandlers, 'AuditSearch' | keyof typeof APPLI
 
 /** The services of the daemon that the console shows and acts on. */
 export interface ConsoleParts {
-  readonly config: Pick<Settings, 'names' | 'pkcs11Profile' | 'softhsm'> & { readonly home: Home };
+  readonly config: Pick<
+    Settings,
+    'names' | 'pkcs11Profile' | 'softhsm' | 'sourceVpc' | 'sourceVpce'
+  > & { readonly home: Home };
   readonly simulated: () => number;
   readonly events: Events;
   readonly log: Logger;

@@ -7,6 +7,7 @@ import { parsePrincipal } from '../../auth/principal.js';
 import type { CONSOLE_ACTIONS } from '../../protocol/keyspan/console-actions.js';
 import type { Infer } from '../../protocol/schema.js';
 import type { ConsoleParts } from './console-parts.js';
+import { readVpcEndpoint } from '../../auth/request-origin.js';
 
 const BYTES = 32;
 
@@ -16,13 +17,14 @@ const BYTES = 32;
  * @throws KeyspanError that request's error
  */
 export async function startLoad(
-  { kms, hsms: { clusters, ...own } }: ConsoleParts,
+  { config, kms, hsms: { clusters, ...own } }: ConsoleParts,
   { key: given, rate, seconds }: Infer<typeof CONSOLE_ACTIONS.LoadStart.request>,
 ): Promise<LoadGenerator> {
   const found =
     given === undefined ? undefined : kms.inventory.find(kms.inventory.toReference(given), {}, own);
   const [{ account, region }, key] = [found ?? own, found?.arn];
-  const caller = { principal: parsePrincipal(rootArn(account)), region, origin: LOCAL_ORIGIN };
+  const origin = { ...LOCAL_ORIGIN, vpcEndpoint: readVpcEndpoint({ ...config, ...own }) };
+  const caller = { principal: parsePrincipal(rootArn(account)), region, origin };
   const action = key === undefined ? 'GenerateRandom' : 'Encrypt';
   const Plaintext = Buffer.alloc(BYTES).toString('base64');
   const params = key === undefined ? { NumberOfBytes: BYTES } : { KeyId: key, Plaintext };

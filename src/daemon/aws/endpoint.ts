@@ -44,6 +44,7 @@ export function createAwsServer(
     seeded: options.seeding?.signal,
     keys: callers.keys,
     trustServiceHeader: config.trustServiceHeader,
+    vpcEndpoint: callers.vpcEndpoint,
     publicDirectory: config.home.public,
     tunnel,
     findTrustAnchor,

@@ -66,6 +66,7 @@ export class ClusterEnis implements AsyncDisposable {
     this.#endpoint = new WebSocketEndpoint({
       kms: served.kms,
       callers: served.callers,
+      vpcEndpoint: served.callers.vpcEndpoint,
       revocations: served.revocations,
       dataPlane,
       cluster: cluster.id,

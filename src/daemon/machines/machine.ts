@@ -50,6 +50,8 @@ const COMMON_SETTINGS = [
   'region',
   'regions',
   's3RequireTls',
+  'sourceVpc',
+  'sourceVpce',
   'timeScale',
   'trustServiceHeader',
   'vpcsPerRegion',

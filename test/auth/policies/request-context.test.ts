@@ -70,9 +70,9 @@ describe('the request context', () => {
     ['directly', direct, 'aws:securetransport', ['true']],
     ['directly', direct, 'aws:useragent', ['aws-cli/2']],
     ['directly', direct, 'aws:sourcevpc', undefined],
-    ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:sourcevpc', ['vpc-1']],
-    ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:sourceip', undefined],
-    ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:vpcsourceip', ['203.0.113.7']],
+    ['in a VPC', { ...direct, vpcEndpoint: { vpc: 'vpc-1' } }, 'aws:sourcevpc', ['vpc-1']],
+    ['in a VPC', { ...direct, vpcEndpoint: { vpc: 'vpc-1' } }, 'aws:sourceip', undefined],
+    ['in a VPC', { ...direct, vpcEndpoint: { vpc: 'vpc-1' } }, 'aws:vpcsourceip', ['203.0.113.7']],
   ])('describes the origin, %s: %j has %s %j', (_, origin, key, expected) => {
     expect(createContext(USER, origin).get(key)).toEqual(expected);
   });

@@ -116,7 +116,7 @@ describe('a signed request', () => {
   ])('carries its origin only if the header is trusted: %s', async (trust, expected) => {
     const origins: unknown[] = [];
     const perform: AwsOperations['perform'] = async (_action, _params, { origin }) => {
-      origins.push([origin.viaService, origin.sourceArn, origin.sourceVpc]);
+      origins.push([origin.viaService, origin.sourceArn, origin.vpcEndpoint?.vpc]);
       return {};
     };
     const { url } = await scene(perform, { trustServiceHeader: trust });

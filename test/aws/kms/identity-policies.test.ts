@@ -350,7 +350,7 @@ describe('conditions on the connection', () => {
     [
       'from a VPC',
       { StringEquals: { 'aws:SourceVpc': 'vpc-1' } },
-      { sourceVpc: 'vpc-1' },
+      { vpcEndpoint: { vpc: 'vpc-1' } },
       { sourceIp: '127.0.0.1' },
     ],
   ])('%s', async (_, Condition, met, unmet) => {

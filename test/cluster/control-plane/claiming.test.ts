@@ -8,6 +8,7 @@ import type { Secrets } from '../../../src/cluster/records/secrets.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 import { clusterRecord } from '../../support/cluster/cluster-record.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
+import { deriveSpki } from '../../../src/core/cryptography/spki.js';
 
 const INVALID = { code: 'CloudHsmInvalidRequestException' };
 let secrets: Secrets;
@@ -58,7 +59,7 @@ class ClaimableCluster {
   async signed(): Promise<{ signedCert: string; trustAnchor: string }> {
     const operator = makeAuthority('Operator');
     const [privateKey = new Uint8Array()] = this.keys.values();
-    const subject = { operator, cluster: this.record.id, privateKey, addresses: [] };
+    const subject = { operator, cluster: this.record.id, spki: deriveSpki(privateKey), names: [] };
     return { signedCert: certifyCluster(subject), trustAnchor: operator.certificate };
   }
 }

@@ -160,8 +160,12 @@ function buildOrigin({ question, caller }: Simulation): KmsCaller['origin'] {
     caller.origin?.viaService,
   ];
   const [sourceArn] = getConditionValues(question, 'aws:SourceArn') ?? [caller.origin?.sourceArn];
-  const [sourceVpc] = getConditionValues(question, 'aws:SourceVpc') ?? [caller.origin?.sourceVpc];
-  return { ...caller.origin, viaService, sourceArn, sourceVpc };
+  // a service does not pass on the endpoint through which its user came
+  const usual = viaService === undefined ? caller.origin?.vpcEndpoint : undefined;
+  const [vpc] = getConditionValues(question, 'aws:SourceVpc') ?? [usual?.vpc];
+  const [id] = getConditionValues(question, 'aws:SourceVpce') ?? [usual?.id];
+  const vpcEndpoint = vpc === undefined && id === undefined ? undefined : { ...usual, vpc, id };
+  return { ...caller.origin, viaService, sourceArn, vpcEndpoint };
 }
 
 function getConditionValues(

@@ -34,11 +34,19 @@ export interface KmsCiphertext {
   readonly ciphertext: Uint8Array;
 }
 
-/** S3 calls KMS in the bucket's region as the caller of the S3 request, and always over TLS. */
+/**
+ * S3 calls KMS in the bucket's region as the caller of the S3 request, always over TLS, and never
+ * through the caller's VPC endpoint.
+ */
 export const asKmsCaller = (caller: S3Caller, region: string): KmsCaller => ({
   principal: caller.principal,
   region,
-  origin: { ...caller.origin, isSecure: true, viaService: `s3.${region}.amazonaws.com` },
+  origin: {
+    ...caller.origin,
+    isSecure: true,
+    viaService: `s3.${region}.amazonaws.com`,
+    vpcEndpoint: undefined,
+  },
   credentials: caller.credentials,
 });
 

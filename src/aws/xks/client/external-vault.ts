@@ -36,6 +36,7 @@ import type { ExternalKey } from './external-keys.js';
 import { XksFailure } from '../../../xks/failure.js';
 import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
 import type { ProxyClient } from '../../../xks/proxy-client.js';
+import { parseArn } from '../../../core/arn.js';
 
 interface ExternalVaultParts extends DisconnectedVaultParts {
   readonly region: string;
@@ -184,11 +185,18 @@ function blameProxy(error: unknown): never {
   throw new XksFailure('WrongPlaintext', reason);
 }
 
+/** @param kmsKeyArn empty for GetKeyMetadata, when the KMS key does not exist yet */
 function buildRequestMetadata({ requestId, purpose }: Call, kmsKeyArn: string): RequestMetadata {
-  const { viaService, sourceVpc } = purpose?.origin ?? {};
+  const { viaService, vpcEndpoint } = purpose?.origin ?? {};
+  const awsPrincipalArn = purpose?.principalArn() ?? AWS_INTERNAL;
+  // the key's owner does not learn the endpoints of other accounts
+  const isOwner = (): boolean =>
+    kmsKeyArn === '' || parseArn(kmsKeyArn)?.account === parseArn(awsPrincipalArn)?.account;
+  const { vpc, id } = vpcEndpoint && isOwner() ? vpcEndpoint : {};
   return {
-    awsPrincipalArn: purpose?.principalArn() ?? AWS_INTERNAL,
-    ...(sourceVpc !== undefined && { awsSourceVpc: sourceVpc }),
+    awsPrincipalArn,
+    ...(vpc !== undefined && { awsSourceVpc: vpc }),
+    ...(id !== undefined && { awsSourceVpce: id }),
     kmsKeyArn,
     kmsOperation: purpose?.action ?? AWS_INTERNAL,
     kmsRequestId: requestId,
