@@ -131,6 +131,27 @@ const BENCHMARKS = {
     return middle('encrypt', 'operations/s', rounds);
   },
 
+  /** The same through the tunnel, compared with a direct connection. */
+  async tunnel() {
+    const clientDir = join(root, 'client');
+    const principal = 'arn:aws:iam::123456789012:root';
+    cli('cert', 'issue', '--principal', principal, '--out', clientDir, '--json');
+    const direct = await connect();
+    const tunnelled = await KeyspanClient.connect({ clientDir });
+    const KeyId = await newKey(direct);
+    const measure = (client) => rate(client, KeyId, { inflight: 64, milliseconds: 3000 });
+    await measure(direct);
+    await measure(tunnelled);
+    const rounds = [];
+    for (let i = 0; i < 5; i += 1) {
+      const reference = await measure(direct);
+      const value = await measure(tunnelled);
+      rounds.push({ value, reference, ratio: value / reference });
+    }
+    await Promise.all([direct.close(), tunnelled.close()]);
+    return middle('tunnel', 'operations/s', rounds);
+  },
+
   /** The latency that a single Encrypt adds to the bare call, in milliseconds. */
   async latency() {
     const client = await connect();

@@ -260,7 +260,7 @@ export const SETTINGS = {
     flag: '--auth <mode>',
     help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
   },
-  /** See [HTTPS](docs/guides/aws-endpoint.md#https-and-other-machines). */
+  /** See [HTTPS](docs/guides/aws-endpoint.md#https). */
   tls: {
     type: types.boolean,
     default: false,

@@ -190,10 +190,3 @@ test("p11-kit loads the module without any environment variable, and finds the u
   expect(output).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
   expect(output).toMatch(/Label: cluster-\w+/);
 });
-
-test('applications on another machine use a forwarded socket', () => {
-  const [issue, forward] = [block('On another machine'), block('On another machine', 1)];
-  const there = 'export KEYSPAN_HOME=$PWD/nobody; unset KEYSPAN_PKCS11_SOCKET';
-  const output = folder.run(`${issue}\n${there}\n${forward}`);
-  expect(output).toMatch(/label: +signer$/m);
-});

@@ -105,6 +105,7 @@ print('a private key' if key else 'nothing', flush=True)
 
 const PAIRS = `
 import java.security.*;
+import { blocks } from '../support/manual/manual-examples.js';
 public class Pairs {
   public static void main(String[] args) throws Exception {
     Provider provider = Security.getProvider("SunPKCS11").configure(args[0]);
@@ -228,9 +229,14 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for p11-kit reach a cluster on another machine', () => {
-    const issue = block('On another machine');
-    const there = `${issue}\nunset P11_KIT_SERVER_ADDRESS\nexport KEYSPAN_HOME=$PWD/nobody`;
-    const output = folder.runAtHome(`${there}\n${block('On another machine', 2)}`);
+    const [entry] = blocks('docs/guides/connect-from-another-machine.md', 'ini');
+    const output = folder.runAtHome(`
+      keyspan cert issue --principal arn:aws:iam::123456789012:user/signer --out far
+      unset P11_KIT_SERVER_ADDRESS KEYSPAN_ENDPOINTS
+      export KEYSPAN_HOME=$PWD/nobody KEYSPAN_CLIENT_DIR=$PWD/far
+      mkdir -p ~/.config/pkcs11/modules
+      echo '${entry}' > ~/.config/pkcs11/modules/keyspan.module
+      p11tool --login --set-pin "$KEYSPAN_P11_PIN" --list-all 'pkcs11:model=Keyspan'`);
     expect(output).toMatch(/Label: signer$/m);
   });
 

@@ -14,6 +14,7 @@ import { buildImages, docker } from '../support/programs/images.js';
 import { PACK_TIMEOUT_MS, unpackArchive } from '../support/programs/release-files.js';
 import { MANY_STEPS } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { KeyspanClient } from '../../src/client/client.js';
 
 const ID = '11111111-2222-3333-4444-555555555555';
 
@@ -78,6 +79,27 @@ test('the ordinary image takes variables, and its health check follows its port'
   const container = await start(`-p 127.0.0.1::8080 ${variables} keyspan`);
   await container.healthy();
   expect((await (await container.kms(8080)).listKeys()).Keys).toEqual([]);
+});
+
+test('through one mapped port, a client keeps encrypting while its HSM is killed', async () => {
+  const key = '-e KEYSPAN_ACCESS_KEY_ID=AKIDTEAM -e KEYSPAN_SECRET_ACCESS_KEY=only-for-tests';
+  const container = await start(`-p 127.0.0.1::4599 ${key} keyspan`);
+  await container.healthy();
+  const operate = (line: string) => docker('exec', container.id, 'keyspan', ...line.split(' '));
+  const folder = `--out /data/orders --endpoint ${await container.url(4599)}`;
+  await operate(`cert issue --principal arn:aws:iam::123456789012:root ${folder}`);
+  const clientDir = join(temporaryDirectory(), 'orders');
+  await docker('cp', `${container.id}:/data/orders`, clientDir);
+
+  await using client = await KeyspanClient.connect({ clientDir });
+  const { KeyId } = await client.kms.createKey();
+  const encrypt = () => client.call('Encrypt', { KeyId, Plaintext: Buffer.from('hello') });
+  const { hsm } = await encrypt();
+  const killed = new AbortController();
+  const killing = operate(`hsm kill ${hsm}`).finally(() => killed.abort());
+  while (!killed.signal.aborted) await encrypt();
+  await killing;
+  expect((await encrypt()).hsm).not.toBe(hsm);
 });
 
 test('its health check says when nobody can reach the AWS endpoint', async () => {

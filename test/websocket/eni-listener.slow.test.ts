@@ -42,17 +42,24 @@ describe('refused connections', () => {
     expect(await refusedUpgrade({ url, ca, maxVersion: 'TLSv1.2' })).toBe(401);
   });
 
-  test('a certificate from another CA closes the TLS connection', async () => {
+  test('a certificate from another CA gets 401', async () => {
     const otherCa = makeAuthority('Clients of this installation');
     const identity = await certificateFor('arn:aws:iam::123456789012:root', otherCa);
     const { ca } = daemon.pems();
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
-      expect(await refusedUpgrade({ url, ca, ...identity, maxVersion })).toBe('cut');
+      expect(await refusedUpgrade({ url, ca, ...identity, maxVersion })).toBe(401);
     }
-    const { hostname, port } = new URL(url);
-    const options = { ca, cert: identity.certificate, key: identity.privateKey };
-    const socket = connectTls({ host: hostname, port: Number(port), ...options });
-    expect(await sendAndReadAll(socket, 'GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toBe('');
+  });
+
+  test('an expired certificate is named as the reason', async () => {
+    const { certificate, privateKey } = certifyClient({ authority, principal: 'urn:x', days: -1 });
+    const connecting = daemon.client({ certificate, privateKey: privateKeyPem(privateKey) });
+    await expect(connecting).rejects.toThrow('The client certificate expired at');
+  });
+
+  test('a missing subprotocol is named as the reason', async () => {
+    const connecting = daemon.client({ subprotocol: 'other.v1' });
+    await expect(connecting).rejects.toThrow('Offer the subprotocol keyspan.v1.cbor or');
   });
 
   test("a client's certificates are freed with its connection", async () => {
@@ -61,7 +68,9 @@ describe('refused connections', () => {
     const { hostname: host, port } = new URL(url);
     const options = { host, port: Number(port), secureContext, rejectUnauthorized: false };
     const measure = async (connections: number): Promise<number> => {
-      for (let i = 0; i < connections; i += 1) await sendAndReadAll(connectTls(options), '');
+      for (let i = 0; i < connections; i += 1) {
+        await sendAndReadAll(connectTls(options), 'GET / HTTP/1.1\r\nHost: x\r\n\r\n');
+      }
       return residentMiB(daemon.pid);
     };
     const before = await measure(10);

@@ -19,7 +19,7 @@ export function readSteps(page: string): Step[] {
 }
 
 /** Ignores the differences that a reader cannot see: tabs, alignment and trailing spaces. */
-const normalize = (text: string): string => text.replace(/[ \t]+/g, ' ').replace(/ $/gm, '');
+export const normalize = (text: string): string => text.replace(/[ \t]+/g, ' ').replace(/ $/gm, '');
 
 /** In the output on a page, `…` stands for part of a line, or by itself for any number of lines. */
 export function outputPattern(output: string): RegExp {

@@ -3,7 +3,12 @@ import { join } from 'node:path';
 import { condaPackages, INSTALL_TIMEOUT_MS, installOnce } from './installed-programs.js';
 
 /** Raise these before each release. `pip index versions NAME` prints the newest version. */
-const PACKAGES = ['botocore==1.45.8', 'cryptography==51.0.1', 'python-pkcs11==0.10.1'];
+const PACKAGES = [
+  'botocore==1.45.8',
+  'cryptography==51.0.1',
+  'python-pkcs11==0.10.1',
+  'websockets==17.4',
+];
 
 /**
  * The path of a Python with current clients from PyPI, for slow tests. A distribution's packages

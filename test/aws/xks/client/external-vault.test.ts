@@ -106,6 +106,17 @@ describe('encrypted data', () => {
     });
   });
 
+  test.each([
+    [ALICE, ['vpc-1', 'vpce-1']],
+    ['arn:aws:iam::999999999999:root', [undefined, undefined]],
+  ])("names the VPC endpoint only for the key's account: %s", async (caller, expected) => {
+    const origin = { vpcEndpoint: { vpc: 'vpc-1', id: 'vpce-1' } };
+    const purpose = { action: 'Encrypt', principalArn: () => caller, origin };
+    await vault.encrypt(key, { plaintext: PLAINTEXT, aad: AAD }, { ...call(), purpose });
+    const { awsSourceVpc, awsSourceVpce } = proxy.seen.at(-1).body['requestMetadata'];
+    expect([awsSourceVpc, awsSourceVpce]).toEqual(expected);
+  });
+
   test('may have 4096 bytes', async () => {
     const plaintext = Buffer.alloc(4_096, 7);
     const made = await vault.encrypt(key, { plaintext, aad: AAD }, call());
