@@ -117,7 +117,7 @@ const PROCESSES: ImportRulesByProcess = {
       'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults',
       'ws',
     ),
-    'console/server': rule('core protocol audit cluster operator'),
+    'console/server': rule('core protocol review audit cluster operator'),
     console: rule(
       'core protocol settings native-files auth audit cluster aws/endpoint aws/kms aws/s3 ' +
         'hsm-users operator pkcs11/server pkcs11/trace pkcs11/check console/server',

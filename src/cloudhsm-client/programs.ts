@@ -4,7 +4,7 @@ import { isKeyspanError } from '../core/errors.js';
 import { provideArtifact } from '../native-files/lookup.js';
 import { packageFile } from '../core/package-file.js';
 import { ownNode } from '../core/system/distribution.js';
-import { shellWord } from '../installation/own-command.js';
+import { shellWord } from '../core/text/printable-text.js';
 import { COMPONENTS } from './components.js';
 import type { InstallOptions } from './install-options.js';
 import type { ClientFile, ClientFiles } from './installed-files.js';

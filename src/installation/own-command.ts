@@ -3,6 +3,7 @@ import { delimiter, dirname, join, sep } from 'node:path';
 import { packageFile } from '../core/package-file.js';
 import { isOnPath, readVariable, type Environment } from '../core/system/environment.js';
 import { commandFile, isArchive } from '../core/system/distribution.js';
+import { shellWord } from '../core/text/printable-text.js';
 
 const PROGRAM = 'keyspan';
 const BINARIES = join('node_modules', '.bin');
@@ -22,10 +23,6 @@ export function ownCommand(folder: string = process.cwd(), env: Environment = pr
   if (isOnPath(PROGRAM, { PATH: own.join(delimiter) })) return PROGRAM;
   return `${isArchive() ? '' : 'node '}${shellWord(commandFile(PROGRAM))}`;
 }
-
-/** Quotes a word for a POSIX shell. */
-export const shellWord = (text: string): string =>
-  /^[\w./@:+-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
 function isInProject(folder: string): boolean {
   if (existsSync(join(folder, BINARIES, PROGRAM))) return true;

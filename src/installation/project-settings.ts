@@ -11,7 +11,7 @@ import { DaemonFile } from './daemon-file.js';
 import { note } from '../terminal/output.js';
 import { warnOnce } from '../terminal/warn-once.js';
 
-const PROJECT_FILE = 'keyspan.config.yaml';
+export const PROJECT_FILE = 'keyspan.config.yaml';
 const STRAY_FILES = [
   'keyspan.yaml',
   'keyspan.yml',

@@ -1,40 +1,65 @@
 // The rules about backups. No output lists a backup's contents, so they go by dates.
-import { findRegion, Unchecked } from './evidence.js';
-import type { Item } from './outputs.js';
-import { DAY_MS, formatDate, guide, unlessActive, type Case, type ReviewRule } from './rule.js';
-
-type Backup = Item<'backups'>;
+import {
+  DAY_MS,
+  formatDate,
+  formatTime,
+  isElsewhere,
+  isReady,
+  listCopies,
+  listOwn,
+  parseCertificates,
+  type Backup,
+  type Case,
+} from './case.js';
+import { Unchecked } from './evidence.js';
+import {
+  copyToOtherRegion,
+  refreshCopy,
+  repairBackups,
+  restoreNewerBackup,
+} from './remedies/backups.js';
+import { guide, unlessActive, unlessMtlsSupported, type Issue, type ReviewRule } from './rule.js';
 
 /** AWS promises one a day. */
 const MAX_AGE_MS = 2 * DAY_MS;
 
-const isReady = ({ BackupState }: Backup): boolean => BackupState === 'READY';
-const isCopy = (one: Backup): boolean => Boolean(one.SourceBackup ?? one.SourceCluster);
-
-/** The usable backups that a cluster has taken itself, newest first. */
-export const listOwn = (backups: readonly Backup[], cluster: string | undefined): Backup[] =>
-  backups
-    .filter((one) => one.ClusterId === cluster && isReady(one) && !isCopy(one))
-    .sort((a, b) => b.CreateTimestamp - a.CreateTimestamp);
-
-function isElsewhere(backup: Backup, { cluster }: Case): boolean {
-  const [zone = ''] = [...Object.keys(cluster.SubnetMapping), cluster.Hsms[0]?.AvailabilityZone];
-  const region = findRegion(backup);
-  return region === undefined || zone === '' ? isCopy(backup) : !zone.startsWith(region);
+/** A backup cannot have a trust anchor whose certificate was issued after it. */
+function* judgeCopyAge(given: Case): Iterable<Issue> {
+  const [copy] = listCopies(given);
+  if (!copy) return;
+  const starts = given.evidence
+    .need('anchors')
+    .map(({ certificate }) => Date.parse(parseCertificates(certificate)[0]?.validFrom ?? ''));
+  // a certificate that is not valid yet does not show when it was issued
+  const later = starts.filter((ms) => ms > copy.CreateTimestamp && ms <= given.atMs);
+  if (later.length > 0) {
+    const which =
+      later.length === starts.length ? 'every trust anchor' : 'one of the trust anchors';
+    yield {
+      text:
+        `The newest copy, ${copy.BackupId} of ${formatTime(copy.CreateTimestamp)}, is older ` +
+        `than ${which}.`,
+      repair: (plan) => refreshCopy(plan, copy),
+    };
+  }
+  if (starts.some(Number.isNaN)) throw new Unchecked('the trust anchors cannot be read');
 }
 
-export const listCopies = (given: Case): Backup[] =>
-  given.evidence
-    .listKnown('backups')
-    .filter((one) => one.SourceCluster === given.cluster.ClusterId)
-    .filter((one) => isReady(one) && isElsewhere(one, given));
+function unlessCopyAndAnchor(given: Case): string | false {
+  if (listCopies(given).length === 0) return 'no copy was listed';
+  return (
+    given.evidence.find('anchors')?.length === 0 && 'there is no trust anchor to compare it with'
+  );
+}
 
 export const BACKUP_RULES = {
   'no-recent-backup': {
     kind: 'fault',
     title: 'no recent backup',
     harm: 'If the HSMs are lost, so are the keys that no backup has.',
-    remedy: "Add an HSM, which makes AWS take a backup. Ask AWS's support why it took none.",
+    remedy:
+      'Without an HSM, run restore-backup within seven days. Otherwise add an HSM, which ' +
+      'makes AWS take a backup.',
     source: `inferred from the ${guide('manage-backups')}`,
     exempt: unlessActive,
     *judge({ evidence, cluster, atMs }) {
@@ -44,7 +69,10 @@ export const BACKUP_RULES = {
       const isRunning = Hsms.some(({ State }) => State === 'ACTIVE');
       if (latest) {
         if (isRunning && atMs - latest.CreateTimestamp > MAX_AGE_MS)
-          yield { text: `The latest backup is from ${formatDate(latest.CreateTimestamp)}.` };
+          yield {
+            text: `The latest backup is from ${formatDate(latest.CreateTimestamp)}.`,
+            repair: repairBackups,
+          };
         return;
       }
       // a restored cluster is as safe as its source until it has been running for a while
@@ -55,14 +83,14 @@ export const BACKUP_RULES = {
         one.ClusterId === ClusterId && one.BackupState === 'CREATE_IN_PROGRESS';
       if (isNew && backups.some(isPending))
         throw new Unchecked('its first backup is not READY yet');
-      yield { text: 'The cluster has no READY backup.' };
+      yield { text: 'The cluster has no READY backup.', repair: repairBackups };
     },
   },
   'no-remote-backup': {
     kind: 'advice',
     title: 'no backup in another region',
     harm: 'The keys depend on one region.',
-    remedy: 'Run copy-backup-to-region, and again after you have added keys or users.',
+    remedy: 'Copy a backup that is newer than your last change to keys, users or policies.',
     source: guide('copy-backup-to-region'),
     exempt: unlessActive,
     *judge(given) {
@@ -73,14 +101,28 @@ export const BACKUP_RULES = {
         items.length > 0 ? items.every((one) => isElsewhere(one, given)) : lists.length > 1,
       );
       if (!hasOther) throw new Unchecked("it needs another region's describe-backups");
-      yield { text: 'The other regions that were listed have no READY copy.' };
+      yield {
+        text: 'The other regions that were listed have no READY copy.',
+        repair: copyToOtherRegion,
+      };
     },
+  },
+  'stale-remote-backup': {
+    kind: 'advice',
+    title: 'a copy in another region that is older than a trust anchor',
+    harm:
+      "A cluster restored from it refuses that anchor's clients, and has the users of that " +
+      'time.',
+    remedy: 'Copy a new backup, and prove it with a restore.',
+    source: `inferred from the ${guide('backups')}`,
+    exempt: (given) => unlessMtlsSupported(given) || unlessCopyAndAnchor(given),
+    judge: judgeCopyAge,
   },
   'stale-restore': {
     kind: 'advice',
     title: 'a cluster that was restored from an old backup',
     harm: 'It lacks the keys and users that were added in between. That can be deliberate.',
-    remedy: 'Restore the newer backup, or replicate what is missing.',
+    remedy: 'Restore the newer backup into a new cluster, and replicate what this one has gained.',
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) || (!given.cluster.SourceBackupId && 'it was not made from a backup'),
@@ -94,7 +136,11 @@ export const BACKUP_RULES = {
       const newer = ofSource.find(
         ({ CreateTimestamp: ms }) => ms > original.CreateTimestamp && ms <= restoredMs,
       );
-      if (newer) yield { text: `${newer.BackupId} was newer than ${SourceBackupId}.` };
+      if (newer)
+        yield {
+          text: `${newer.BackupId} was newer than ${SourceBackupId}.`,
+          repair: (plan) => restoreNewerBackup(plan, newer),
+        };
     },
   },
 } satisfies Record<string, ReviewRule>;

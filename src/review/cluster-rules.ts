@@ -4,27 +4,32 @@ import { checkClaim } from '../protocol/cloudhsm/trust-anchor.js';
 import { isKeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { Unchecked } from './evidence.js';
-import type { Item } from './outputs.js';
-import {
-  DAY_MS,
-  findExpiry,
-  formatDate,
-  guide,
-  parseCertificates,
-  unlessHsms,
-  unlessRunning,
-  type Case,
-  type Issue,
-  type ReviewRule,
-} from './rule.js';
+import { countByZone, countSurvivors, findExpiry, parseCertificates, type Case } from './case.js';
+import { expiresSoon, listExpiries } from './expiry.js';
+import { activate, prepareForExpiry, signAgain, verifyAgain } from './remedies/certificates.js';
+import { replaceHsm, watchDegradedCluster } from './remedies/hsms.js';
+import type { Plan } from './remedies/plan.js';
+import { addSecondZone, addSpareHsms, startAgain } from './remedies/zones.js';
+import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 
-const EXPIRY_DAYS = 365;
+function replaceCertificate(plan: Plan): void {
+  const { cluster, certificates, atMs } = plan.given;
+  if (cluster.State !== 'UNINITIALIZED') return prepareForExpiry(plan);
+  signAgain(plan, { needsNewCa: expiresSoon(certificates.trustAnchor, atMs) });
+}
 
-export function countByZone({ Hsms }: Item<'clusters'>): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const { State, AvailabilityZone: zone } of Hsms)
-    if (State === 'ACTIVE') counts.set(zone, (counts.get(zone) ?? 0) + 1);
-  return counts;
+function* judgeZones({ cluster }: Case): Iterable<Issue> {
+  if (cluster.State === 'UNINITIALIZED') {
+    const [zone, another] = Object.keys(cluster.SubnetMapping);
+    if (zone === undefined) throw new Unchecked("it needs the cluster's subnets");
+    const text = `The cluster's only subnet is in ${zone}, and no other can be added.`;
+    if (another === undefined) yield { text, repair: startAgain };
+    return;
+  }
+  const [zone, another] = countByZone(cluster).keys();
+  if (zone === undefined) throw new Unchecked('no HSM is active');
+  if (another === undefined)
+    yield { text: `All active HSMs are in ${zone}.`, repair: addSecondZone };
 }
 
 const unlessUninitialized = ({ cluster: { State } }: Case): string | false =>
@@ -39,9 +44,14 @@ function needRequest({ cluster }: Case): ReturnType<typeof readRequest> | undefi
 function* judgeIdentity(given: Case): Iterable<Issue> {
   const { cluster, certificates, atMs } = given;
   const csr = needRequest(given);
+  const repair = verifyAgain;
   const [hsm] = parseCertificates(cluster.Certificates?.HsmCertificate);
   if (!csr?.isSigned || !hsm?.publicKey.equals(csr.key))
-    yield { about: 'CSR', text: "The CSR is not made with the key of the HSM's certificate." };
+    yield {
+      about: 'CSR',
+      text: "The CSR is not made with the key of the HSM's certificate.",
+      repair,
+    };
   const chains = [
     ["AWS's", certificates.awsRoot, cluster.Certificates?.AwsHardwareCertificate],
     [
@@ -55,9 +65,10 @@ function* judgeIdentity(given: Case): Iterable<Issue> {
     const root = parseCertificates(roots).find(
       (one) => hsm && hardware && isChained(hsm, hardware, one),
     );
-    if (!root) yield { about, text: `The HSM's certificate does not chain to ${about} root.` };
+    if (!root)
+      yield { about, text: `The HSM's certificate does not chain to ${about} root.`, repair };
     else if ([hsm, hardware, root].some((one) => Date.parse(one?.validTo ?? '') < atMs))
-      yield { about, text: `A certificate in the chain to ${about} root has expired.` };
+      yield { about, text: `A certificate in the chain to ${about} root has expired.`, repair };
   }
   if (chains.some(([, named]) => named === undefined))
     throw new Unchecked('it needs --aws-root and --manufacturer-root');
@@ -74,22 +85,15 @@ async function* judgeClaim(given: Case): AsyncIterable<Issue> {
     await checkClaim({ signedCert, trustAnchor, publicKey, nowMs: given.atMs });
   } catch (error) {
     if (!isKeyspanError(error)) throw error;
-    yield { text: error.message };
+    yield { text: error.message, repair: replaceCertificate };
   }
 }
 
 function* judgeExpiry({ cluster, certificates, atMs }: Case): Iterable<Issue> {
   const own = cluster.Certificates?.ClusterCertificate ?? certificates.signedCert;
-  const chains = { "The cluster's certificate": own, 'Its CA': certificates.trustAnchor };
-  for (const [about, pem] of Object.entries(chains)) {
-    const endMs = findExpiry(pem) ?? Infinity;
-    const isFault = endMs < atMs;
-    if (endMs >= atMs + EXPIRY_DAYS * DAY_MS) continue;
-    yield {
-      about,
-      isFault,
-      text: `${about} expire${isFault ? 'd' : 's'} on ${formatDate(endMs)}.`,
-    };
+  const chains = { signedCert: own, trustAnchor: certificates.trustAnchor };
+  for (const { about, text, hasExpired } of listExpiries(chains, atMs)) {
+    yield { about, text, isFault: hasExpired, repair: replaceCertificate };
   }
   if (findExpiry(own) === undefined) throw new Unchecked("it needs the cluster's certificate");
 }
@@ -103,33 +107,40 @@ export const CLUSTER_RULES = {
     source: `inferred from the ${guide('activate-cluster')}`,
     exempt: ({ cluster: { State } }) =>
       /^(?:UNINITIALIZED|CREATE_IN|INITIALIZE_IN)/.test(State) && `the cluster is ${State}`,
-    judge: ({ cluster }) => (cluster.State === 'INITIALIZED' ? [{ text: 'It has no admin.' }] : []),
+    judge: ({ cluster }) =>
+      cluster.State === 'INITIALIZED' ? [{ text: 'It has no admin.', repair: activate }] : [],
   },
   'hsm-degraded': {
     kind: 'fault',
     title: 'a degraded HSM',
     harm: 'It serves no clients, and one whose creation has failed never recovers.',
-    remedy: 'Add another HSM, and then delete this one.',
+    remedy:
+      'Unless AWS is replacing it, add another HSM, and then delete it. Never delete the last one.',
     source: "a user's report",
     exempt: (given) => given.cluster.State !== 'DEGRADED' && unlessHsms(given),
     *judge({ cluster }) {
       const degraded = cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
-      for (const { HsmId } of degraded) yield { about: HsmId, text: `${HsmId} is DEGRADED.` };
-      if (cluster.State === 'DEGRADED') yield { text: 'The cluster is DEGRADED.' };
+      for (const hsm of degraded) {
+        yield {
+          about: hsm.HsmId,
+          text: `${hsm.HsmId} is DEGRADED.`,
+          repair: (plan) => replaceHsm(plan, hsm),
+        };
+      }
+      if (cluster.State === 'DEGRADED')
+        yield { text: 'The cluster is DEGRADED.', repair: watchDegradedCluster };
     },
   },
   'one-zone': {
     kind: 'advice',
     title: 'all HSMs in one zone',
     harm: "That zone's outage stops every client.",
-    remedy: 'Add HSMs in another zone.',
+    remedy:
+      'Add an HSM in another zone. A cluster with one subnet must be replaced, best before ' +
+      'initialization.',
     source: guide('bp-cluster-management'),
-    exempt: unlessRunning,
-    *judge({ cluster }) {
-      const [zone, ...others] = countByZone(cluster).keys();
-      if (zone === undefined) throw new Unchecked('no HSM is active');
-      if (others.length === 0) yield { text: `All active HSMs are in ${zone}.` };
-    },
+    exempt: (given) => given.cluster.State !== 'UNINITIALIZED' && unlessRunning(given),
+    judge: judgeZones,
   },
   'no-spare-hsm': {
     kind: 'advice',
@@ -139,17 +150,16 @@ export const CLUSTER_RULES = {
     source: `${guide('troubleshoot-key-availability-check')}, and users' measurements`,
     exempt: unlessRunning,
     *judge({ cluster }) {
-      const counts = [...countByZone(cluster).values()];
-      const left = counts.reduce((sum, one) => sum + one, 0) - Math.max(0, ...counts);
-      if (left < 2) yield { text: `Losing one zone would leave ${left ? 'one HSM' : 'no HSM'}.` };
+      const left = countSurvivors(countByZone(cluster));
+      const text = `Losing one zone would leave ${left ? 'one HSM' : 'no HSM'}.`;
+      if (left < 2) yield { text, repair: addSpareHsms };
     },
   },
   'certificate-expiry': {
     kind: 'advice',
     title: 'a certificate that expires within a year',
     harm: 'A cluster is initialized only once. This is a fault once it has expired.',
-    remedy:
-      'Before initialization, sign it for ten years. Afterwards, plan the move to a new cluster.',
+    remedy: "Before initialization, sign it for ten years. Afterwards, ask AWS's support.",
     source: "inferred, because AWS's reaction is unknown",
     exempt: unlessHsms,
     judge: judgeExpiry,
@@ -158,7 +168,8 @@ export const CLUSTER_RULES = {
     kind: 'fault',
     title: 'an HSM that cannot be verified',
     harm: 'You would entrust your keys to something that may not be a genuine HSM.',
-    remedy: "Download the roots for this HSM type again. If it still fails, ask AWS's support.",
+    remedy:
+      "Do not initialize it. Download the roots for this HSM type again, or ask AWS's support.",
     source: guide('verify-hsm-identity'),
     exempt: unlessUninitialized,
     judge: judgeIdentity,

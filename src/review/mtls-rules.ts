@@ -1,21 +1,8 @@
 // The rules about mutual TLS between clients and HSMs.
 import { Unchecked } from './evidence.js';
-import { backsKeyStore } from './network-rules.js';
-import {
-  DAY_MS,
-  findExpiry,
-  formatDate,
-  guide,
-  unlessRunning,
-  type Case,
-  type ReviewRule,
-} from './rule.js';
-import { isAdmin } from './user-rules.js';
-
-const EXPIRY_DAYS = 90;
-
-const unlessSupported = (given: Case): string | false =>
-  unlessRunning(given) || (given.cluster.HsmType === 'hsm1.medium' && 'hsm1.medium lacks it');
+import { ANCHOR_MARGIN_MS, backsKeyStore, findExpiry, formatDate, isAdmin } from './case.js';
+import { addAnchor, enforceMtls, ensureDefaultAdmin } from './remedies/mtls.js';
+import { guide, unlessMtlsSupported, type ReviewRule } from './rule.js';
 
 export const MTLS_RULES = {
   'mtls-off': {
@@ -24,7 +11,8 @@ export const MTLS_RULES = {
     harm: 'Reaching an HSM is enough to erase it.',
     remedy: 'Register a trust anchor, give each client a certificate, and set the enforcement.',
     source: guide('getting-started-setup-mtls'),
-    exempt: (given) => unlessSupported(given) || (backsKeyStore(given) && 'a key store forbids it'),
+    exempt: (given) =>
+      unlessMtlsSupported(given) || (backsKeyStore(given) && 'a key store forbids it'),
     *judge({ evidence }) {
       // it cannot be enforced without a trust anchor
       const isOff = !evidence.find('enforcement') && evidence.find('anchors')?.length === 0;
@@ -33,30 +21,33 @@ export const MTLS_RULES = {
       // enforcing it would cut off a key store
       if (evidence.listKnown('users').some(({ username }) => username === 'kmsuser'))
         evidence.need('keyStores');
-      yield { text: `The level is ${level}.` };
+      yield { text: `The level is ${level}.`, repair: enforceMtls };
     },
   },
   'mtls-lockout': {
     kind: 'advice',
     title: 'mutual TLS that will lock everyone out',
     harm: 'Once no client can connect, nobody can lift it, and backups have the same settings.',
-    remedy: 'Register a new trust anchor, and keep the user admin, who alone can lift it.',
+    remedy: 'Register a new trust anchor, and move all clients to it. Keep the user admin.',
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
-      unlessSupported(given) ||
+      unlessMtlsSupported(given) ||
       (given.evidence.find('enforcement')?.[0] === 'none' && 'it is not enforced'),
     *judge({ evidence, atMs }) {
       evidence.need('enforcement');
       if (!evidence.need('users').some((one) => one.username === 'admin' && isAdmin(one)))
-        yield { about: 'admin', text: 'The user admin is gone.' };
+        yield { about: 'admin', text: 'The user admin is gone.', repair: ensureDefaultAdmin };
       const ends = evidence
         .need('anchors')
         .map(({ certificate }) => findExpiry(certificate) ?? NaN);
       const lastMs = Math.max(...ends);
       if (Number.isNaN(lastMs)) throw new Unchecked('the trust anchors cannot be read');
-      if (ends.length === 0) yield { about: 'anchors', text: 'There is no trust anchor.' };
-      else if (lastMs < atMs + EXPIRY_DAYS * DAY_MS)
-        yield { about: 'anchors', text: `The last trust anchor ends on ${formatDate(lastMs)}.` };
+      if (lastMs >= atMs + ANCHOR_MARGIN_MS) return;
+      const text =
+        ends.length === 0
+          ? 'There is no trust anchor.'
+          : `The last trust anchor ends on ${formatDate(lastMs)}.`;
+      yield { about: 'anchors', text, repair: addAnchor };
     },
   },
 } satisfies Record<string, ReviewRule>;

@@ -2,29 +2,27 @@
 import { Unchecked } from './evidence.js';
 import type { Item } from './outputs.js';
 import {
-  guide,
-  unlessHsms,
-  unlessRunning,
+  backsKeyStore,
+  countByZone,
+  hasStrategy,
+  isLocked,
+  listStores,
   type Case,
-  type Issue,
-  type ReviewRule,
-} from './rule.js';
-import { hasStrategy, isLocked } from './user-rules.js';
+} from './case.js';
+import {
+  findGroup,
+  listDeletedSubnets,
+  listFullSubnets,
+  listLostRules,
+  reachesHsms,
+  type Permission,
+} from './network.js';
+import { repairKeyStore } from './remedies/key-store.js';
+import { closeGroup, makePrivate } from './remedies/network.js';
+import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 
-type Permission = Item<'groups'>['IpPermissions'][number];
-
-const PORTS = [2_223, 2_224, 2_225];
 /** Each list covers all addresses. */
 const EVERYONE = [['0.0.0.0/0'], ['::/0'], ['0.0.0.0/1', '128.0.0.0/1'], ['::/1', '8000::/1']];
-
-const coverPort = (permissions: readonly Permission[], port: number): Permission[] =>
-  permissions.filter(
-    ({ IpProtocol: protocol, FromPort = 0, ToPort = 65_535 }) =>
-      protocol === '-1' || (/^(?:tcp|6)$/.test(protocol) && FromPort <= port && port <= ToPort),
-  );
-
-const findGroup = ({ evidence, cluster }: Case): Item<'groups'> | undefined =>
-  evidence.listKnown('groups').find(({ GroupId }) => GroupId === cluster.SecurityGroup);
 
 function needGroup(given: Case): Item<'groups'> {
   const group = findGroup(given);
@@ -32,41 +30,64 @@ function needGroup(given: Case): Item<'groups'> {
   throw new Unchecked("it needs describe-security-groups with the cluster's group");
 }
 
-const listStores = ({ evidence, cluster }: Case): Item<'keyStores'>[] =>
-  evidence.listKnown('keyStores').filter((one) => one.CloudHsmClusterId === cluster.ClusterId);
+const listRanges = ({ IpRanges, Ipv6Ranges }: Permission): string[] => [
+  ...IpRanges.map(({ CidrIp }) => CidrIp),
+  ...Ipv6Ranges.map(({ CidrIpv6 }) => CidrIpv6),
+];
 
-export const backsKeyStore = (given: Case): boolean => listStores(given).length > 0;
+/** The part of a rule that admits one range, as EC2 takes it for revoking. */
+function narrowRule(
+  { IpProtocol, FromPort, ToPort }: Permission,
+  range: string,
+): Partial<Permission> {
+  const ranges = range.includes(':')
+    ? { Ipv6Ranges: [{ CidrIpv6: range }] }
+    : { IpRanges: [{ CidrIp: range }] };
+  return { IpProtocol, FromPort, ToPort, ...ranges };
+}
+
+function* judgeGroup(given: Case): Iterable<Issue> {
+  const { GroupId, IpPermissions } = needGroup(given);
+  const rules = IpPermissions.filter(reachesHsms);
+  const ranges = rules.flatMap(listRanges);
+  const open = EVERYONE.filter((parts) => parts.every((part) => ranges.includes(part))).flat();
+  if (open.length === 0) return;
+  const revoked = rules.flatMap((rule) =>
+    listRanges(rule)
+      .filter((range) => open.includes(range))
+      .map((range) => narrowRule(rule, range)),
+  );
+  yield {
+    text: `${GroupId} opens the HSMs' ports to ${open.join(' and ')}.`,
+    repair: (plan) => closeGroup(plan, revoked),
+  };
+}
 
 /** Yields pairs of a short name and a sentence. */
 function* findObstacles(given: Case): Iterable<readonly [string, string]> {
   const { evidence, cluster } = given;
   for (const { ConnectionState, ConnectionErrorCode = 'no error code' } of listStores(given))
     if (ConnectionState === 'FAILED') yield ['state', `It is FAILED with ${ConnectionErrorCode}.`];
+  const isConnected = listStores(given).some((store) => store.ConnectionState === 'CONNECTED');
+  if (isConnected && countByZone(cluster).size === 0)
+    yield ['hsms', 'It is CONNECTED, but the cluster has no active HSM.'];
   if (evidence.find('enforcement')?.[0] === 'cluster') yield ['mtls', 'Mutual TLS is enforced.'];
   const users = evidence.find('users');
   const user = users?.find((one) => one.username === 'kmsuser' && one.role === 'crypto-user');
   if (users && !user) yield ['kmsuser', 'There is no crypto-user kmsuser.'];
   if (user && isLocked(user)) yield ['locked', 'kmsuser is locked.'];
   if (hasStrategy(user?.mfa)) yield ['mfa', 'kmsuser has a second factor.'];
-  const group = findGroup(given);
-  const admitsItself = (permissions: readonly Permission[]): boolean =>
-    PORTS.every((port) =>
-      coverPort(permissions, port).some(({ UserIdGroupPairs }) =>
-        UserIdGroupPairs.some(({ GroupId }) => GroupId === group?.GroupId),
-      ),
-    );
-  if (group && ![group.IpPermissions, group.IpPermissionsEgress].every(admitsItself))
+  if (listLostRules(given).length > 0)
     yield ['group', "The cluster's security group has lost a rule for its own members."];
-  const subnets = evidence.find('subnets')?.map(({ SubnetId }) => SubnetId);
-  // without the group, this may be the network of another account or region
-  for (const [zone, id] of group && subnets ? Object.entries(cluster.SubnetMapping) : [])
-    if (!subnets?.includes(id)) yield [zone, `The subnet ${id} is gone.`];
+  for (const [zone, id] of listDeletedSubnets(given)) yield [zone, `The subnet ${id} is gone.`];
+  for (const [zone, id] of listFullSubnets(given))
+    yield [`${zone} is full`, `The subnet ${id} has no free address.`];
 }
 
 function* judgeKeyStore(given: Case): Iterable<Issue> {
   const { evidence, cluster } = given;
   if (!backsKeyStore(given)) evidence.need('keyStores');
-  for (const [about, text] of findObstacles(given)) yield { about, text };
+  for (const [about, text] of findObstacles(given)) yield { about, text, repair: repairKeyStore };
   for (const name of ['users', 'subnets'] as const) evidence.need(name);
   if (cluster.HsmType !== 'hsm1.medium') evidence.need('enforcement');
   needGroup(given);
@@ -77,24 +98,18 @@ export const NETWORK_RULES = {
     kind: 'fault',
     title: 'a security group that admits every address',
     harm: 'Anyone who reaches an HSM can lock its users, and erasing it needs no login.',
-    remedy: "Allow ports 2223 to 2225 only from your clients' security group.",
+    remedy:
+      "Admit your clients, and revoke the open range. Keep the group's rule for its own members.",
     source: guide('configure-sg'),
     exempt: unlessHsms,
-    *judge(given) {
-      const { GroupId, IpPermissions } = needGroup(given);
-      const ranges = PORTS.flatMap((port) => coverPort(IpPermissions, port)).flatMap((one) => [
-        ...one.IpRanges.map(({ CidrIp }) => CidrIp),
-        ...one.Ipv6Ranges.map(({ CidrIpv6 }) => CidrIpv6),
-      ]);
-      const open = EVERYONE.find((parts) => parts.every((part) => ranges.includes(part)));
-      if (open) yield { text: `${GroupId} opens the HSMs' ports to ${open.join(' and ')}.` };
-    },
+    judge: judgeGroup,
   },
   'public-subnet': {
     kind: 'advice',
     title: 'a subnet that routes to an internet gateway',
     harm: 'The HSMs are more exposed than they need be, and KMS refuses such a cluster.',
-    remedy: 'Give the subnet a route table without the gateway.',
+    remedy:
+      'Move whatever needs the internet, and give the subnet a route table without the gateway.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge({ evidence, cluster }) {
@@ -105,13 +120,21 @@ export const NETWORK_RULES = {
       );
       const used = Object.entries(cluster.SubnetMapping).map(([zone, id]) => {
         const own = tables.find((one) => one.Associations.some(({ SubnetId }) => SubnetId === id));
-        return { zone, id, routes: (own ?? main)?.Routes };
+        return { zone, id, table: own ?? main };
       });
-      for (const { zone, id, routes } of used) {
-        if (routes?.some((one) => one.GatewayId?.startsWith('igw-') && one.State !== 'blackhole'))
-          yield { about: zone, text: `${id} in ${zone} routes to an internet gateway.` };
+      for (const { zone, id, table } of used) {
+        if (
+          table?.Routes.some(
+            (one) => one.GatewayId?.startsWith('igw-') && one.State !== 'blackhole',
+          )
+        )
+          yield {
+            about: zone,
+            text: `${id} in ${zone} routes to an internet gateway.`,
+            repair: (plan) => makePrivate(plan, id, table),
+          };
       }
-      if (used.length === 0 || used.some(({ routes }) => !routes))
+      if (used.length === 0 || used.some(({ table }) => !table))
         throw new Unchecked("it needs describe-route-tables with the cluster's VPC");
     },
   },
@@ -119,7 +142,8 @@ export const NETWORK_RULES = {
     kind: 'fault',
     title: 'a key store that has failed, or could not connect again',
     harm: 'Its KMS keys are unusable, now or after the next disconnection.',
-    remedy: 'Repair this, and then disconnect and connect the store.',
+    remedy:
+      'Repair the cause. Disconnect the store only if it has failed, or before you change kmsuser.',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
     exempt: (given) =>

@@ -32,6 +32,8 @@ const cluster = open({
   ClusterId: word,
   State: word,
   HsmType: maybe,
+  Mode: maybe,
+  BackupRetentionPolicy: optional(open({ Value: maybe })),
   CreateTimestamp: optional(time),
   SourceBackupId: maybe,
   SecurityGroup: maybe,
@@ -55,6 +57,7 @@ const backup = open({
   BackupState: word,
   ClusterId: maybe,
   CreateTimestamp: time,
+  DeleteTimestamp: optional(time),
   SourceBackup: maybe,
   SourceCluster: maybe,
   SourceRegion: maybe,
@@ -94,6 +97,7 @@ const key = open({
   attributes: open({
     label: maybe,
     class: maybe,
+    modifiable: optional(flag),
     extractable: optional(flag),
     'wrap-with-trusted': optional(flag),
     trusted: optional(flag),
@@ -124,14 +128,21 @@ export const OUTPUTS = {
     'SecurityGroups',
     all(open({ GroupId: word, IpPermissions: permissions, IpPermissionsEgress: permissions })),
   ),
-  subnets: output('describe-subnets', 'Subnets', all(open({ SubnetId: word }))),
+  subnets: output(
+    'describe-subnets',
+    'Subnets',
+    all(open({ SubnetId: word, AvailableIpAddressCount: optional(number) })),
+  ),
   routeTables: output(
     'describe-route-tables',
     'RouteTables',
     all(
       open({
+        RouteTableId: maybe,
         VpcId: maybe,
-        Associations: orNone(open({ Main: optional(flag), SubnetId: maybe })),
+        Associations: orNone(
+          open({ RouteTableAssociationId: maybe, Main: optional(flag), SubnetId: maybe }),
+        ),
         Routes: orNone(open({ GatewayId: maybe, State: maybe })),
       }),
     ),

@@ -1,10 +1,10 @@
 // `keyspan cluster review`: a pure function of what AWS's tools print about a cluster.
 import { KeyspanError } from '../core/errors.js';
-import type {
-  EvidenceFile,
-  Review,
-  ReviewedRule,
-  ReviewFinding,
+import {
+  isUnchecked,
+  type EvidenceFile,
+  type Review,
+  type ReviewedRule,
 } from '../protocol/cloudhsm/review.js';
 import { BACKUP_RULES } from './backup-rules.js';
 import { CLUSTER_RULES } from './cluster-rules.js';
@@ -13,15 +13,9 @@ import { KEY_RULES } from './key-rules.js';
 import { MTLS_RULES } from './mtls-rules.js';
 import { NETWORK_RULES } from './network-rules.js';
 import { OUTPUTS } from './outputs.js';
-import {
-  DAY_MS,
-  unlessActive,
-  unlessRunning,
-  type Case,
-  type Issue,
-  type NamedCertificates,
-  type ReviewRule,
-} from './rule.js';
+import { DAY_MS, type Case, type NamedCertificates } from './case.js';
+import { listFindings, type FoundIssue } from './findings.js';
+import { unlessActive, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 import { summarize } from './summary.js';
 import { USER_RULES } from './user-rules.js';
 
@@ -47,6 +41,8 @@ export interface ReviewPlan {
   readonly atMs?: number | undefined;
   readonly nowMs: number;
   readonly production?: boolean | undefined;
+  /** whether a rule that was not checked fails the review */
+  readonly strict?: boolean | undefined;
   readonly certificates?: NamedCertificates | undefined;
   /** the subjects of a baseline */
   readonly accepted?: ReadonlySet<string> | undefined;
@@ -100,7 +96,7 @@ function findTime(evidence: Evidence, { atMs, nowMs }: ReviewPlan): number {
 
 /** @throws KeyspanError KeyspanUsage if the files do not describe exactly one cluster */
 export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
-  const { production = false, certificates = {}, accepted } = plan;
+  const { production = false, strict = false, certificates = {}, accepted } = plan;
   const evidence = new Evidence(plan.files, plan.problems);
   const atMs = findTime(evidence, plan);
   const given = { evidence, cluster: evidence.chooseCluster(plan.cluster), atMs, certificates };
@@ -108,26 +104,22 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
     const message = 'Roots and certificates can be verified only for an UNINITIALIZED cluster.';
     throw new KeyspanError('KeyspanUsage', message);
   }
-  const [rules, findings]: [ReviewedRule[], ReviewFinding[]] = [[], []];
+  const rules: ReviewedRule[] = [];
+  const found: FoundIssue[] = [];
   for (const [id, rule] of Object.entries(REVIEW_RULES)) {
     const [issues, result] = await apply(rule, given);
     rules.push({ id, ...result });
-    for (const { about, text, isFault } of issues) {
-      const kind = isFault ? 'fault' : rule.kind;
-      // accepting a certificate that will expire does not accept one that has
-      const subject = [id, about, isFault && 'fault'].filter(Boolean).join(': ');
-      const isAccepted = accepted?.has(subject) ?? false;
-      const fails = !isAccepted && (production || kind === 'fault');
-      const { harm, remedy } = rule;
-      findings.push({ rule: id, kind, subject, text, harm, remedy, accepted: isAccepted, fails });
-    }
+    for (const issue of issues) found.push({ ...issue, id, rule });
   }
+  const findings = listFindings(given, found, { production, accepted });
+  const isTooPartial = strict && rules.some(isUnchecked);
   const missing = production ? listMissing(given, rules) : [];
   return {
     version: 1,
     cluster: given.cluster.ClusterId,
     production,
-    passed: missing.length === 0 && !findings.some(({ fails }) => fails),
+    strict,
+    passed: missing.length === 0 && !isTooPartial && !findings.some(({ fails }) => fails),
     summary: summarize(given),
     findings,
     rules,

@@ -1,21 +1,5 @@
-import type { X509Certificate } from 'node:crypto';
-import { tryOr } from '../core/fallback.js';
-import { readCertificates } from '../core/text/input-keys.js';
-import type { Evidence } from './evidence.js';
-import type { Item } from './outputs.js';
-
-/** The certificates that an operator names before initialization, in PEM. */
-export type NamedCertificates = Partial<
-  Readonly<Record<'awsRoot' | 'manufacturerRoot' | 'signedCert' | 'trustAnchor', string>>
->;
-
-export interface Case {
-  readonly evidence: Evidence;
-  readonly cluster: Item<'clusters'>;
-  /** when the outputs were printed */
-  readonly atMs: number;
-  readonly certificates: NamedCertificates;
-}
+import type { Case } from './case.js';
+import type { Repair } from './remedies/plan.js';
 
 export interface Issue {
   readonly text: string;
@@ -23,12 +7,14 @@ export interface Issue {
   readonly about?: string;
   /** makes a fault of what is usually advice */
   readonly isFault?: boolean;
+  readonly repair: Repair;
 }
 
 export interface ReviewRule {
   readonly kind: 'fault' | 'advice';
   readonly title: string;
   readonly harm: string;
+  /** a summary for the manual; a finding has the steps of its `repair` instead */
   readonly remedy: string;
   readonly source: string;
   /** @returns why the rule does not apply to this cluster, if that is so */
@@ -40,10 +26,6 @@ export interface ReviewRule {
   readonly judge: (given: Case) => Iterable<Issue> | AsyncIterable<Issue>;
 }
 
-export const DAY_MS = 86_400_000;
-
-export const formatDate = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
-
 export const unlessActive = ({ cluster: { State } }: Case): string | false =>
   /INITIALIZE|^CREATE_IN|^DELETE/.test(State) && `the cluster is ${State}`;
 
@@ -54,14 +36,9 @@ export const unlessHsms = ({ cluster }: Case): string | false =>
 export const unlessRunning = (given: Case): string | false =>
   unlessActive(given) || unlessHsms(given);
 
-export const parseCertificates = (pem: string | undefined): X509Certificate[] =>
-  tryOr(() => readCertificates(pem ?? ''), []);
-
-/** @returns when the first certificate of a chain expires, or undefined if it cannot be read */
-export function findExpiry(pem: string | undefined): number | undefined {
-  const ends = parseCertificates(pem).map(({ validTo }) => Date.parse(validTo));
-  return ends.length > 0 ? Math.min(...ends) : undefined;
-}
+export const unlessMtlsSupported = (given: Case): string | false =>
+  unlessRunning(given) ||
+  (given.cluster.HsmType === 'hsm1.medium' && 'hsm1.medium lacks mutual TLS');
 
 export const guide = (page: string): string =>
   `[CloudHSM guide](https://docs.aws.amazon.com/cloudhsm/latest/userguide/${page}.html)`;

@@ -2,12 +2,20 @@
 import { tryOr } from '../core/fallback.js';
 import { formatName } from '../core/x509.js';
 import { count } from '../record/record-text.js';
-import { listCopies, listOwn } from './backup-rules.js';
-import { countByZone } from './cluster-rules.js';
-import { findExpiry, formatDate, parseCertificates, type Case } from './rule.js';
-import { isAdmin, isLocked, listApprovers } from './user-rules.js';
+import {
+  countByZone,
+  findExpiry,
+  formatDate,
+  formatTime,
+  isAdmin,
+  isLocked,
+  listApprovers,
+  listCopies,
+  listOwn,
+  parseCertificates,
+  type Case,
+} from './case.js';
 
-const formatTime = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
 const join = (parts: readonly string[] | undefined): string | undefined =>
   parts && (parts.join(', ') || 'none');
 
@@ -26,7 +34,7 @@ export function summarize(given: Case): Record<string, string> {
   const backups = evidence.find('backups');
   const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
     join(all.slice(0, 1).map((one) => `${one.BackupId} of ${formatTime(one.CreateTimestamp)}`));
-  const copies = listCopies(given).sort((a, b) => b.CreateTimestamp - a.CreateTimestamp);
+  const copies = listCopies(given);
   const keys = evidence.find('keys');
   const entries = {
     cluster: [ClusterId, HsmType, State].filter(Boolean).join(', '),

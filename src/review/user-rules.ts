@@ -1,26 +1,27 @@
 // The rules about HSM users and quorums.
 import { count } from '../record/record-text.js';
 import { Unchecked, type Evidence } from './evidence.js';
-import type { Item } from './outputs.js';
-import { guide, unlessRunning, type Case, type Issue, type ReviewRule } from './rule.js';
+import { differs, isAdmin, isLocked, listApprovers, type Case, type User } from './case.js';
+import {
+  closeBypass,
+  ensureSpareApprover,
+  ensureTwoAdmins,
+  repeatQuorumValue,
+  requireQuorum,
+  restoreApprovers,
+} from './remedies/admins.js';
+import { repairAnyUser } from './remedies/key-store.js';
+import { liftEnforcement, repeatRegistration } from './remedies/mtls.js';
+import type { Repair } from './remedies/plan.js';
+import { guide, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 
-type User = Item<'users'>;
-
-export const isLocked = ({ locked }: User): boolean => String(locked) === 'true';
-export const isAdmin = ({ role }: User): boolean => role === 'admin';
-export const hasStrategy = (strategies: User['mfa']): boolean =>
-  strategies?.some(({ status }) => status === 'enabled') ?? false;
+/** Admins are repaired first, because they repair the others. */
+const adminsFirst = (users: readonly User[]): User[] =>
+  users.toSorted((a, b) => Number(isAdmin(b)) - Number(isAdmin(a)));
 
 /** Without the service's own `app_user`. */
 const needUsers = (evidence: Evidence): User[] =>
   evidence.need('users').filter(({ role }) => !role.startsWith('internal'));
-
-/** @throws Unchecked */
-export function listApprovers(users: readonly User[]): string[] {
-  if (users.some(({ quorum }) => quorum === undefined))
-    throw new Unchecked("this version of user list does not show the users' approval keys");
-  return users.filter(({ quorum }) => hasStrategy(quorum)).map(({ username }) => username);
-}
 
 function needValues(evidence: Evidence): Readonly<Record<string, number>> {
   const values = { ...evidence.need('quorums')[0] };
@@ -29,7 +30,10 @@ function needValues(evidence: Evidence): Readonly<Record<string, number>> {
 }
 
 /** @param isIssue compares the number of approvers with the highest quorum value */
-const compareApprovers = (isIssue: (approvers: number, needed: number) => boolean) =>
+const compareApprovers = (
+  isIssue: (approvers: number, needed: number) => boolean,
+  repair: Repair,
+) =>
   function* ({ evidence }: Case): Iterable<Issue> {
     const needed = Math.max(...Object.values(needValues(evidence)));
     if (needed <= 1) return;
@@ -38,7 +42,7 @@ const compareApprovers = (isIssue: (approvers: number, needed: number) => boolea
     const isUnknown = admins.some(({ quorum }) => quorum === undefined);
     const { length } = isUnknown && admins.length < needed ? admins : listApprovers(admins);
     const text = `A quorum needs ${needed} approvals, and ${count(length, 'admin')} can approve.`;
-    if (isIssue(length, needed)) yield { text };
+    if (isIssue(length, needed)) yield { text, repair };
   };
 
 const unlessQuorum = (given: Case): string | false => {
@@ -48,18 +52,30 @@ const unlessQuorum = (given: Case): string | false => {
 };
 
 function* findDisagreements({ evidence, cluster }: Case): Iterable<Issue> {
-  const differs = (value: unknown): boolean => JSON.stringify(value).includes('"inconsistent"');
+  const disagreeOn = (about: string, repair: Repair): Issue => ({
+    about,
+    text: `The HSMs disagree on ${about}.`,
+    repair,
+  });
   const users = evidence.listKnown('users').filter(({ role }) => !role.startsWith('internal'));
-  const values = evidence.listKnown('quorums').flatMap((all) => Object.entries(all));
-  const subjects = [
-    ...users.map(({ username, ...fields }) => differs(fields) && `the user ${username}`),
-    ...values.map(([service, value]) => differs(value) && `the quorum for ${service}`),
-    ...evidence
-      .listKnown('anchors')
-      .map((one) => differs(one) && `the trust anchor ${one['certificate-reference']}`),
-    differs(evidence.listKnown('enforcement')) && 'the enforcement of mutual TLS',
-  ];
-  for (const about of subjects) if (about) yield { about, text: `They disagree on ${about}.` };
+  for (const user of adminsFirst(users)) {
+    const { username, ...fields } = user;
+    if (differs(fields))
+      yield disagreeOn(`the user ${username}`, (plan) => repairAnyUser(plan, user));
+  }
+  for (const [service, value] of Object.entries(evidence.listKnown('quorums')[0] ?? {})) {
+    if (differs(value))
+      yield disagreeOn(`the quorum for ${service}`, (plan) => repeatQuorumValue(plan, service));
+  }
+  for (const { 'certificate-reference': reference } of evidence
+    .listKnown('anchors')
+    .filter(differs)) {
+    yield disagreeOn(`the trust anchor ${reference}`, (plan) =>
+      repeatRegistration(plan, reference),
+    );
+  }
+  if (differs(evidence.listKnown('enforcement')))
+    yield disagreeOn('the enforcement of mutual TLS', liftEnforcement);
   evidence.need('users');
   evidence.need('quorums');
   if (cluster.HsmType !== 'hsm1.medium') evidence.need('anchors');
@@ -70,12 +86,16 @@ export const USER_RULES = {
     kind: 'advice',
     title: 'fewer than two admins',
     harm: 'AWS cannot reset a password or unlock an admin, so losing this one is permanent.',
-    remedy: 'Create another admin.',
+    remedy: 'Unlock or create another admin.',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     *judge({ evidence }) {
       const { length } = needUsers(evidence).filter((one) => isAdmin(one) && !isLocked(one));
-      if (length < 2) yield { text: `The cluster has ${count(length, 'unlocked admin')}.` };
+      if (length < 2)
+        yield {
+          text: `The cluster has ${count(length, 'unlocked admin')}.`,
+          repair: ensureTwoAdmins,
+        };
     },
   },
   'no-quorum': {
@@ -86,30 +106,36 @@ export const USER_RULES = {
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     judge: ({ evidence }) =>
-      (needValues(evidence)['user'] ?? 1) <= 1 ? [{ text: 'The value for user is 1.' }] : [],
+      (needValues(evidence)['user'] ?? 1) <= 1
+        ? [{ text: 'The value for user is 1.', repair: requireQuorum }]
+        : [],
   },
   'quorum-bypass': {
     kind: 'fault',
     title: 'a quorum that fewer admins can lower',
     harm: 'The higher value protects nothing, because the lower one decides on changing it.',
-    remedy: 'Raise the value for quorum to the highest of the others.',
+    remedy: 'First have one approver more than the highest value. Then raise quorum to that value.',
     source: `${guide('quorum-auth-chsm-cli-min-value')}; inferred for the service cluster`,
     exempt: unlessQuorum,
     *judge({ evidence }) {
       const { quorum = 1, ...others } = needValues(evidence);
       for (const [about, value] of Object.entries(others))
         if (quorum < value)
-          yield { about, text: `The value for quorum is ${quorum}, but for ${about} ${value}.` };
+          yield {
+            about,
+            text: `The value for quorum is ${quorum}, but for ${about} ${value}.`,
+            repair: closeBypass,
+          };
     },
   },
   'too-few-approvers': {
     kind: 'fault',
     title: 'fewer approvers than a quorum needs',
     harm: 'Its commands are blocked, and for good if changing quorums is blocked too.',
-    remedy: 'Have more admins register a key. Otherwise restore a backup that has enough.',
+    remedy: 'Have more admins register a key, or lower the value. A backup is the last resort.',
     source: `${guide('best-practices')} of 2023; counting the keys is inferred`,
     exempt: unlessQuorum,
-    judge: compareApprovers((approvers, needed) => approvers < needed),
+    judge: compareApprovers((approvers, needed) => approvers < needed, restoreApprovers),
   },
   'no-spare-approver': {
     kind: 'advice',
@@ -118,13 +144,15 @@ export const USER_RULES = {
     remedy: 'Have another admin register a key.',
     source: `${guide('best-practices')} of 2023`,
     exempt: unlessQuorum,
-    judge: compareApprovers((approvers, needed) => approvers === needed),
+    judge: compareApprovers((approvers, needed) => approvers === needed, ensureSpareApprover),
   },
   inconsistent: {
     kind: 'fault',
     title: 'HSMs that disagree',
     harm: 'Logins fail at random, and AWS never repairs it.',
-    remedy: 'Repeat the command that made the change.',
+    remedy:
+      'Finish the creation or deletion, reset the password, or create the user again, by ' +
+      'what differs.',
     source: guide('troubleshoot-sdk5-inconsistent-value'),
     exempt: unlessRunning,
     judge: findDisagreements,
@@ -133,12 +161,16 @@ export const USER_RULES = {
     kind: 'fault',
     title: 'a locked user',
     harm: 'The user cannot log in.',
-    remedy: "Find what uses the wrong password. Then have an admin change the user's password.",
+    remedy:
+      'Stop what uses the wrong password, and reset it. For kmsuser, disconnect the key ' +
+      'store first.',
     source: guide('cloudhsm_cli-login'),
     exempt: unlessRunning,
     judge: ({ evidence }) =>
-      needUsers(evidence)
-        .filter(isLocked)
-        .map(({ username }) => ({ about: username, text: `${username} is locked.` })),
+      adminsFirst(needUsers(evidence).filter(isLocked)).map((user) => ({
+        about: user.username,
+        text: `${user.username} is locked.`,
+        repair: (plan) => repairAnyUser(plan, user),
+      })),
   },
 } satisfies Record<string, ReviewRule>;

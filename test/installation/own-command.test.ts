@@ -1,7 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ownCommand, shellWord } from '../../src/installation/own-command.js';
+import { ownCommand } from '../../src/installation/own-command.js';
+import { shellWord } from '../../src/core/text/printable-text.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

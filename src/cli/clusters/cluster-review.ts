@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId } from '../../core/ids.js';
@@ -9,11 +10,16 @@ import { line } from '../../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { list, oneOf, open, text } from '../../protocol/schema.js';
 import { reviewCluster, type ReviewPlan } from '../../review/review.js';
-import type { NamedCertificates } from '../../review/rule.js';
+import type { NamedCertificates } from '../../review/case.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, printResult } from '../../terminal/output.js';
-import { formatCommands, readFolder, saveFolder } from '../../verdicts/review/folder.js';
+import {
+  formatCommands,
+  listInputs,
+  readFolder,
+  saveFolder,
+} from '../../verdicts/review/folder.js';
 import { formatJunit, formatReview } from '../../verdicts/review/report-text.js';
 import {
   addTextToJobSummary,
@@ -28,6 +34,7 @@ type Words = 'target' | 'cluster' | 'save' | 'at' | 'report' | 'junit' | 'baseli
 
 interface ReviewOptions extends SharedOptions, NamedCertificates, Partial<Record<Words, string>> {
   readonly production?: boolean;
+  readonly strict?: boolean;
   readonly commands?: boolean;
 }
 
@@ -50,8 +57,10 @@ export async function review(options: ReviewOptions): Promise<number> {
     return printResult(options, { script: formatCommands(target) }, formatCommands(target));
   }
   const { awsRoot, manufacturerRoot, signedCert, trustAnchor } = options;
-  requireDistinct([report, junit], [awsRoot, manufacturerRoot, signedCert, trustAnchor]);
-  clearReports([report, junit], baseline);
+  const folder = options.save ?? target;
+  const evidence =
+    folder !== undefined && (report ?? junit) !== undefined ? listInputs(folder) : [];
+  clearReports(options, [awsRoot, manufacturerRoot, signedCert, trustAnchor, ...evidence]);
   const known = baseline === undefined ? undefined : readReport(baseline, baselineFile, 'review');
   const accepted = new Set(known?.findings.map(({ subject }) => subject));
   const certificates = readCertificates(options);
@@ -61,6 +70,7 @@ export async function review(options: ReviewOptions): Promise<number> {
     atMs,
     nowMs: Date.now(),
     production,
+    strict: options.strict,
     certificates,
     accepted,
   });
@@ -73,7 +83,7 @@ export async function review(options: ReviewOptions): Promise<number> {
 }
 
 async function gather(
-  { home: given, cluster: chosen, save }: ReviewOptions,
+  { home: given, cluster: chosen, save, report, junit }: ReviewOptions,
   target: string | undefined,
 ): Promise<Pick<ReviewPlan, 'files' | 'cluster' | 'problems'>> {
   // a folder may be named after its cluster, and is then meant unless it is being saved
@@ -86,7 +96,13 @@ async function gather(
   const home = findHome(given);
   const cluster = target ?? findUsual(await callOperator(home, 'Status')).id;
   const { files } = await callLongRunning(home, 'ClusterEvidence', { cluster });
-  if (save !== undefined) saveFolder(save, files);
+  if (save !== undefined) {
+    saveFolder(save, files);
+    requireDistinct(
+      [report, junit],
+      files.map(({ name }) => join(save, name)),
+    );
+  }
   return { files, cluster };
 }
 

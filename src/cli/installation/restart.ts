@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import { isHome } from '../../home/home-contents.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { line } from '../../core/text/printable-text.js';
+import { line, shellWord } from '../../core/text/printable-text.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
@@ -19,7 +19,6 @@ import {
 import { DaemonFile } from '../../installation/daemon-file.js';
 import { requireOwnHome } from '../../home/home-owner.js';
 import { callOperator, findStatus } from '../../installation/operator-client.js';
-import { shellWord } from '../../installation/own-command.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { createTokens } from '../../installation/softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';

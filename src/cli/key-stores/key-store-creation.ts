@@ -1,14 +1,13 @@
 import { createCloudHsmStore, describeExternalStore } from '../../steps/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
-import { line } from '../../core/text/printable-text.js';
+import { line, shellWord } from '../../core/text/printable-text.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { AwsSteps, explainInterrupt, ShownAs } from '../clusters/aws-steps.js';
 import { buildCluster } from '../clusters/cluster-creation.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 import { callOperator } from '../../installation/operator-client.js';
-import { shellWord } from '../../installation/own-command.js';
 import { note } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { packageFile } from '../../core/package-file.js';
-import { shellWord } from '../../installation/own-command.js';
+import { shellWord } from '../../core/text/printable-text.js';
 
 /** The templates in native-config/pkcs11 for `pkcs11 config`. */
 export const TOOLS = {

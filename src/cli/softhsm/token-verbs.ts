@@ -2,7 +2,7 @@ import { parse } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { line } from '../../core/text/printable-text.js';
+import { line, shellWord } from '../../core/text/printable-text.js';
 import type {
   InstallationStatus,
   TokenContents,
@@ -10,7 +10,6 @@ import type {
 } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
-import { shellWord } from '../../installation/own-command.js';
 import { readKeyFiles } from './key-files.js';
 import { tokenTable } from '../status-text.js';
 import { EXIT, note, printResult, table } from '../../terminal/output.js';

@@ -56,7 +56,7 @@ export interface XksCheckOptions
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const { json, save, rate = 50, seconds = 2 } = options;
   protectFiles(options);
-  clearReports([options.report, options.junit]);
+  clearReports(options);
   const plan = readPlan(options);
   if (save !== undefined) requireWritableOutput(save);
   const { report, samples } = await examine(plan, { rate, seconds }, (result) => {

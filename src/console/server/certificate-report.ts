@@ -9,6 +9,7 @@ import { describeKey, readCertificates } from '../../core/text/input-keys.js';
 import type { SignedCsr } from '../../protocol/keyspan/credential-actions.js';
 import type { CertificateReport, DecodedCertificate } from '../../protocol/keyspan/console-api.js';
 import { formatName, readSubject } from '../../core/x509.js';
+import { listExpiries } from '../../review/expiry.js';
 
 const SPKI = { format: 'der', type: 'spki' } as const;
 
@@ -68,6 +69,12 @@ export async function inspectClaim(
     if (!isKeyspanError(error)) throw error;
     return { certificates, checks: [{ text: error.message, passed: false }] };
   }
+  const advice = listExpiries(claim, nowMs).map((expiry) => ({
+    text: `${expiry.text} It cannot be renewed after initialization, so it should last ten years.`,
+    passed: false,
+    isAdvice: true,
+  }));
+  if (advice.length > 0) return { certificates, checks: advice };
   const text = "The certificate has the cluster's key, is valid, and chains to the trust anchor.";
   return { certificates, checks: [{ text, passed: true }] };
 }

@@ -4,7 +4,7 @@ import { packageFile } from '../../core/package-file.js';
 import { isOnPath, readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { ownNode } from '../../core/system/distribution.js';
-import { shellWord } from '../own-command.js';
+import { shellWord } from '../../core/text/printable-text.js';
 import { applicationSocket, formatSocketAddress } from '../../native-files/client-module.js';
 import { applicationModule } from '../../native-files/own-module.js';
 

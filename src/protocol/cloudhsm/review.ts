@@ -18,6 +18,18 @@ export interface ReviewedRule {
   readonly reason?: string | undefined;
 }
 
+/** Begins each command that is typed into `cloudhsm-cli interactive`, as in AWS's guide. */
+export const CLI_PROMPT = 'aws-cloudhsm > ';
+
+export interface RemedyStep {
+  readonly text: string;
+  /** lines for a POSIX shell, or with `CLI_PROMPT`. `"${NAME:?}"` is a placeholder */
+  readonly commands: readonly string[];
+  /** the last command is to be repeated until it prints this */
+  readonly until?: string | undefined;
+  readonly irreversible: boolean;
+}
+
 export interface ReviewFinding {
   readonly rule: string;
   readonly kind: 'fault' | 'advice';
@@ -25,7 +37,10 @@ export interface ReviewFinding {
   readonly subject: string;
   readonly text: string;
   readonly harm: string;
+  /** the texts of the steps */
   readonly remedy: string;
+  /** they assume that the steps of the earlier findings were followed, except accepted ones */
+  readonly steps: readonly RemedyStep[];
   /** by a baseline */
   readonly accepted: boolean;
   readonly fails: boolean;
@@ -35,8 +50,10 @@ export interface Review {
   readonly version: 1;
   readonly cluster: string;
   readonly production: boolean;
+  readonly strict: boolean;
   readonly passed: boolean;
   readonly summary: Readonly<Record<string, string>>;
+  /** in the order in which it is safe to repair them */
   readonly findings: readonly ReviewFinding[];
   readonly rules: readonly ReviewedRule[];
   /** what `--production` needs, and has not got */
@@ -44,6 +61,10 @@ export interface Review {
   /** the files that could not be used, and the lists that are incomplete */
   readonly problems: readonly string[];
 }
+
+/** Whether a rule that applies was not checked, or only in part. */
+export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
+  reason !== undefined && result !== 'not applicable';
 
 const ofCluster = object({ cluster: text({ max: 64 }) });
 

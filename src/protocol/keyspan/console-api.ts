@@ -106,7 +106,12 @@ export interface DecodedCertificate {
 
 export interface CertificateReport {
   readonly certificates: readonly DecodedCertificate[];
-  readonly checks: readonly { readonly text: string; readonly passed: boolean }[];
+  readonly checks: readonly {
+    readonly text: string;
+    readonly passed: boolean;
+    /** CloudHSM accepts it, but the cluster's review would not */
+    readonly isAdvice?: boolean;
+  }[];
 }
 
 type OperatorActions = typeof OPERATOR_ACTIONS;

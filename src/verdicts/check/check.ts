@@ -6,7 +6,7 @@ import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, printError } from '../../terminal/output.js';
 import { keepFile } from '../runner/leftover-files.js';
-import type { RunPlan } from '../runner/plan.js';
+import { listRunInputs, type RunPlan } from '../runner/plan.js';
 import { addToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import type { AttachedRun } from '../runner/runner.js';
 import { runOnce } from '../runner/single-run.js';
@@ -31,7 +31,7 @@ export interface CheckPlan {
 }
 
 export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatus> {
-  clearReports([plan.report, plan.junit], plan.baseline);
+  clearReports(plan, listRunInputs(run));
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   return await runOnce(run, {
     request: { check: plan.target, programs: plan.programs },

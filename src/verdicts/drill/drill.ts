@@ -11,7 +11,7 @@ import { nameForJava } from '../runner/java-names.js';
 import type { Installation } from '../runner/launch.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
-import { refuse, validatePlan, type RunPlan } from '../runner/plan.js';
+import { listRunInputs, refuse, validatePlan, type RunPlan } from '../runner/plan.js';
 import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import { isForPkcs11 } from '../runner/prepared-command.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
@@ -50,7 +50,7 @@ const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.'
 
 export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatus> {
   validateDrillPlan(plan);
-  clearReports([plan.report, plan.junit], plan.baseline);
+  clearReports(plan, listRunInputs(run));
   validatePlan(run);
   if (run.surroundings.commands.some((outer) => outer.plan.drill))
     refuse('A drill cannot run inside another, because both would inject failures.');

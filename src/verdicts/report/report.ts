@@ -43,7 +43,9 @@ const TRUNCATED =
 
 /** @returns the exit code */
 export async function reportFindings(plan: ReportPlan): Promise<number> {
-  clearReports([plan.report, plan.junit], plan.baseline);
+  // any file with this suffix is read as a record, now or by the next report
+  const records = [plan.report, plan.junit].filter((path) => path?.endsWith(RECORD_SUFFIX));
+  clearReports(plan, records);
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   const { record } = await readRecords(plan);
   const report = keepPatterns(toReport(record), baseline);

@@ -8,6 +8,7 @@ import { decodeText, InputError, normalizeLineEnds } from '../../core/text/input
 import { line } from '../../core/text/printable-text.js';
 import type { EvidenceFile } from '../../protocol/cloudhsm/review.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
+import { tryOr } from '../../core/fallback.js';
 
 const listNames = (folder: string): string[] =>
   withFile(folder, 'read', () => readdirSync(folder))
@@ -38,6 +39,17 @@ export function readFolder(folder: string): { files: EvidenceFile[]; problems: s
   return { files, problems };
 }
 
+/** How the review's own reports begin, in JSON and for JUnit. An empty file has nothing to lose. */
+const OWN_REPORT = /^\s*(?:\{\s*"version": *1,\s*"cluster"|<\?xml|<testsuite|$)/;
+
+/** The paths in a folder that no report may overwrite, which are all but earlier reports. */
+export function listInputs(folder: string): string[] {
+  const files = tryOr(() => readFolder(folder).files, []);
+  const reports = files.filter(({ text }) => OWN_REPORT.test(text)).map(({ name }) => name);
+  const names = tryOr(() => listNames(folder), []).filter((name) => !reports.includes(name));
+  return names.map((name) => join(folder, name));
+}
+
 /** The files get the installation's time, so that a review of the folder has the same result. */
 export function saveFolder(folder: string, files: readonly EvidenceFile[]): void {
   withFile(folder, 'written', () => mkdirSync(folder, { recursive: true }));
@@ -55,29 +67,40 @@ export function saveFolder(folder: string, files: readonly EvidenceFile[]): void
 /** @param id must have the form of a cluster's id */
 export const formatCommands = (id: string): string => `#!/bin/sh
 # Saves what "keyspan cluster review ." reads about ${id}, in the current folder.
-# It changes nothing. First run configure-cli --cluster-id, and set REMOTE_REGION to the region of
-# your backups' copies. It logs in only if you set CLOUDHSM_ROLE and CLOUDHSM_PIN, and never as
-# kmsuser. Any login shows the enforcement of mutual TLS, and a crypto-user's also shows its keys.
+# It changes nothing. First run configure-cli --cluster-id. It logs in only if you set CLOUDHSM_ROLE
+# and CLOUDHSM_PIN, and never as kmsuser. Any login shows the enforcement of mutual TLS, and a
+# crypto-user's also shows its keys.
 set -eu
 cluster=${id}
 describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }
 describe --output json > clusters.json
 aws cloudhsmv2 describe-backups --output json > backups.json
-if [ -n "\${REMOTE_REGION:-}" ]; then
-  aws cloudhsmv2 describe-backups --region "$REMOTE_REGION" --output json > backups-remote.json
-fi
+
+# Copies may be in any enabled region. If you may not list the regions, set REMOTE_REGION.
+zone=$(describe --query 'keys(Clusters[0].SubnetMapping || \`{}\`)[0]' --output text)
+regions=$(aws ec2 describe-regions --query 'Regions[].RegionName' --output text) || true
+for region in $(printf '%s\\n' $regions \${REMOTE_REGION:-} | sort -u); do
+  case $region in None | "\${zone%?}") continue ;; esac
+  aws cloudhsmv2 describe-backups --region "$region" --output json > "backups-$region.json" || true
+done
+
 vpc=$(describe --query 'Clusters[0].VpcId' --output text)
 for name in security-groups subnets route-tables; do
   aws ec2 "describe-$name" --filters Name=vpc-id,Values="$vpc" --output json > "$name.json" || true
 done
 aws kms describe-custom-key-stores --output json > key-stores.json || true
 
-hsms=$(describe --query "length(Clusters[?State=='ACTIVE'].Hsms[])" --output text)
-[ "$hsms" != 0 ] || exit 0
+state=$(describe --query 'Clusters[0].[State, length(Hsms)]' --output text)
+case $state in *INITIALIZE* | CREATE_IN* | DELETE* | *[!0-9]0)
+  echo "$cluster is not activated or has no HSMs, so there are no users to list." >&2
+  exit 0 ;;
+esac
 anonymous() { (unset CLOUDHSM_ROLE CLOUDHSM_PIN; cloudhsm-cli "$@" --cluster-id "$cluster"); }
-anonymous user list > users.json
-anonymous quorum token-sign list-quorum-values > quorum-values.json
+failed=
+anonymous user list > users.json || failed=users.json
+anonymous quorum token-sign list-quorum-values > quorum-values.json || failed=quorum-values.json
 anonymous cluster mtls list-trust-anchors > trust-anchors.json || true
+[ -z "$failed" ] || { echo "cloudhsm-cli has failed; see $failed." >&2; exit 1; }
 
 # Each command logs in anew, and wrong passwords lock a user, so the first failure ends the script.
 case \${CLOUDHSM_PIN:-} in '' | kmsuser:*) exit 0 ;; esac

@@ -1,11 +1,49 @@
 // A cluster's review, for the terminal and for CI.
 import { line } from '../../core/text/printable-text.js';
-import type { Review, ReviewFinding } from '../../protocol/cloudhsm/review.js';
+import {
+  CLI_PROMPT,
+  isUnchecked,
+  type RemedyStep,
+  type Review,
+  type ReviewFinding,
+} from '../../protocol/cloudhsm/review.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 
 const NAME_COLUMNS = 15;
 const UNCHECKED = 'Not checked, or only in part';
+
+/** A rule may find thousands of keys. */
+const REMEDIES_SHOWN_MAX = 10;
+
+const HOW_TO_FOLLOW = [
+  'Follow the remedies from the top, in one shell, because each builds on those above it. Stop at',
+  'any unexpected error. "${NAME:?}" is a variable that you set, unless an earlier step has.',
+];
+const HOW_TO_APPROVE =
+  `Type "${CLI_PROMPT.trim()}" lines into cloudhsm-cli, and the lines between them into ` +
+  'another shell.';
+
+function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
+  const number = `${index + 1}.`.padStart(6);
+  return [
+    line`${number} ${irreversible ? 'CANNOT BE UNDONE: ' : ''}${text}`,
+    ...commands.map((command) => line`         ${command}`),
+    ...(until === undefined ? [] : [`       Repeat the last command until it prints ${until}.`]),
+  ];
+}
+
+function formatRemedies(findings: readonly ReviewFinding[]): string[] {
+  const open = findings.filter(({ accepted }) => !accepted);
+  const shown = open
+    .slice(0, REMEDIES_SHOWN_MAX)
+    .flatMap(({ text, steps }) => [
+      findings.length > 1 ? line`  Remedy for "${text}"` : '  Remedy:',
+      ...steps.flatMap(formatStep),
+    ]);
+  const hidden = open.length - REMEDIES_SHOWN_MAX;
+  return hidden > 0 ? [...shown, `  --json has the remedies for the other ${hidden}.`] : shown;
+}
 
 function formatFindings(findings: readonly ReviewFinding[]): string {
   const [first] = findings;
@@ -15,8 +53,16 @@ function formatFindings(findings: readonly ReviewFinding[]): string {
     `${kind} [${first.rule}]`,
     ...findings.map(({ text, accepted }) => line`  ${text}${accepted ? ' (accepted)' : ''}`),
     `  Harm: ${first.harm}`,
-    `  Remedy: ${first.remedy}`,
+    ...formatRemedies(findings),
   ].join('\n');
+}
+
+function explainRemedies({ findings }: Review): string[] {
+  const steps = findings.filter(({ accepted }) => !accepted).flatMap((finding) => finding.steps);
+  const commands = steps.flatMap((step) => step.commands);
+  if (commands.length === 0) return [];
+  const hasSession = commands.some((command) => command.startsWith(CLI_PROMPT));
+  return [[...HOW_TO_FOLLOW, ...(hasSession ? [HOW_TO_APPROVE] : [])].join('\n')];
 }
 
 const listOf = ({ findings }: Review, id: string): ReviewFinding[] =>
@@ -26,7 +72,7 @@ const describeMissing = ({ missing }: Review): string =>
   line`--production also needs: ${missing.join('; ')}.`;
 
 function listRemarks({ rules, problems }: Review): Remark[] {
-  const unchecked = rules.filter((one) => one.reason && one.result !== 'not applicable');
+  const unchecked = rules.filter(isUnchecked);
   return [
     { title: 'Problems with the input', lines: problems.map((one) => line`${one}`) },
     { title: UNCHECKED, lines: unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
@@ -34,7 +80,8 @@ function listRemarks({ rules, problems }: Review): Remark[] {
 }
 
 function formatVerdict(review: Review): string {
-  const { rules, findings, production, missing } = review;
+  const { rules, findings, production, strict, missing } = review;
+  const unchecked = rules.filter(isUnchecked).map(({ id }) => id);
   const tally = (result: string): number => rules.filter((one) => one.result === result).length;
   const fresh = findings.filter(({ accepted }) => !accepted);
   const faults = fresh.filter(({ kind }) => kind === 'fault').length;
@@ -45,6 +92,8 @@ function formatVerdict(review: Review): string {
     accepted > 0 ? `, and ${accepted} that the baseline accepts. ` : '. ',
     `Rules: ${tally('passed')} passed, ${tally('not checked')} not checked, `,
     `${tally('not applicable')} not applicable.`,
+    unchecked.length > 0 ? ` ${UNCHECKED}: ${unchecked.join(', ')}.` : '',
+    unchecked.length > 0 && strict ? '\nWith --strict, that fails the review.' : '',
     advice > 0 && !production ? '\nAdvice fails the review only with --production.' : '',
     missing.length > 0 ? `\n${describeMissing(review)}` : '',
   ].join('');
@@ -54,20 +103,22 @@ export function formatReview(review: Review): string {
   const entries = Object.entries(review.summary).map(
     ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );
-  const findings = ['fault', 'advice'].flatMap((result) =>
-    review.rules
-      .filter((rule) => rule.result === result)
-      .map(({ id }) => formatFindings(listOf(review, id))),
-  );
+  const ids = new Set(review.findings.map(({ rule }) => rule));
+  const findings = [
+    ...explainRemedies(review),
+    ...[...ids].map((id) => formatFindings(listOf(review, id))),
+  ];
   const remarks = listRemarks(review).map((one) => formatRemark(one).join('\n'));
   return [entries.join('\n'), ...findings, ...remarks, formatVerdict(review)].join('\n\n');
 }
 
 export function formatJunit(review: Review): string {
-  const rules = review.rules.map(({ id: name, title, result, reason = result }): TestCase => {
+  const rules = review.rules.map((rule): TestCase => {
+    const { id: name, title, result, reason = result } = rule;
     const findings = listOf(review, name);
     const text = formatFindings(findings);
     if (findings.some(({ fails }) => fails)) return { name, failure: { message: title, text } };
+    if (review.strict && isUnchecked(rule)) return { name, failure: { message: reason, text } };
     return result === 'passed' ? { name } : { name, skipped: reason, output: text || undefined };
   });
   const failure = { message: describeMissing(review), text: '' };

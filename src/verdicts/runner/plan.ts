@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import type { Surroundings } from '../../installation/surroundings.js';
+import { PROJECT_FILE } from '../../installation/project-settings.js';
 
 /** The command with its arguments. */
 export type Words = readonly string[];
@@ -42,4 +44,10 @@ export function validatePlan(
   if (keepAws && (as !== undefined || hasRole)) {
     refuse('--keep-aws cannot be combined with --as or permissions, which set the AWS variables.');
   }
+}
+
+/** The files that a run is known to read: its program or script, its seed and its settings. */
+export function listRunInputs({ command, settings }: RunPlan): (string | undefined)[] {
+  const files = [...command.slice(0, 2), settings.seed, settings.module, PROJECT_FILE];
+  return files.filter((path) => path !== undefined && existsSync(path));
 }

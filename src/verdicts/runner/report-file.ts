@@ -14,14 +14,25 @@ import {
 } from '../../terminal/file-target.js';
 import { printError } from '../../terminal/output.js';
 
+type Path = string | undefined;
+
 /**
  * Makes sure that reports can be written, and removes earlier ones, which a run that ends without a
- * result would otherwise seem to have written.
- * @param baseline stays, even if it is one of them
- * @throws FileError
+ * result would otherwise seem to have written. The baseline stays, even if `report` will update it.
+ * @param inputs the other files that the command reads
+ * @throws FileError; KeyspanError KeyspanUsage if a report would destroy another file
  */
-export function clearReports(paths: readonly (string | undefined)[], baseline?: string): void {
-  const given = paths.filter((path) => path !== undefined);
+export function clearReports(
+  {
+    report,
+    junit,
+    baseline,
+  }: { readonly report?: Path; readonly junit?: Path; readonly baseline?: Path },
+  inputs: readonly Path[] = [],
+): void {
+  requireDistinct([report, junit], inputs);
+  requireDistinct([junit], [baseline]);
+  const given = [report, junit].filter((path) => path !== undefined);
   for (const path of given) requireWritableOutput(path);
   const kept = baseline === undefined ? undefined : tryOr(() => findTarget(baseline), undefined);
   for (const target of given.map(findOutput)) {
@@ -51,7 +62,8 @@ export function requireDistinct(
   const [written, read] = [locate(outputs), locate(inputs)];
   const twice = written.find((path, at) => read.includes(path) || written.indexOf(path) < at);
   if (twice === undefined) return;
-  const message = `${printable(twice)} is named twice, and would be overwritten.`;
+  const why = read.includes(twice) ? 'is also an input' : 'is named twice';
+  const message = `${printable(twice)} ${why}, and would be overwritten.`;
   throw new KeyspanError('KeyspanUsage', message);
 }
 

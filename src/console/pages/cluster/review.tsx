@@ -1,17 +1,39 @@
 import { useState } from 'preact/hooks';
 import { printable } from '../../../core/text/printable-text.js';
-import type { Review, ReviewFinding } from '../../../protocol/cloudhsm/review.js';
+import type { RemedyStep, Review, ReviewFinding } from '../../../protocol/cloudhsm/review.js';
 import { ActionButton } from '../components/action-button.js';
 import { Details, Notice, Panel } from '../components/layout.js';
 import { defineAction } from '../state/actions.js';
+import { Command } from '../components/command.js';
 
-const FindingNotice = ({ kind, rule, text, harm, remedy }: ReviewFinding) => (
-  <Notice tone={kind === 'fault' ? 'bad' : 'warn'}>
-    <strong>
-      {kind === 'fault' ? 'Fault' : 'Advice'} ({rule}).
-    </strong>{' '}
-    {printable(text)} {harm} {remedy}
-  </Notice>
+const Step = ({ text, commands, until, irreversible }: RemedyStep) => (
+  <li>
+    {irreversible && <strong>Cannot be undone: </strong>}
+    {printable(text)}
+    {commands.map((command, at) => (
+      <Command key={at} text={command} />
+    ))}
+    {until !== undefined && `Repeat the last command until it prints ${until}.`}
+  </li>
+);
+
+const FindingNotice = ({ kind, rule, text, harm, steps }: ReviewFinding) => (
+  <>
+    <Notice tone={kind === 'fault' ? 'bad' : 'warn'}>
+      <strong>
+        {kind === 'fault' ? 'Fault' : 'Advice'} ({rule}).
+      </strong>{' '}
+      {printable(text)} {harm}
+    </Notice>
+    <details>
+      <summary>Remedy, after those above</summary>
+      <ol>
+        {steps.map((step, at) => (
+          <Step key={at} {...step} />
+        ))}
+      </ol>
+    </details>
+  </>
 );
 
 function Result({ summary, findings, rules }: Review) {

@@ -10,9 +10,14 @@ import { formatDate } from '../state/format.js';
 export const Certificates = ({ report }: { report: CertificateReport }) => (
   <>
     <ul class="checks">
-      {report.checks.map(({ text, passed }) => (
+      {report.checks.map(({ text, passed, isAdvice }) => (
         <li key={text}>
-          <Mark tone={passed ? 'yes' : 'bad'}>{passed ? 'Passed' : 'Failed'}</Mark> {text}
+          {isAdvice ? (
+            <Mark tone="warn">Advice</Mark>
+          ) : (
+            <Mark tone={passed ? 'yes' : 'bad'}>{passed ? 'Passed' : 'Failed'}</Mark>
+          )}{' '}
+          {text}
         </li>
       ))}
     </ul>

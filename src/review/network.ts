@@ -1,0 +1,51 @@
+// What the evidence says about the cluster's security group and subnets.
+import type { Case } from './case.js';
+import type { Item } from './outputs.js';
+
+export type Permission = Item<'groups'>['IpPermissions'][number];
+
+const PORTS = [2_223, 2_224, 2_225];
+
+function coversPort(
+  { IpProtocol, FromPort = 0, ToPort = 65_535 }: Permission,
+  port: number,
+): boolean {
+  if (IpProtocol === '-1') return true;
+  return /^(?:tcp|6)$/.test(IpProtocol) && FromPort <= port && port <= ToPort;
+}
+
+export const reachesHsms = (permission: Permission): boolean =>
+  PORTS.some((port) => coversPort(permission, port));
+
+export const findGroup = ({ evidence, cluster }: Case): Item<'groups'> | undefined =>
+  evidence.listKnown('groups').find(({ GroupId }) => GroupId === cluster.SecurityGroup);
+
+/** The directions in which the group has lost the rule for its own members. */
+export function listLostRules(given: Case): string[] {
+  const group = findGroup(given);
+  if (!group) return [];
+  const namesItself = ({ UserIdGroupPairs }: Permission): boolean =>
+    UserIdGroupPairs.some(({ GroupId }) => GroupId === group.GroupId);
+  const isWhole = (permissions: readonly Permission[]): boolean =>
+    PORTS.every((port) => permissions.some((rule) => namesItself(rule) && coversPort(rule, port)));
+  const directions = { ingress: group.IpPermissions, egress: group.IpPermissionsEgress };
+  return Object.entries(directions).flatMap(([name, rules]) => (isWhole(rules) ? [] : name));
+}
+
+type Subnet = readonly [zone: string, id: string];
+
+export function listDeletedSubnets(given: Case): Subnet[] {
+  const present = given.evidence.find('subnets')?.map(({ SubnetId }) => SubnetId);
+  // without the group, this may be the network of another account or region
+  if (!present || !findGroup(given)) return [];
+  return Object.entries(given.cluster.SubnetMapping).filter(([, id]) => !present.includes(id));
+}
+
+export function listFullSubnets({ evidence, cluster }: Case): Subnet[] {
+  const full = evidence
+    .listKnown('subnets')
+    .filter((subnet) => subnet.AvailableIpAddressCount === 0);
+  return Object.entries(cluster.SubnetMapping).filter(([, id]) =>
+    full.some(({ SubnetId }) => SubnetId === id),
+  );
+}

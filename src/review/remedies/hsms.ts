@@ -1,0 +1,121 @@
+// Steps that add and delete HSMs.
+import { listZones } from '../case.js';
+import { listDeletedSubnets, listFullSubnets } from '../network.js';
+import type { Item } from '../outputs.js';
+import type { Plan } from './plan.js';
+import { sh, variable, type Word } from './shell.js';
+
+/** for each account and region, unless AWS has raised it */
+const DEFAULT_HSM_QUOTA = 6;
+
+/** Frees addresses in a zone's subnet, if it is full. */
+export function freeAddresses(plan: Plan, zone: string): void {
+  const [, subnet] = listFullSubnets(plan.given).find(([name]) => name === zone) ?? [];
+  if (subnet === undefined || !plan.begin(`free ${subnet}`)) return;
+  plan.add(`Look up which network interfaces in ${subnet} nobody needs any more.`, [
+    plan.aws(sh`ec2 describe-network-interfaces --filters Name=subnet-id,Values=${subnet}`),
+  ]);
+  plan.add(
+    'Delete enough of them to free two addresses for KMS, and one for each new HSM.',
+    [
+      plan.aws(
+        sh`ec2 delete-network-interface --network-interface-id ${variable('UNUSED_INTERFACE')}`,
+      ),
+    ],
+    { irreversible: true },
+  );
+}
+
+/** Creates an HSM, whose id the shell variable HSM then has, and waits for it. */
+export function createHsm(
+  plan: Plan,
+  text: string,
+  zone: Word,
+  cluster: Word = plan.clusterId,
+): void {
+  const create = sh`cloudhsmv2 create-hsm --cluster-id ${cluster} --availability-zone ${zone}`;
+  const state = { quoted: `"Clusters[0].Hsms[?HsmId=='$HSM'].State"` };
+  plan.add(
+    `${text} It is billed by the hour. Change no user or policy while it joins.`,
+    [`HSM=$(${plan.query(create, 'Hsm.HsmId')})`, plan.describeCluster(state, cluster)],
+    { until: 'ACTIVE' },
+  );
+}
+
+/** Makes sure that AWS has room for another HSM, as far as the evidence shows. */
+export function makeRoom(plan: Plan, zone: string): void {
+  freeAddresses(plan, zone);
+  const planned = [...plan.state.hsmsByZone.values()].reduce((sum, count) => sum + count, 0);
+  const total = Math.max(planned, plan.given.cluster.Hsms.length);
+  if (total < DEFAULT_HSM_QUOTA || !plan.begin('quota')) return;
+  plan.add(
+    `Look up your quota of HSMs in Service Quotas. By default it is ${DEFAULT_HSM_QUOTA} in ` +
+      'each region.',
+  );
+}
+
+export function addHsm(plan: Plan, zone = findEmptiestZone(plan)): void {
+  const { hsmsByZone } = plan.state;
+  makeRoom(plan, zone);
+  createHsm(plan, `Add an HSM in ${zone}.`, zone);
+  hsmsByZone.set(zone, (hsmsByZone.get(zone) ?? 0) + 1);
+}
+
+/** The zones whose subnets still exist. */
+export function listUsableZones({ given }: Plan): string[] {
+  const deleted = listDeletedSubnets(given).map(([zone]) => zone);
+  return listZones(given.cluster).filter((zone) => !deleted.includes(zone));
+}
+
+export function findEmptiestZone(plan: Plan): string {
+  const countHsms = (zone: string): number => plan.state.hsmsByZone.get(zone) ?? 0;
+  return listUsableZones(plan).sort((a, b) => countHsms(a) - countHsms(b))[0] ?? 'ZONE';
+}
+
+/** @param id by default, the HSM that was created last */
+export function deleteHsm(plan: Plan, text: string, id?: string): void {
+  const remove = sh`cloudhsmv2 delete-hsm --cluster-id ${plan.clusterId}
+    --hsm-id ${variable('HSM')}`;
+  plan.add(
+    text,
+    [
+      ...(id === undefined ? [] : [sh`HSM=${id}`]),
+      plan.aws(remove),
+      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?HsmId=='$HSM'])"` }),
+    ],
+    { until: '0', irreversible: true },
+  );
+}
+
+export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): void {
+  const { HsmId, AvailabilityZone } = hsm;
+  const isEmpty = plan.given.cluster.State === 'UNINITIALIZED';
+  if (isEmpty) {
+    deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, HsmId);
+    return addHsm(plan, AvailabilityZone);
+  }
+  if (plan.state.hsmsByZone.size === 0) {
+    return plan.add(
+      `Ask AWS's support, and keep ${HsmId}. No HSM is active, so it may hold keys that no ` +
+        'backup has.',
+    );
+  }
+  plan.add(
+    'AWS replaces an unhealthy HSM by itself. Look whether that has begun, and go on only ' +
+      'if it has not.',
+    [plan.describeCluster('Clusters[0].Hsms[].[HsmId,State,StateMessage]')],
+  );
+  addHsm(plan, AvailabilityZone);
+  deleteHsm(
+    plan,
+    `Delete ${HsmId}, once no client's configuration has only its address. Keys that no ` +
+      'other HSM has are lost.',
+    HsmId,
+  );
+}
+
+export function watchDegradedCluster(plan: Plan): void {
+  plan.add("If the cluster stays DEGRADED although all its HSMs are active, ask AWS's support.", [
+    plan.describeCluster('Clusters[0].[State,StateMessage]'),
+  ]);
+}

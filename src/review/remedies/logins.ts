@@ -1,0 +1,87 @@
+// Steps that run `cloudhsm-cli` as an HSM user, with approvals if the command needs them.
+import { CLI_PROMPT } from '../../protocol/cloudhsm/review.js';
+import type { Plan, PlannedUser, StepOptions } from './plan.js';
+import { sh, toIdentifier, variable } from './shell.js';
+
+export type Login = Pick<PlannedUser, 'name' | 'role' | 'hasMfa'>;
+
+export interface Change extends StepOptions {
+  readonly text: string;
+  /** the words after `cloudhsm-cli` */
+  readonly command: string;
+}
+
+interface Approval {
+  /** the options of `quorum token-sign generate` that say what is to be approved */
+  readonly subject: string;
+  readonly approvers: readonly Login[];
+}
+
+export const listNames = (users: readonly Login[]): string =>
+  new Intl.ListFormat('en-GB').format(users.map(({ name }) => name));
+
+const nameKeyFile = ({ name }: Login, suffix = 'key'): string => `${toIdentifier(name)}.${suffix}`;
+
+const atPrompt = (plan: Plan, command: string): string =>
+  CLI_PROMPT + command + sh` --cluster-id ${plan.clusterId}`;
+
+/** A token is valid only within one login, so its commands need an interactive session. */
+function inSession(plan: Plan, { name, role, hasMfa }: Login, lines: readonly string[]): string[] {
+  const login = atPrompt(plan, sh`login --username ${name} --role ${role}`);
+  const secondFactor = hasMfa ? ' mfa-token-sign --token mfa.json' : '';
+  return ['cloudhsm-cli interactive', login + secondFactor, ...lines, `${CLI_PROMPT}quit`];
+}
+
+export function runAs(plan: Plan, user: Login, { text, command, ...options }: Change): void {
+  plan.state.isChanged = true;
+  if (user.hasMfa) return plan.add(text, inSession(plan, user, [atPrompt(plan, command)]), options);
+  const password = variable(`PASSWORD_OF_${toIdentifier(user.name).toUpperCase()}`);
+  const login = sh`CLOUDHSM_ROLE=${user.role} CLOUDHSM_PIN=${user.name}:${password}`;
+  plan.add(text, [`${login} ${plan.cli(command)}`], options);
+}
+
+export function runApproved(
+  plan: Plan,
+  user: Login,
+  { text, command, ...options }: Change,
+  { subject, approvers }: Approval,
+): void {
+  plan.state.isChanged = true;
+  const sign = (approver: Login): string =>
+    sh`keyspan user sign-token approval.json --key ${nameKeyFile(approver)}
+      --username ${approver.name} --role ${approver.role}`;
+  const lines = [
+    atPrompt(plan, `quorum token-sign generate ${subject} --token approval.json`),
+    ...approvers.map(sign),
+    atPrompt(plan, `${command} --approval approval.json`),
+  ];
+  const names = listNames(approvers);
+  const signing = `Stay logged in while ${names} sign the token, within ten minutes.`;
+  plan.add(`${text} ${signing}`, inSession(plan, user, lines), options);
+}
+
+/** Registering needs no approval. */
+export function registerApprovalKey(plan: Plan, user: PlannedUser): void {
+  const privateKey = nameKeyFile(user);
+  const publicKey = nameKeyFile(user, 'pub');
+  const generate = sh`[ -e ${privateKey} ] || openssl genrsa -out ${privateKey} 2048`;
+  const lines = [
+    atPrompt(plan, 'quorum token-sign generate --service registration --token registration.json'),
+    sh`keyspan user sign-token registration.json --key ${privateKey}`,
+    atPrompt(
+      plan,
+      sh`user change-quorum token-sign register --public-key ${publicKey}
+      --signed-token registration.json`,
+    ),
+  ];
+  const care = user.hasMfa
+    ? 'It must be the key of their second factor.'
+    : 'Only they may have it, and they must not lose it.';
+  plan.add(`Have ${user.name} register an approval key. ${care}`, [
+    ...(user.hasMfa ? [] : [generate]),
+    sh`openssl rsa -in ${privateKey} -pubout -out ${publicKey}`,
+    ...inSession(plan, user, lines),
+  ]);
+  user.hasApprovalKey = true;
+  plan.state.isChanged = true;
+}

@@ -1,0 +1,81 @@
+// Steps that change a security group or a subnet's routes.
+import { listLostRules, type Permission } from '../network.js';
+import type { Item } from '../outputs.js';
+import type { Plan } from './plan.js';
+import { sh, variable, type Word } from './shell.js';
+
+const findGroupId = ({ given }: Plan): Word =>
+  given.cluster.SecurityGroup ?? variable('CLUSTER_GROUP');
+
+function admitGroup(plan: Plan, direction: string, peer: Word): string {
+  return plan.aws(sh`ec2 authorize-security-group-${direction} --group-id ${findGroupId(plan)}
+    --protocol tcp --port 2223-2225 --source-group ${peer}`);
+}
+
+export function restoreOwnRules(plan: Plan): void {
+  const lost = listLostRules(plan.given);
+  if (lost.length === 0 || !plan.begin('own rules')) return;
+  plan.add(
+    "Restore the group's rule for its own members, through which KMS and clients connect.",
+    lost.map((direction) => admitGroup(plan, direction, findGroupId(plan))),
+  );
+}
+
+/** @param open the rules to revoke, each with only its open ranges */
+export function closeGroup(plan: Plan, open: readonly Partial<Permission>[]): void {
+  const group = findGroupId(plan);
+  plan.add(
+    "Look up the group's members. Any other client relies on the open rule, and so may the " +
+      "members' other ports, such as SSH.",
+    [
+      plan.query(
+        sh`ec2 describe-network-interfaces --filters Name=group-id,Values=${group}`,
+        'NetworkInterfaces[].[PrivateIpAddress,Description]',
+      ),
+    ],
+  );
+  restoreOwnRules(plan);
+  plan.add('If some clients are not members, admit their security group first.', [
+    admitGroup(plan, 'ingress', variable('CLIENT_GROUP')),
+  ]);
+  plan.add(
+    "Revoke the open ranges. Keep the group's rule for its own members, through which KMS " +
+      'connects.',
+    [
+      plan.aws(sh`ec2 revoke-security-group-ingress --group-id ${group}
+      --ip-permissions ${JSON.stringify(open)}`),
+    ],
+  );
+}
+
+/** The subnet gets a new table, because other subnets may share the present one. */
+export function makePrivate(plan: Plan, subnet: string, table: Item<'routeTables'>): void {
+  plan.add(
+    `Look up what else is in ${subnet}. Move whatever needs the internet, such as a NAT ` +
+      'gateway or a bastion host, to another subnet.',
+    [
+      plan.query(
+        sh`ec2 describe-network-interfaces --filters Name=subnet-id,Values=${subnet}`,
+        'NetworkInterfaces[].[PrivateIpAddress,Association.PublicIp,Description]',
+      ),
+    ],
+  );
+  const create = sh`ec2 create-route-table --vpc-id ${plan.given.cluster.VpcId ?? variable('VPC')}`;
+  plan.add(
+    'Create a route table. Add those routes of the present one that clients need, such as ' +
+      'to a peered VPC.',
+    [
+      `TABLE=$(${plan.query(create, 'RouteTable.RouteTableId')})`,
+      plan.aws(sh`ec2 describe-route-tables
+        --route-table-ids ${table.RouteTableId ?? variable('OLD_TABLE')}`),
+    ],
+  );
+  const association = table.Associations.find(({ SubnetId }) => SubnetId === subnet);
+  const associate = association
+    ? sh`replace-route-table-association
+      --association-id ${association.RouteTableAssociationId ?? variable('ASSOCIATION')}`
+    : sh`associate-route-table --subnet-id ${subnet}`;
+  plan.add(`Give it to ${subnet}.`, [
+    plan.aws(`ec2 ${associate} ${sh`--route-table-id ${variable('TABLE')}`}`),
+  ]);
+}

@@ -1,0 +1,121 @@
+// Collects the steps of remedies, and follows what they do to the cluster (../DESIGN.md).
+import type { RemedyStep } from '../../protocol/cloudhsm/review.js';
+import { countByZone, differs, hasStrategy, listZones, type Case, type User } from '../case.js';
+import { sh, variable, type Word } from './shell.js';
+
+export type Service = 'user' | 'quorum' | 'cluster';
+
+export interface PlannedUser {
+  readonly name: string;
+  role: string;
+  /** whether every HSM has the user, unlocked */
+  canLogIn: boolean;
+  hasMfa: boolean;
+  /** undefined if the client is too old to show it */
+  hasApprovalKey: boolean | undefined;
+}
+
+/** The cluster as it will be after the steps so far. */
+export interface PlannedState {
+  /** undefined if the evidence lacks them */
+  readonly users: PlannedUser[] | undefined;
+  /** without those that are unknown, or on which the HSMs disagree */
+  readonly quorums: Partial<Record<Service, number>>;
+  readonly hsmsByZone: Map<string, number>;
+  /** the procedures that serve several findings, once they are planned */
+  readonly done: Set<string>;
+  /** whether a step has changed something that the existing backups lack */
+  isChanged: boolean;
+}
+
+function toPlannedUser(user: User): PlannedUser {
+  const isUniform = !differs([user.role, user.mfa, user['cluster-coverage']]);
+  return {
+    name: user.username,
+    role: user.role,
+    canLogIn: String(user.locked) === 'false' && isUniform,
+    hasMfa: hasStrategy(user.mfa) || differs(user.mfa),
+    hasApprovalKey: user.quorum && hasStrategy(user.quorum),
+  };
+}
+
+export function readState({ evidence, cluster }: Case): PlannedState {
+  const values = Object.entries(evidence.find('quorums')?.[0] ?? {});
+  return {
+    users: evidence.find('users')?.map(toPlannedUser),
+    quorums: Object.fromEntries(values.filter(([, value]) => typeof value === 'number')),
+    hsmsByZone: countByZone(cluster),
+    done: new Set(),
+    isChanged: false,
+  };
+}
+
+/** Adds the steps of one finding to a plan. */
+export type Repair = (plan: Plan) => void;
+
+/** No safe steps are known. What `instead` adds replaces all steps of the finding. */
+export class Obstacle extends Error {
+  readonly instead: Repair;
+
+  constructor(instead: Repair) {
+    super();
+    this.instead = instead;
+  }
+}
+
+/** An obstacle that more evidence removes. */
+export const needsLookup = (what: string, command: string): Obstacle =>
+  new Obstacle((plan) => {
+    plan.add(
+      `The safe steps depend on ${what}. Add this output to the evidence, and review it again.`,
+      [command],
+    );
+  });
+
+export type StepOptions = Partial<Pick<RemedyStep, 'until' | 'irreversible'>>;
+
+export class Plan {
+  readonly given: Case;
+  readonly state: PlannedState;
+  readonly steps: RemedyStep[] = [];
+  readonly clusterId: string;
+  readonly region: Word;
+
+  /** @param state is copied, so that a plan can be discarded */
+  constructor(given: Case, state: PlannedState) {
+    this.given = given;
+    this.state = structuredClone(state);
+    this.clusterId = given.cluster.ClusterId;
+    this.region = listZones(given.cluster)[0]?.slice(0, -1) ?? variable('REGION');
+  }
+
+  add(text: string, commands: readonly string[] = [], options: StepOptions = {}): void {
+    this.steps.push({ text, commands, irreversible: false, ...options });
+  }
+
+  /** @returns whether this is the first finding that asks for a procedure */
+  begin(procedure: string): boolean {
+    const isNew = !this.state.done.has(procedure);
+    this.state.done.add(procedure);
+    return isNew;
+  }
+
+  /** Completes a command of the AWS CLI. */
+  aws(words: string, region = this.region): string {
+    return `aws ${words} ${sh`--region ${region}`}`;
+  }
+
+  /** Like `aws`, for a command that prints one value. */
+  query(words: string, path: Word, region = this.region): string {
+    return `${this.aws(words, region)} ${sh`--output text --query ${path}`}`;
+  }
+
+  describeCluster(path: Word, id: Word = this.clusterId): string {
+    return this.query(sh`cloudhsmv2 describe-clusters --filters clusterIds=${id}`, path);
+  }
+
+  /** Completes a command of `cloudhsm-cli`. */
+  cli(words: string): string {
+    return `cloudhsm-cli ${words} ${sh`--cluster-id ${this.clusterId}`}`;
+  }
+}

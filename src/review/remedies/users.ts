@@ -1,0 +1,95 @@
+// Steps that repair one user, in the order of AWS's page "User or policy contains inconsistent
+// values".
+import { differs, isAdmin, type User } from '../case.js';
+import { ensureApprovers, needUsers, runAsAdmin } from './admins.js';
+import { registerApprovalKey } from './logins.js';
+import type { Plan, PlannedUser } from './plan.js';
+import { sh } from './shell.js';
+
+export const findPlanned = (plan: Plan, name: string): PlannedUser | undefined =>
+  needUsers(plan).find((user) => user.name === name);
+
+const select = ({ name, role }: Pick<PlannedUser, 'name' | 'role'>): string =>
+  sh`--username ${name} --role ${role}`;
+
+function recreate(plan: Plan, user: PlannedUser): void {
+  const { name } = user;
+  plan.add(
+    `Look up which role ${name} should have. AWS refuses to delete a user who owns keys; in ` +
+      'that case keep the keys, and ask its support.',
+  );
+  for (const role of ['admin', 'crypto-user']) {
+    const text = `Delete the ${role} ${name}. The HSMs with the other role may report an error.`;
+    runAsAdmin(plan, 'user', {
+      text,
+      command: `user delete ${select({ name, role })}`,
+      irreversible: true,
+    });
+  }
+  runAsAdmin(plan, 'user', {
+    text: 'Create the user again, with that role as ROLE.',
+    command: `user create ${select({ name, role: 'ROLE' })}`,
+  });
+}
+
+export function completeCreation(plan: Plan, user: PlannedUser): void {
+  const text =
+    `Create ${user.name} on the HSMs that lack the user, with the same password. The others ` +
+    'may report an error.';
+  runAsAdmin(plan, 'user', { text, command: `user create ${select(user)}` });
+}
+
+/** Removing a second factor also removes the approval key, because they are one key. */
+export function resetPassword(plan: Plan, user: PlannedUser, text: string): void {
+  const losesKey = user.hasMfa && user.hasApprovalKey === true;
+  const { user: needed = 1 } = plan.state.quorums;
+  if (losesKey && isAdmin(user) && needed > 1) ensureApprovers(plan, needed);
+  if (user.hasMfa) {
+    const command = `user change-mfa token-sign ${select(user)} --deregister`;
+    runAsAdmin(plan, 'user', { text: `Remove the second factor of ${user.name}.`, command });
+    user.hasMfa = false;
+    user.hasApprovalKey = false;
+  }
+  runAsAdmin(plan, 'user', { text, command: `user change-password ${select(user)}` });
+  user.canLogIn = true;
+  if (losesKey) registerApprovalKey(plan, user);
+}
+
+export function repairUser(plan: Plan, listed: User): void {
+  const { username: name } = listed;
+  const user = findPlanned(plan, name);
+  if (!user || !plan.begin(`user ${name}`)) return;
+  if (differs(listed.role)) return recreate(plan, user);
+  const hadMfa = user.hasMfa;
+  const isPartial = differs(listed['cluster-coverage']);
+  if (isPartial) {
+    plan.add(
+      `Look up whether ${name} was being created or deleted. To finish a deletion, run user ` +
+        'delete instead of the next steps.',
+    );
+    completeCreation(plan, user);
+  }
+  const isLocked = String(listed.locked) !== 'false';
+  if (isLocked) {
+    plan.add(
+      `Stop the programs that log in as ${name}. One has a wrong password, and would lock ` +
+        'the user again.',
+    );
+  }
+  // on the HSMs that lacked it, the user now has neither a second factor nor an approval key
+  if (isLocked || differs(listed.mfa) || (isPartial && hadMfa)) {
+    resetPassword(
+      plan,
+      user,
+      `Set the password of ${name}. If you choose a new one, all their programs need it.`,
+    );
+  }
+  user.canLogIn = true;
+  if (differs(listed.quorum) || (isPartial && user.hasApprovalKey)) registerApprovalKey(plan, user);
+  if (hadMfa && !user.hasMfa) {
+    plan.add(
+      `When all else is done, have ${name} register the second factor again, with user ` +
+        'change-mfa token-sign.',
+    );
+  }
+}

@@ -1,0 +1,44 @@
+// Steps that spread a cluster over zones.
+import { countSurvivors } from '../case.js';
+import { createCluster, NEW_CLUSTER } from './backups.js';
+import { addHsm, createHsm, deleteHsm, listUsableZones } from './hsms.js';
+import { moveToNewCluster } from './key-store.js';
+import { Obstacle, type Plan } from './plan.js';
+import { sh, variable } from './shell.js';
+
+export function addSecondZone(plan: Plan): void {
+  if (listUsableZones(plan).length < 2) return moveToNewCluster(plan);
+  if (plan.state.hsmsByZone.size < 2) addHsm(plan);
+}
+
+export function addSpareHsms(plan: Plan): void {
+  if (plan.state.hsmsByZone.size === 0) {
+    throw new Obstacle((instead) =>
+      instead.add('Review the cluster again once one of its HSMs is active.'),
+    );
+  }
+  if (listUsableZones(plan).length < 2) {
+    moveToNewCluster(plan);
+    return plan.add('Give the new cluster one HSM in each of three zones, or two in each of two.');
+  }
+  while (countSurvivors(plan.state.hsmsByZone) < 2) addHsm(plan);
+}
+
+/** For a cluster that is not initialized, and so has neither keys nor users. */
+export function startAgain(plan: Plan): void {
+  plan.add(
+    'Do not initialize this cluster. Starting again loses nothing as long as this prints ' +
+      'UNINITIALIZED.',
+    [plan.describeCluster('Clusters[0].State')],
+  );
+  createCluster(plan);
+  createHsm(plan, 'Add its first HSM, whose CSR you then sign.', variable('ZONE_A'), NEW_CLUSTER);
+  for (const { HsmId } of plan.given.cluster.Hsms) {
+    deleteHsm(plan, `Delete the old cluster's ${HsmId}.`, HsmId);
+  }
+  plan.add(
+    'Delete the old cluster.',
+    [plan.aws(sh`cloudhsmv2 delete-cluster --cluster-id ${plan.clusterId}`)],
+    { irreversible: true },
+  );
+}
