@@ -6,7 +6,10 @@ import type { ApiCallEvent } from '../audit/api-call.js';
 import type { ObservedAuthorization } from '../auth/policies/permission-observer.js';
 import { LIMITS } from '../core/limits.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
-import type { PermissionUse } from '../protocol/keyspan/role-actions.js';
+import type { Permission, Use } from './permission-set.js';
+
+/** What has allowed a permission. */
+export type Source = Pick<Permission, 'source' | 'condition' | 'unmetCondition'>;
 
 /** A request that is refused early may have a name of any length. */
 export const shortenName = (name: string | undefined): string | undefined =>
@@ -23,11 +26,13 @@ export function discloseDenial({ denial, message = '', resource }: ApiCallEvent)
 
 export function discloseUse(
   asked: ObservedAuthorization,
-  { isNewKey }: { readonly isNewKey: boolean },
-): Omit<PermissionUse, 'holder' | 'source' | 'hasSucceeded'> {
+  { source, condition, unmetCondition }: Source,
+  { holder, isNewKey }: { readonly holder: string; readonly isNewKey: boolean },
+): Use {
   const { request, resourcePattern, keyTags, requestTags, isOptional, isUncertain } = asked;
   const context = request.context();
-  return {
+  const permission = {
+    holder,
     action: request.action,
     resource: resourcePattern ?? request.resource,
     isPattern: resourcePattern !== undefined,
@@ -41,6 +46,9 @@ export function discloseUse(
     },
     requestTags,
     viaService: context.get('kms:viaservice')?.[0],
-    contextKeys: context.get('kms:encryptioncontextkeys'),
+    source,
+    condition,
+    unmetCondition,
   };
+  return { permission, contextKeys: context.get('kms:encryptioncontextkeys') };
 }

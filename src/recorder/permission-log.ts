@@ -16,11 +16,9 @@ import {
   type UsedPermissions,
 } from '../protocol/keyspan/role-actions.js';
 import { isDenied, isSetUp } from './caller-counts.js';
-import { discloseReason, discloseUse } from './disclosure.js';
+import { discloseReason, discloseUse, type Source } from './disclosure.js';
 import { HeldPermissions } from './held-permissions.js';
-
-type Use = Omit<PermissionUse, 'hasSucceeded'>;
-type Source = Pick<Use, 'source' | 'condition' | 'unmetCondition'>;
+import { PermissionSet, type Use } from './permission-set.js';
 
 const ADDED: Source = { source: 'added' };
 
@@ -45,17 +43,14 @@ type Used = OwnRecord['permissions'];
 export class PermissionLog implements PermissionObserver {
   readonly #role: RecordedRole;
   readonly #held: HeldPermissions;
-  /** by their JSON, without the names in the encryption context */
-  readonly #uses = new Map<string, PermissionUse>();
+  #permissions = new PermissionSet();
   /** those of the requests in progress */
   readonly #pending = new Map<unknown, Use[]>();
   readonly #counts: Record<string, number> = {};
   readonly #missed = new Set<string>();
   readonly #newKeys = new BoundedMap<true>(LIMITS.recorded_permissions_max);
-  #bytes = 0;
   #hasOtherDenials = false;
   #hasUploads = false;
-  #isTruncated = false;
 
   constructor(role = NO_ROLE) {
     this.#role = role;
@@ -92,28 +87,29 @@ export class PermissionLog implements PermissionObserver {
     const { requestId, caller, code, answer } = event;
     const uses = [...this.#takePending(requestId), ...this.#takePending(caller.origin)];
     if (uses.length === 0 || (this.#role === NO_ROLE && !isOfApplication(event))) return undefined;
-    const [wasTruncated, hadUploads] = [this.#isTruncated, this.#hasUploads];
+    const wasTruncated = this.#permissions.isTruncated;
+    const hadUploads = this.#hasUploads;
     const added = this.#keep(uses, { hasSucceeded: code === undefined });
+    const { isTruncated } = this.#permissions;
     this.#hasUploads ||= event.action === 'CreateMultipartUpload';
     const key = answer?.['KeyMetadata'] ?? answer?.['ReplicaKeyMetadata'];
-    if (key && !this.#isTruncated && uses.some(({ action }) => action === 'kms:CreateKey'))
+    if (key && !isTruncated && uses.some((use) => use.permission.action === 'kms:CreateKey'))
       this.#newKeys.set((key as { Arn: string }).Arn, true);
-    const [isTruncated, hasUploads] = [this.#isTruncated, this.#hasUploads];
+    const hasUploads = this.#hasUploads;
     const isNews = added.length > 0 || isTruncated !== wasTruncated || hasUploads !== hadUploads;
     return isNews ? { uses: added, isTruncated, hasUploads } : undefined;
   }
 
   /** those of the requests that have ended */
   get used(): Used {
-    const uses = [...this.#uses.values()];
-    return { uses, isTruncated: this.#isTruncated, hasUploads: this.#hasUploads };
+    const uses = this.#permissions.list();
+    return { uses, isTruncated: this.#permissions.isTruncated, hasUploads: this.#hasUploads };
   }
 
   clear(): void {
-    this.#uses.clear();
-    this.#bytes = 0;
+    this.#permissions = new PermissionSet();
     this.#newKeys.clear();
-    this.#isTruncated = this.#hasUploads = false;
+    this.#hasUploads = false;
   }
 
   get content(): UsedPermissions {
@@ -142,54 +138,32 @@ export class PermissionLog implements PermissionObserver {
     return uses;
   }
 
-  #keep(uses: readonly Use[], { hasSucceeded }: { hasSucceeded: boolean }): PermissionUse[] {
-    const added = uses.flatMap((use) => this.#add({ ...use, hasSucceeded }) ?? []);
+  #keep(uses: readonly Use[], outcome: { hasSucceeded: boolean }): PermissionUse[] {
+    const added = uses
+      .map((use) => this.#permissions.add(use, outcome))
+      .filter((use) => use !== undefined);
     if (this.#role === NO_ROLE) return added;
-    const counted = uses.filter(
-      (use) => use.holder === this.#role.arn && !use.isOptional && !use.isUncertain,
-    );
-    for (const action of new Set(counted.map((use) => use.action))) {
+    const counted = uses
+      .map((use) => use.permission)
+      .filter(
+        ({ holder, isOptional, isUncertain }) =>
+          holder === this.#role.arn && !isOptional && !isUncertain,
+      );
+    for (const action of new Set(counted.map((permission) => permission.action))) {
       this.#counts[action] = (this.#counts[action] ?? 0) + 1;
     }
     return added;
   }
 
-  /** @returns the entry, if it is new or has changed */
-  #add(use: PermissionUse): PermissionUse | undefined {
-    const { hasSucceeded, contextKeys, ...identity } = use;
-    const id = JSON.stringify(identity);
-    const known = this.#uses.get(id);
-    if (!known) {
-      const bytes = this.#bytes + Buffer.byteLength(JSON.stringify(use));
-      const isFull =
-        this.#uses.size >= LIMITS.recorded_permissions_max ||
-        bytes > LIMITS.recorded_permissions_max_bytes;
-      this.#isTruncated ||= isFull;
-      if (isFull) return undefined;
-      this.#bytes = bytes;
-      this.#uses.set(id, use);
-      return use;
-    }
-    // only the names that every request had are of interest
-    const common = known.contextKeys?.filter((name) => contextKeys?.includes(name));
-    const isSame = common?.length === known.contextKeys?.length;
-    if (isSame && (known.hasSucceeded || !hasSucceeded)) return undefined;
-    const kept = {
-      ...known,
-      contextKeys: common,
-      hasSucceeded: known.hasSucceeded || hasSucceeded,
-    };
-    this.#uses.set(id, kept);
-    return kept;
-  }
-
   #describe(asked: ObservedAuthorization, holder: string, source: Source): Use {
     const isNewKey = this.#newKeys.has(asked.request.resource);
-    return { holder, ...discloseUse(asked, { isNewKey }), ...source };
+    return discloseUse(asked, source, { holder, isNewKey });
   }
 
+  /** @param asked an authorization that the caller's policies allow */
   #findSource(asked: ObservedAuthorization): Source {
     if (isAllowedWith(asked, [])) return { source: 'resource' };
+    if (!this.#role.added) return { source: 'own' };
     const identity = asked.policies.identity.filter((one) => one !== this.#role.added);
     if (isAllowedWith(asked, identity)) return { source: 'own' };
     if (identity.length === 0) return { source: 'added' };

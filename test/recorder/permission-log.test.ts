@@ -22,3 +22,16 @@ test('large entries reach a limit in bytes long before the one in entries', () =
     1.01 * LIMITS.recorded_permissions_max_bytes,
   );
 });
+
+test('a known permission is recorded again if the log is cleared during its request', () => {
+  const log = new PermissionLog();
+  const principal = parsePrincipal('arn:aws:iam::123456789012:root');
+  const request = { principal, action: 'kms:Encrypt', resource: 'key/1', context: () => new Map() };
+  const finish = (requestId: string) =>
+    log.noteOutcome({ requestId, caller: { principal }, door: 'aws' });
+  for (const link of ['a', 'b', 'c']) log.note({ request, policies: { identity: [] }, link });
+  expect(finish('a')?.uses).toHaveLength(1);
+  expect(finish('b')).toBeUndefined();
+  log.clear();
+  expect(finish('c')?.uses).toHaveLength(1);
+});
