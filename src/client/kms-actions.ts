@@ -153,9 +153,30 @@ function createMethod(
       const result = await perform(short.params(request as never), options);
       return short.result?.(result);
     }
+    warnAboutString(action, request as Record<string, unknown> | null);
     const result = await perform(request as object, options);
     return action === 'CreateKey' ? { ...(result['KeyMetadata'] as object), ...result } : result;
   };
+}
+
+/** The blobs for which a caller may pass text by mistake. */
+const CONTENT_FIELDS = ['Plaintext', 'Message'];
+let hasWarnedAboutString = false;
+
+/** A string is not refused, because programs may pass base64 on purpose. */
+function warnAboutString(
+  action: KmsAction,
+  request: Readonly<Record<string, unknown>> | null,
+): void {
+  if (hasWarnedAboutString) return;
+  const field = CONTENT_FIELDS.find((name) => typeof request?.[name] === 'string');
+  if (field === undefined) return;
+  hasWarnedAboutString = true;
+  process.emitWarning(
+    `The ${field} of ${action} is a string, which Keyspan reads as base64 and not as text. ` +
+      "Pass bytes instead: Buffer.from(text), or Buffer.from(text, 'base64').",
+    { code: 'KEYSPAN_STRING_AS_BASE64' },
+  );
 }
 
 const listBlobFields = (fields: Fields): [string, Field][] =>
