@@ -19,16 +19,26 @@ import {
   parseContext,
   type EnvelopeHeader,
 } from './envelope-header.js';
+import { transformSource, type ByteSource } from './envelope-source.js';
 import type { EncryptionContext, KmsActions } from './kms-actions.js';
 
-export type ByteSource = AsyncIterable<Uint8Array>;
+export type { ByteSource };
 
 /**
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
- * memory and applies backpressure to the source.
- * @throws any error from GenerateDataKey
+ * memory and applies backpressure to the source. It owns the source from the call on, and releases
+ * it also if KMS fails or you stop reading.
+ * @throws any error from the source or from GenerateDataKey
  */
-export async function* encryptStream(
+export function encryptStream(
+  kms: Pick<KmsActions, 'generateDataKey'>,
+  source: ByteSource,
+  options: { readonly keyId: string; readonly context?: EncryptionContext },
+): AsyncGenerator<Uint8Array> {
+  return transformSource(source, (owned) => encryptUnderNewKey(kms, owned, options));
+}
+
+async function* encryptUnderNewKey(
   kms: Pick<KmsActions, 'generateDataKey'>,
   source: ByteSource,
   options: { readonly keyId: string; readonly context?: EncryptionContext },
@@ -51,23 +61,25 @@ export async function* encryptStream(
  * Decrypts the output of `encryptStream`. It yields only authenticated data, but truncation is
  * detected only at the end, so do not use the output until the stream has ended without an error.
  * `options.context` is merged over the file's context, so KMS rejects the file if it lacks one of
- * those pairs. With `keyId`, files encrypted under other keys are rejected.
+ * those pairs. With `keyId`, files encrypted under other keys are rejected. It owns the source as
+ * `encryptStream` does.
  * @throws KeyspanError (KeyspanFileFormat) if the file has another format or was modified; any
- * error from Decrypt
+ * error from the source or from Decrypt
  */
-export async function* decryptStream(
+export function decryptStream(
   kms: Pick<KmsActions, 'decrypt'>,
   source: ByteSource,
   options: { readonly keyId?: string; readonly context?: EncryptionContext } = {},
 ): AsyncGenerator<Uint8Array> {
-  yield* openEnvelope(source, async (header) => {
+  const decryptDataKey = async (header: EnvelopeHeader): Promise<Uint8Array> => {
     const answer = await kms.decrypt({
       CiphertextBlob: header.encryptedDataKey,
       ...contextField({ ...header.context, ...options.context }),
       ...(options.keyId === undefined ? {} : { KeyId: options.keyId }),
     });
     return answer.Plaintext;
-  });
+  };
+  return transformSource(source, (owned) => openEnvelope(owned, decryptDataKey));
 }
 
 const contextField = (context: EncryptionContext): { EncryptionContext?: EncryptionContext } =>
