@@ -1,11 +1,13 @@
 // How the review reads saved outputs, and the states that Keyspan's own clusters cannot be in.
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Review } from '../../src/protocol/cloudhsm/review.js';
-import { reviewCluster } from '../../src/review/review.js';
+import { REVIEW_RULES, reviewCluster } from '../../src/review/review.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
+import { REPAIR_ORDER } from '../../src/review/findings.js';
 
 const NOW = Date.parse('2027-03-01T00:00:00Z');
 const ID = 'cluster-aaaaaaaaaaa';
@@ -164,6 +166,54 @@ test("an older client's user list does not show approvers", async () => {
   expect(getResult(await review({ users }), 'too-few-approvers')).toBe('not checked');
 });
 
+describe('remedies', () => {
+  const listCommands = ({ findings }: Review): string[] =>
+    findings.flatMap(({ steps }) => steps).flatMap(({ commands }) => commands);
+
+  test('have an order for every rule', () => {
+    expect(REPAIR_ORDER.toSorted()).toEqual(Object.keys(REVIEW_RULES).sort());
+  });
+
+  test('raise no quorum without knowing the approvers', async () => {
+    const values = cli({ user: 2, quorum: 1 });
+    const ofOlderClient = ['admin', 'carol'].map((name) => admin(name, { quorum: undefined }));
+    for (const users of [undefined, cli({ users: ofOlderClient })]) {
+      expect(listCommands(await review({ users, values }))).toEqual([
+        `cloudhsm-cli user list --cluster-id ${ID}`,
+      ]);
+    }
+  });
+
+  test('mark raising a quorum as permanent', async () => {
+    const [{ steps }] = (await review({ values: cli({ user: 2, quorum: 1 }) })).findings;
+    expect(steps.filter(({ irreversible }) => irreversible)).toMatchObject([
+      { commands: [expect.stringContaining('--service quorum --value 2')] },
+    ]);
+  });
+
+  test('restore a backup that is pending deletion, instead of adding an HSM', async () => {
+    const backups = { Backups: [{ ...BACKUP, BackupState: 'PENDING_DELETION' }] };
+    const commands = listCommands(await review({ ...withCluster({ Hsms: [] }), backups }));
+    expect(commands[0]).toContain('aws cloudhsmv2 restore-backup --backup-id b ');
+    expect(commands.join()).not.toContain('create-hsm');
+  });
+
+  test('never delete the only HSM', async () => {
+    const result = await review(withCluster({ Hsms: [{ ...hsms('a')[0], State: 'DEGRADED' }] }));
+    expect(listFound(result)).toContain('hsm-degraded');
+    expect(listCommands(result).join()).not.toContain('delete-hsm');
+  });
+
+  test("pass a user's name to the shell as one word", async () => {
+    const username = `o'brien "$(echo x)"; *`;
+    const locked = { username, role: 'crypto-user', locked: 'true' };
+    const users = cli({ users: [...SOUND.users.data.users, locked] });
+    const [command] = listCommands(await review({ users, values: cli({ user: 1, quorum: 1 }) }));
+    const script = `PASSWORD_OF_ADMIN=a; cloudhsm-cli() { printf %s "$4"; }; ${command}`;
+    expect(execFileSync('bash', ['-c', script]).toString()).toBe(username);
+  });
+});
+
 test('the command reads UTF-16, goes by the dates of the files, and has a baseline', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-review-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -185,4 +235,14 @@ test('the command reads UTF-16, goes by the dates of the files, and has a baseli
   expect((await run('--baseline', report, '--at', '2027-04-01')).code).toBe(1);
   expect((await run('--at', '2020-01-01')).code).toBe(252);
   expect((await run('--save', folder)).code).toBe(252);
+
+  expect(advised.stdout.toString()).toMatch(/^0 faults .* only in part: .*open-group/m);
+  expect((await run('--strict', '--junit', junit)).code).toBe(1);
+  expect(readFileSync(junit, 'utf8')).toContain('<failure message="it needs');
+
+  const inputs = [report, join(folder, 'users')];
+  const before = inputs.map((path) => readFileSync(path));
+  expect((await run('--baseline', report, '--junit', report)).code).toBe(252);
+  expect((await run('--report', join(folder, 'users'))).code).toBe(252);
+  expect(inputs.map((path) => readFileSync(path))).toEqual(before);
 });

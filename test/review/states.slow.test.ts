@@ -63,9 +63,9 @@ test('the review finds each mistake in the life of a cluster', MANY_STEPS, async
     const expiry = "certificate-expiry: The cluster's certificate";
     expect(await find(name(aws, maker, signed, ca))).toEqual([expiry]);
     expect(await find(name(aws, ca, signed, aws))).toEqual([
-      expiry,
       "hsm-identity: the manufacturer's",
       'invalid-claim',
+      expiry,
     ]);
     const claim = { ClusterId: cluster, SignedCert, TrustAnchor };
     await account.client.send(new sdk.InitializeClusterCommand(claim));
@@ -81,7 +81,7 @@ test('the review finds each mistake in the life of a cluster', MANY_STEPS, async
     const { passed, findings } = await review();
     expect(passed).toBe(true);
     expect(findings.map(({ rule }) => rule).join(' ')).toBe(
-      'one-zone no-spare-hsm certificate-expiry no-remote-backup one-admin no-quorum mtls-off',
+      'certificate-expiry one-admin mtls-off no-quorum one-zone no-spare-hsm no-remote-backup',
     );
   });
 
@@ -131,7 +131,8 @@ test('the review finds each mistake in the life of a cluster', MANY_STEPS, async
     const live = await find(`${cluster} --save ${saved}`);
     expect(await find(saved)).toEqual(live);
     write('saved/keys', await cli('list --verbose'));
-    expect(await find(saved)).toEqual([...live, 'key-exportable: b', 'trusted-key-decrypts: kek']);
+    const added = (await find(saved)).filter((subject) => !live.includes(subject));
+    expect(added).toEqual(['trusted-key-decrypts: kek', 'key-exportable: b']);
     rmSync(join(saved, readdirSync(saved).find((name) => name.startsWith('users')) ?? ''));
     expect((await review(`${saved} --production`)).missing).toEqual(['user list']);
   });
@@ -140,7 +141,7 @@ test('the review finds each mistake in the life of a cluster', MANY_STEPS, async
     expect(await run(`backup show ${first}`)).toMatch(/has gained:\n +users: orders\n +keys: 3\n/);
     await hsms.ask('BackupCreate', { cluster });
     const { ClusterId: restored } = await account.create({ SourceBackupId: first });
-    expect(await find(restored)).toEqual(['no-remote-backup', 'stale-restore']);
+    expect(await find(restored)).toEqual(['stale-restore', 'no-remote-backup']);
     const { record } = await hsms.ask('OwnRecordRead');
     expect(record.requests.notes.map(({ subject }) => subject)).toEqual([
       'restoring a backup that lacks keys of its cluster',

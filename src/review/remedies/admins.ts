@@ -186,11 +186,9 @@ export function restoreApprovers(plan: Plan): void {
 
 export function repeatQuorumValue(plan: Plan, service: string): void {
   const approvers = listSureApprovers(plan).length;
-  const ceiling =
-    service === 'quorum' ? '' : ' It should not be above that of the service quorum either.';
   plan.add(
     `Look up in the HSMs' audit logs which value was meant for the service ${service}. It must ` +
-      `not be above the number of approvers, which is ${approvers}.${ceiling}`,
+      `not be above the number of approvers, which is ${approvers}.`,
   );
   const command = sh`quorum token-sign set-quorum-value --service ${service} --value VALUE`;
   runAsAdmin(plan, 'quorum', {
@@ -198,4 +196,5 @@ export function repeatQuorumValue(plan: Plan, service: string): void {
     command,
     irreversible: true,
   });
+  plan.add('Review the cluster again before you go on, because other rules depend on this value.');
 }

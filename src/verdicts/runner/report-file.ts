@@ -15,6 +15,7 @@ import {
 import { printError } from '../../terminal/output.js';
 
 type Path = string | undefined;
+type ReportPaths = Readonly<Partial<Record<'report' | 'junit' | 'baseline', Path>>>;
 
 /**
  * Makes sure that reports can be written, and removes earlier ones, which a run that ends without a
@@ -23,11 +24,7 @@ type Path = string | undefined;
  * @throws FileError; KeyspanError KeyspanUsage if a report would destroy another file
  */
 export function clearReports(
-  {
-    report,
-    junit,
-    baseline,
-  }: { readonly report?: Path; readonly junit?: Path; readonly baseline?: Path },
+  { report, junit, baseline }: ReportPaths,
   inputs: readonly Path[] = [],
 ): void {
   requireDistinct([report, junit], inputs);

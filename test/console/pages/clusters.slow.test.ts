@@ -41,6 +41,8 @@ describe('the cluster', () => {
     await tab.go('cluster');
     await tab.press('Review the cluster');
     await tab.sees('Advice (one-admin)', tab.panel('Review'));
+    for (const remedy of await tab.page.getByText('Remedy, after').all()) await remedy.click();
+    await tab.sees('user create --username admin2', tab.panel('Review'));
     await tab.expectAccessible();
   });
 
@@ -133,14 +135,19 @@ describe('initialization', () => {
     await runCommandOf('Sign the CSR');
     const cluster = shownCluster();
     await run(`openssl verify -CAfile customerCA.crt ${cluster}_CustomerHsmCertificate.crt`);
-    // the trust anchor in place of the cluster's certificate
-    await tab.page.getByText('Paste the two certificates').click();
-    const anchor = readFileSync(join(scene.folder, 'customerCA.crt'), 'utf8');
-    await tab.field('Cluster certificate').fill(anchor);
-    await tab.field('Trust anchor (customerCA.crt)').fill(anchor);
-    await tab.button('Use these certificates').click();
-    await tab.sees('Failed', step('Sign the CSR'));
-    await tab.button('Use other certificates').click();
+    await run(`openssl x509 -req -in ${cluster}_ClusterCsr.csr -days 30 -out short.crt \
+      -CA customerCA.crt -CAkey customerCA.key`);
+    const read = (name: string): string => readFileSync(join(scene.folder, name), 'utf8');
+    const marks = { 'customerCA.crt': 'Failed', 'short.crt': 'Advice' };
+    for (const [file, mark] of Object.entries(marks)) {
+      await tab.page.getByText('Paste the two certificates').click();
+      await tab.field('Cluster certificate').fill(read(file));
+      await tab.field('Trust anchor (customerCA.crt)').fill(read('customerCA.crt'));
+      await tab.button('Use these certificates').click();
+      await tab.sees(mark, step('Sign the CSR'));
+      expect(await step('Sign the CSR').getByText('Passed').count()).toBe(0);
+      await tab.button('Use other certificates').click();
+    }
     await tab.press('Sign the CSR');
     await tab.sees('Passed', step('Sign the CSR'));
     await tab.button('Initialize the cluster').click();

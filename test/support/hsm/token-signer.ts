@@ -23,6 +23,10 @@ export class TokenSigner implements Disposable {
     this.pem = readFileSync(out, 'utf8');
   }
 
+  get privateKeyFile(): string {
+    return this.#path('key.pem');
+  }
+
   /** SubjectPublicKeyInfo */
   get der(): Buffer {
     return createPublicKey(this.pem).export({ format: 'der', type: 'spki' });

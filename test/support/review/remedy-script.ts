@@ -1,0 +1,56 @@
+// Turns the steps of remedies into a script that does what their reader would do.
+import { shellWord } from '../../../src/core/text/printable-text.js';
+import { CLI_PROMPT, type RemedyStep } from '../../../src/protocol/cloudhsm/review.js';
+
+/** Every user has it, and it is the answer to every prompt. */
+export const PASSWORD = 'aPassword1';
+
+const FUNCTIONS = String.raw`
+run() { echo "+ $1"; eval "$1" <<< $'${PASSWORD}\n${PASSWORD}'; }
+repeat() {
+  local deadline=$((SECONDS + 60)) now
+  while now=$(eval "$1") || exit; [ "$now" != "$2" ]; do
+    [ "$SECONDS" -lt "$deadline" ] || { echo "$1 prints $now, not $2"; exit 1; }
+    sleep 0.2
+  done
+}
+open_session() {
+  mkfifo questions answers
+  cloudhsm-cli interactive < questions > answers &
+  exec 3> questions 4< answers
+  rm questions answers
+}
+close_session() { echo quit >&3; exec 3>&- 4<&-; wait; }
+enter() {
+  local line answer=
+  printf '%s\n' "$@" >&3
+  while IFS= read -t 60 -r line <&4 && answer+=$line && [ "$line" != '}' ]; do :; done
+  echo "> $1: $answer"
+  [[ $answer = *'"error_code": 0'* ]]
+}`;
+
+function listAnswers(command: string): string[] {
+  if (command.startsWith('login ')) return [PASSWORD];
+  return /^user (?:create|change-password) /.test(command) ? [PASSWORD, PASSWORD] : [];
+}
+
+function translate(command: string): string {
+  if (command === 'cloudhsm-cli interactive') return 'open_session';
+  if (!command.startsWith(CLI_PROMPT)) return `run ${shellWord(command)}`;
+  const typed = command.slice(CLI_PROMPT.length);
+  if (typed === 'quit') return 'close_session';
+  return ['enter', shellWord(typed), ...listAnswers(typed)].join(' ');
+}
+
+function translateStep({ text, commands, until }: RemedyStep): string[] {
+  const tolerance = text.includes('may report an error') ? ' || true' : '';
+  const lines = commands.map((command) => translate(command) + tolerance);
+  if (until === undefined) return lines;
+  return lines.with(-1, `repeat ${shellWord(commands.at(-1) ?? '')} ${until}`);
+}
+
+export function toScript(steps: readonly RemedyStep[]): string {
+  const body = steps.flatMap(translateStep).join('\n');
+  const passwords = [...new Set(body.match(/PASSWORD_OF_\w+/g))];
+  return [FUNCTIONS, ...passwords.map((name) => `${name}=${PASSWORD}`), body].join('\n');
+}
