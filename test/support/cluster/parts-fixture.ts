@@ -15,7 +15,7 @@ import {
 } from '../../../src/daemon/clusters/cluster-services.js';
 import { readConfig, type DaemonConfig } from '../../../src/daemon/config.js';
 import { prepareHome } from '../../../src/daemon/home/installation.js';
-import { loadClusterTls } from '../../../src/daemon/server-certificates.js';
+import { loadClusterTls } from '../../../src/daemon/enis/cluster-certificate.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
 import { eventually } from '../daemon/daemon-fixture.js';
