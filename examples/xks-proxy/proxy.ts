@@ -220,6 +220,7 @@ async function serve(request: IncomingMessage): Promise<Body> {
 }
 
 const ca = options['client-ca'] && readFileSync(options['client-ca']);
+if (ca) console.warn('Warning: AWS KMS has no client certificate, so --client-ca shuts it out.');
 const tls = { cert: readFileSync(options.certificate), key: readFileSync(options['private-key']) };
 const server = createServer({ ...tls, ca, requestCert: Boolean(ca) }, (request, response) => {
   const send = (status: number, body: Body): void => {

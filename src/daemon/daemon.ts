@@ -22,6 +22,7 @@ import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../recorder/running-tests.js';
 import { PermissionLog } from '../recorder/permission-log.js';
 import { startJobs, startServices } from './services.js';
+import { warnOfMutualTls } from './xks/tls.js';
 
 export interface Daemon {
   /** for whoever started it */
@@ -53,6 +54,7 @@ const createFaults = (config: DaemonConfig, events: Events, store: Store): CallF
 const listWarnings = (config: DaemonConfig, isShared: boolean): string[] => [
   ...warnOfMisspelledVariables(),
   ...config.warnings,
+  ...warnOfMutualTls(config),
   ...(isShared ? [] : warnOfMachineVariables(config)),
 ];
 

@@ -52,12 +52,16 @@ export interface XksCheckOptions
   readonly seconds?: number;
 }
 
+const CERTIFICATE_WARNING =
+  'Warning: AWS KMS has no client certificate, so a proxy that needs one fails the check.';
+
 /** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const { json, save, rate = 50, seconds = 2 } = options;
   protectFiles(options);
   clearReports(options);
   const plan = readPlan(options);
+  if (plan.settings.identity) note(CERTIFICATE_WARNING);
   if (save !== undefined) requireWritableOutput(save);
   const { report, samples } = await examine(plan, { rate, seconds }, (result) => {
     if (!json) print(formatResult(result));

@@ -70,7 +70,10 @@ function addCheck(xks: Command): void {
     .requiredOption('--key <id>', 'an external key that may encrypt and decrypt test data', keyId)
     .option('--region <name>', 'the region used to sign requests; us-east-1 by default')
     .option('--ca <file>', "PEM file with the CA of the proxy's certificate")
-    .option('--certificate <file>', 'PEM file with a client certificate')
+    .option(
+      '--certificate <file>',
+      'PEM file with a client certificate, which AWS KMS no longer has',
+    )
     .option('--private-key <file>', 'PEM file with its private key')
     .option('--principal <arn>', "a caller that the proxy's authorization allows")
     .option('--kms-key <arn>', 'a KMS key that it allows')

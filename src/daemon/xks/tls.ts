@@ -35,6 +35,26 @@ export async function loadXksTls(
   return { ...identity, clients: { ca: readCaSetting('xksClientCa', xksClientCa), commonName } };
 }
 
+/** These settings still work, but AWS KMS no longer supports mutual TLS with a proxy. */
+export function warnOfMutualTls(
+  config: Pick<DaemonConfig, 'xksClientCa' | 'keyStoreCertificate'>,
+): string[] {
+  const warnings: string[] = [];
+  if (config.xksClientCa !== undefined) {
+    warnings.push(
+      'Warning: AWS KMS has no client certificate, so it cannot reach the XKS proxy while ' +
+        'xksClientCa is set.',
+    );
+  }
+  if (config.keyStoreCertificate !== undefined) {
+    warnings.push(
+      'Warning: AWS KMS has no client certificate, so a proxy that needs keyStoreCertificate ' +
+        'will not work on AWS.',
+    );
+  }
+  return warnings;
+}
+
 /**
  * Reads the certificate and private key from the two settings whose names begin with `owner`.
  * @throws KeyspanError KeyspanConfig for an unusable file

@@ -4,9 +4,10 @@ import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import { readSubject, writeCertificate } from '../../core/x509.js';
 import { XksFailure } from '../../xks/failure.js';
 import { HttpsConnection, type ConnectionSettings } from '../../xks/https-connection.js';
+import type { XksOperation } from '../../xks/operations.js';
 import type { Clause } from './clause.js';
 import { ALL_ROUTES, buildRequest, checkRoutes, KEY_ROUTES } from './kms-calls.js';
-import { checkEach, requireGiven, requireThat } from './outcomes.js';
+import { checkEach, requireGiven, requireThat, Untested, Violation } from './outcomes.js';
 import type { Deviation, Probe } from './probe.js';
 
 type Identity = ConnectionSettings['identity'];
@@ -72,6 +73,54 @@ function imitate({ cert }: NonNullable<Identity>): Identity {
     }),
     key: key.export({ format: 'pem', type: 'pkcs8' }).toString(),
   };
+}
+
+/** @returns whether the proxy serves a valid request over a new connection with this identity */
+async function isServed(
+  proxy: Probe,
+  operation: XksOperation,
+  identity: Identity,
+): Promise<boolean> {
+  const { access, settings } = proxy.plan;
+  using connection = new HttpsConnection(access.endpoint, { ...settings, identity });
+  try {
+    const { status } = await proxy.send(operation, buildRequest(proxy, operation), { connection });
+    if (status === 429) throw new Untested('the proxy throttles it');
+    return status === 200;
+  } catch (error) {
+    if (error instanceof XksFailure) return false;
+    throw error;
+  }
+}
+
+/** The specification allows mutual TLS, but the KMS guide has since withdrawn it. */
+async function checkWithoutCertificate(proxy: Probe): Promise<void> {
+  const { identity } = proxy.plan.settings;
+  // without --certificate, the earlier clauses have already shown it
+  if (!identity) return;
+  await checkRoutes(proxy, ALL_ROUTES, async (operation) => {
+    if (await isServed(proxy, operation, undefined)) return;
+    const exchange = proxy.last;
+    if (!(await isServed(proxy, operation, identity))) {
+      throw new Untested(`${operation} now fails with the client certificate too`);
+    }
+    proxy.requiresCertificate = true;
+    throw new Violation(
+      `${operation} succeeds only with a client certificate, so AWS KMS cannot use this proxy. ` +
+        'Turn off mutual TLS, and rely on the signatures of the requests',
+      { exchange },
+    );
+  });
+}
+
+/**
+ * @returns the client certificate that the proxy accepts
+ * @throws Untested unless the proxy is known to require one
+ */
+function requireMutualTls({ plan, requiresCertificate }: Probe): NonNullable<Identity> {
+  const { identity } = plan.settings;
+  if (requiresCertificate && identity) return identity;
+  throw new Untested('it applies only to a proxy that requires a client certificate');
 }
 
 async function refuseClient(proxy: Probe, who: string, identity: Identity): Promise<void> {
@@ -168,12 +217,17 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
     },
   },
   {
+    id: 'no-mutual-tls',
+    rule: 'the proxy requires no client certificate, because AWS KMS has none',
+    needs: ['health'],
+    check: checkWithoutCertificate,
+  },
+  {
     id: 'client-certificate',
-    rule: 'a client without a certificate from the right CA is refused',
+    rule: 'a client certificate that is not from the right CA is refused',
     needs: ['connection'],
     check: async (proxy) => {
-      const own = requireGiven(proxy.plan.settings.identity, 'it applies only with --certificate');
-      await refuseClient(proxy, 'without a certificate', undefined);
+      const own = requireMutualTls(proxy);
       await refuseClient(proxy, 'with a self-signed certificate', imitate(own));
     },
   },
@@ -182,6 +236,7 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
     rule: 'a client certificate with another subject is refused',
     needs: ['connection'],
     check: (proxy) => {
+      requireMutualTls(proxy);
       const other = requireGiven(
         proxy.plan.otherIdentity,
         'name one from the same CA with --other-certificate',

@@ -18,7 +18,7 @@ import {
   findSample,
   toEncrypt,
 } from './kms-calls.js';
-import { noteHealth } from './notes.js';
+import { noteHealth, noteHost } from './notes.js';
 import { Untested } from './outcomes.js';
 
 const needs = ['connection'];
@@ -27,7 +27,10 @@ export const BASIC_CLAUSES: readonly Clause[] = [
   {
     id: 'connection',
     rule: 'the proxy answers over HTTP/1.1 and TLS 1.2 or later, with a certificate for its host',
-    check: (proxy) => proxy.send('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus')),
+    check: async (proxy) => {
+      await proxy.send('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus'));
+      await noteHost(proxy);
+    },
   },
   {
     id: 'health',

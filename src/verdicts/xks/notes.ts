@@ -1,6 +1,7 @@
 // What AWS would refuse or soon lose, although the proxy works here. It fails nothing.
+import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import { rootCertificates, type DetailedPeerCertificate } from 'node:tls';
+import { checkServerIdentity, rootCertificates, type DetailedPeerCertificate } from 'node:tls';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import { count } from '../../record/record-text.js';
 import { writeXksPath } from '../../xks/operations.js';
@@ -21,6 +22,24 @@ export function noteHealth(
     [xksProxyModel, ...ekmFleetDetails.map(({ model }) => model)].some((model) => !/\d/.test(model))
   ) {
     notes.add('The models in GetHealthStatus should include a version.');
+  }
+}
+
+const stripBrackets = (hostname: string): string => hostname.replace(/^\[|\]$/g, '');
+
+/** Applies the KMS guide's requirements for the host of a proxy that has answered. */
+export async function noteHost({ plan, connection, notes }: Probe): Promise<void> {
+  const host = stripBrackets(new URL(plan.access.endpoint).hostname);
+  const addresses = await lookup(host, { all: true }).catch(() => undefined);
+  if (addresses?.every(({ family }) => family === 6)) {
+    notes.add('The host has no IPv4 address. AWS connects only over IPv4.');
+  }
+  const { certificate } = connection;
+  if (!certificate || isIP(host) !== 0) return;
+  // without alternative names, Node compares the common name
+  const mismatch = checkServerIdentity(host, { ...certificate, subjectaltname: '' });
+  if (mismatch) {
+    notes.add(`The certificate's common name does not match ${host}, which AWS's guide requires.`);
   }
 }
 
@@ -61,7 +80,7 @@ export function listNotes({
   const successes = answers.filter(({ status }) => status === 200);
   const late = answers.filter(({ ms }) => ms > XKS_BOUNDS.answer_ms).map(({ ms }) => Math.ceil(ms));
   return [
-    isIP(hostname.replace(/^\[|\]$/g, '')) !== 0
+    isIP(stripBrackets(hostname)) !== 0
       ? 'The host is an IP address. AWS needs a DNS name.'
       : !hostname.includes('.') &&
         `AWS needs a fully qualified domain name instead of ${hostname}.`,

@@ -82,6 +82,8 @@ export class Probe implements Disposable {
   last: Exchange | undefined;
   /** whether the proxy has stopped answering */
   isGone = false;
+  /** whether the proxy has refused a request only because it came without a client certificate */
+  requiresCertificate = false;
   readonly #working = new Set<XksOperation>();
 
   constructor(plan: ProxyPlan) {

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makeAuthority } from '../../../src/cluster/trust/certificates.js';
-import { loadXksTls } from '../../../src/daemon/xks/tls.js';
+import { loadXksTls, warnOfMutualTls } from '../../../src/daemon/xks/tls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { makeTlsFiles } from '../../support/cryptography/tls-files.js';
 
@@ -78,4 +78,11 @@ test("the operator's TLS files must match each other", async () => {
   expect(await refused({ xksClientName: 'a' })).toBe(
     'KeyspanConfig: The setting xksClientName needs xksClientCa.',
   );
+});
+
+test('each setting for mutual TLS gets a warning', () => {
+  expect(warnOfMutualTls({})).toEqual([]);
+  for (const setting of ['xksClientCa', 'keyStoreCertificate']) {
+    expect(warnOfMutualTls({ [setting]: 'a.pem' })).toEqual([expect.stringContaining(setting)]);
+  }
 });

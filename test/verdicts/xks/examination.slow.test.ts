@@ -29,8 +29,8 @@ test('a clause that lacks its input is untested, and says what it needs', async 
     'earlier-ciphertexts': expect.stringContaining('--verify'),
     'earlier-ivs': expect.stringContaining('--verify'),
     'two-credentials': expect.stringContaining('--other-credential'),
-    'client-certificate': expect.stringContaining('--certificate'),
-    'client-name': expect.stringContaining('--other-certificate'),
+    'client-certificate': expect.stringContaining('requires a client certificate'),
+    'client-name': expect.stringContaining('requires a client certificate'),
     authorization: expect.stringContaining('--denied-principal'),
     'other-key': expect.stringContaining('--other-key'),
     'disabled-key': expect.stringContaining('--disabled-key'),
@@ -95,19 +95,23 @@ describe('with a client certificate', () => {
     return await judge({ ...plan, settings: { ...plan.settings, identity: toTls(client) } });
   };
 
-  test('other clients must be refused', async () => {
+  test('a proxy that requires one fails one clause, and must refuse other clients', async () => {
     await using strict = await XksProxy.start({ requireClient: true });
     const report = await check(strict);
-    expect(listFailed(report)).toEqual([]);
+    expect(listFailed(report)).toEqual(['no-mutual-tls']);
     expect(listUntested(report)).toEqual(['earlier-ciphertexts', 'earlier-ivs']);
     strict.switches.add('accepts any subject');
-    expect(listFailed(await check(strict))).toEqual(['client-name']);
+    expect(listFailed(await check(strict))).toEqual(['no-mutual-tls', 'client-name']);
   });
 
-  test('asking for a certificate is not enough', async () => {
+  test('a proxy that only asks for one passes', async () => {
     const tls = { rejectUnauthorized: false };
     await using lax = await XksProxy.start({ requireClient: true, tls });
-    expect(listFailed(await check(lax))).toEqual(['client-certificate']);
+    const report = await check(lax);
+    expect(listFailed(report)).toEqual([]);
+    expect(listUntested(report)).toEqual(
+      expect.arrayContaining(['client-certificate', 'client-name']),
+    );
   });
 });
 

@@ -129,7 +129,7 @@ async function check(name: string): Promise<string[]> {
 
 test('each clause has a planted fault', () => {
   // examination.slow.test.ts has those that need other TLS settings or two runs
-  const elsewhere = /^(?:connection|earlier-|client-)/;
+  const elsewhere = /^(?:connection|earlier-|no-mutual-tls|client-)/;
   const ids = CLAUSES.map(({ id }) => id).filter((id) => !elsewhere.test(id));
   expect(Object.keys(FAULTS)).toEqual(ids);
 });
