@@ -20,6 +20,7 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
   HsmMechanismParamInvalid: 'MECHANISM_PARAM_INVALID',
   HsmMfaRequired: 'FUNCTION_REJECTED',
   HsmNotLoggedIn: 'USER_NOT_LOGGED_IN',
+  HsmQuorumRefused: 'ACTION_PROHIBITED',
   HsmQuorumRequired: 'ACTION_PROHIBITED',
   HsmRoleRefused: 'ACTION_PROHIBITED',
   HsmUsageRefused: 'KEY_FUNCTION_NOT_PERMITTED',

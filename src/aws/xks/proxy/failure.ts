@@ -45,7 +45,7 @@ const XKS_ERROR_BY_CODE: Partial<Readonly<Record<ErrorCode, readonly [XksErrorNa
   VaultTimeout: ['DependencyTimeoutException', SLOW],
   HsmKeyNotFound: ['KeyNotFoundException', GONE],
   VaultKeyMissing: ['KeyNotFoundException', GONE],
-  HsmQuorumRequired: [
+  HsmQuorumRefused: [
     'InvalidKeyUsageException',
     'Each use of this key needs the approval of several users.',
   ],

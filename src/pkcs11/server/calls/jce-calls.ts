@@ -11,7 +11,7 @@ const EXTRACTION_OFF = 'run configure-jce --enable-clear-key-extraction-in-softw
 const EXTRACTION_ERRORS = {
   HsmUsageRefused: 'KEY_UNEXTRACTABLE',
   HsmRoleRefused: 'KEY_UNEXTRACTABLE',
-  HsmQuorumRequired: 'KEY_UNEXTRACTABLE',
+  HsmQuorumRefused: 'KEY_UNEXTRACTABLE',
 } as const;
 
 const SHARED_SECRET = [
