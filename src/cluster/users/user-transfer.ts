@@ -1,4 +1,4 @@
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ListedUser } from '../../protocol/hsm/session-results.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
@@ -13,13 +13,21 @@ interface AdminLogin {
   readonly session: Pick<ClusterSession, 'runOnEach'>;
 }
 
+const NEEDS_APPROVAL =
+  'Quorum approval is required for this operation on the destination cluster, but user replicate ' +
+  'takes no approval. Run user create with --approval there instead';
+
+const lacksApproval = (outcome: PromiseSettledResult<unknown>): boolean =>
+  outcome.status === 'rejected' && isKeyspanError(outcome.reason, 'HsmQuorumRequired');
+
 /**
  * Copies a user to all HSMs of a related cluster, encrypted with the masking keys that both
  * clusters share. Idempotent.
  * @param users the destination's users
  * @returns the user in the destination
  * @throws KeyspanError KeyspanRefused if the clusters are unrelated or some HSMs fail;
- * HsmUserNotFound; HsmAlreadyExists if a different user has this name
+ * HsmUserNotFound; HsmAlreadyExists if a different user has this name; HsmQuorumRequired if the
+ * destination has a quorum for users
  */
 export async function replicateUser(
   source: AdminLogin,
@@ -40,7 +48,11 @@ export async function replicateUser(
   const [first] = given;
   if (first?.status !== 'fulfilled') throw new KeyspanError('VaultUnavailable');
   const { sealed } = first.value;
-  checkOutcomes('User replicate', await destination.session.runOnEach('user-insert', { sealed }));
+  const inserted = await destination.session.runOnEach('user-insert', { sealed });
+  if (inserted.length > 0 && inserted.every(lacksApproval)) {
+    throw new KeyspanError('HsmQuorumRequired', NEEDS_APPROVAL);
+  }
+  checkOutcomes('User replicate', inserted);
   const name = user.username.toLowerCase();
   const listed = (await new ClusterUsers(users).userList()).find(
     ({ username }) => username === name,

@@ -93,7 +93,7 @@ test('a user is copied to a related cluster with its second factor, idempotently
 
 test('a different user with the same name is not replaced', async () => {
   const change = { session: target, ...alice, password: 'password-2' };
-  await handlers.UserChangePassword(change);
+  await handlers.UserChangePassword(change, { requestId: 'change' });
   await expect(replicate()).rejects.toEqual(
     refused('HsmAlreadyExists', 'The destination cluster has a different user with this name'),
   );
@@ -141,5 +141,33 @@ test('users are not copied to unrelated clusters, and kmsuser is never copied', 
     action: 'user replicate',
     target: route,
     code: 'HsmAlreadyExists',
+  });
+});
+
+test("a destination's quorum refuses the copy, and the error names another way", async () => {
+  const carol = { username: 'carol', role: 'crypto-user' } as const;
+  const clone = await fixture.cloneOwnCluster();
+  await handlers.UserCreate({ session: source, ...carol, password: PASSWORD });
+  const session = await admin(clone);
+  const ann = { username: 'ann', role: 'admin', password: PASSWORD } as const;
+  await handlers.UserCreate({ session, ...ann });
+  const second = await handlers.UserLogin({ cluster: clone.id, ...ann });
+  for (const approver of [session, second.session]) {
+    const { tokens } = await handlers.QuorumGenerate({
+      session: approver,
+      service: 'registration',
+    });
+    await handlers.UserChangeQuorum({
+      session: approver,
+      publicKey: signer.pem,
+      tokens: signed(tokens),
+    });
+  }
+  await handlers.QuorumSetValue({ session, service: 'user', value: 2 });
+
+  const copy = handlers.UserReplicate({ session: source, destination: session, ...carol });
+  await expect(copy).rejects.toMatchObject({
+    code: 'HsmQuorumRequired',
+    message: expect.stringContaining('user create with --approval'),
   });
 });
