@@ -18,6 +18,7 @@ import {
   type HsmSessionResults,
 } from '../protocol/hsm/session.js';
 import { applyClientRules, type RuleSettings } from './client-rules.js';
+import { reportFipsRules } from './fips-rules.js';
 import { LoginSessions, type LoginOwner } from './login-sessions.js';
 import { keyActions } from './key-actions.js';
 import { mtlsActions } from './mtls-actions.js';
@@ -209,7 +210,7 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
       ...userActions(shared),
       ...quorumActions(shared),
       ...mtlsActions(shared),
-      ...keyActions(shared),
+      ...reportFipsRules(keyActions(shared), shared),
     };
     super(shared, options.rules ? applyClientRules(own, shared, options.rules) : own);
   }

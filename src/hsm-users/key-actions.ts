@@ -10,7 +10,7 @@ import type { KeyView } from '../cluster/keys/key-views.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { UnnamedKey } from '../cluster/users/object-plans.js';
-import { SECRET_MIN_BYTES } from '../protocol/hsm/fips.js';
+import { isShortSecret, SECRET_MIN_BYTES } from '../protocol/hsm/fips.js';
 import type { HsmResults } from '../protocol/hsm/frames.js';
 import type { FlagTemplate, RecordChange } from '../protocol/hsm/key-frames.js';
 import type { GivenAttributes, KeyQuorum } from '../protocol/hsm/session.js';
@@ -26,8 +26,8 @@ import type { HsmSessionHandlers, LoginContext, UserContext } from './user-conte
 const DEFAULT_PAGE = 10;
 
 /** The rule `fips-short-secret`. */
-function requireStrongSecret({ type, length }: { type: string; length: number }): void {
-  if (type !== 'generic-secret' || length >= SECRET_MIN_BYTES) return;
+function requireStrongSecret(spec: { type: string; length: number }): void {
+  if (!isShortSecret(spec)) return;
   const message = `A secret of less than ${SECRET_MIN_BYTES} bytes is not available in FIPS mode`;
   throw new KeyspanError('HsmUsageRefused', message);
 }

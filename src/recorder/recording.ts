@@ -65,7 +65,7 @@ export class Recording {
     this.#parts = parts;
     this.#before = { total: tracer.total, unseen: tracer.unseen, unanswered: tracer.unanswered };
     this.#programs = plan.programs && new ProgramFilter(plan.programs);
-    this.#requests = new RequestLog(tests, this.#programs);
+    this.#requests = new RequestLog(tests, this.#programs, plan.check);
     this.#stops = [events.watchCalls(this.#requests)];
     for (const listener of events.onRecordStart) listener();
     if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));

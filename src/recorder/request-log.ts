@@ -8,7 +8,9 @@ import { maskChosenIds } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { FindingList } from '../pkcs11/check/finding-list.js';
-import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
+import { AWS_RULES } from '../protocol/aws/rules.js';
+import { FIPS_RULES } from '../protocol/cloudhsm/call-rules.js';
+import type { CheckTarget } from '../protocol/keyspan/pkcs11-trace.js';
 import {
   OTHERS,
   OWN_PROGRAM,
@@ -38,6 +40,9 @@ import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
 import { findSocketOwner } from './socket-owner.js';
 
+/** The requests of HSM users can also break the rules of FIPS mode. */
+const REQUEST_RULES = { ...AWS_RULES, ...FIPS_RULES };
+
 /** The actions that change what no snapshot restores. */
 const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
@@ -58,6 +63,7 @@ export class RequestLog implements CallWatcher {
   hasLastingChange = false;
   readonly #tests: RunningTests;
   readonly #programs: ProgramFilter | undefined;
+  readonly #target: CheckTarget | undefined;
   readonly #findings = new FindingList<RequestFinding>();
   readonly #callers = new CallerCounter();
   /** the ids of the newest requests of the programs that `--program` leaves out */
@@ -76,9 +82,10 @@ export class RequestLog implements CallWatcher {
   #failed = 0;
   #setUp = 0;
 
-  constructor(tests: RunningTests, programs: ProgramFilter | undefined) {
+  constructor(tests: RunningTests, programs: ProgramFilter | undefined, target?: CheckTarget) {
     this.#tests = tests;
     this.#programs = programs;
+    this.#target = target;
   }
 
   get report(): RequestReport {
@@ -141,6 +148,7 @@ export class RequestLog implements CallWatcher {
 
   noteBreach({ breach, action, ...request }: BreachEvent): void {
     if (this.#ignored.has(request.requestId)) return;
+    if (breach.rule in FIPS_RULES && this.#target !== 'cloudhsm-fips') return;
     this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
   }
 
@@ -207,14 +215,14 @@ export class RequestLog implements CallWatcher {
   }
 
   #add(breach: RuleBreach, request: Omit<CheckedRequest, 'time'>): void {
-    const rule = breach.rule as AwsRuleId;
+    const rule = breach.rule as RequestFinding['rule'];
     const {
       kind,
       subject,
       outcome = 'refused',
       reason,
       advice,
-    } = { ...AWS_RULES[rule], ...breach };
+    } = { ...REQUEST_RULES[rule], ...breach };
     this.#findings.add({ subject, outcome }, () => {
       // a seed's policies concern every caller
       if (request.function !== SEED_ACTION) this.#callersOfFindings.set(subject, new Set());

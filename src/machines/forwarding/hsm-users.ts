@@ -7,6 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { Logger } from '../../core/logs/log.js';
 import { ActionRunner, type EniDataPlane } from '../../hsm-users/data-plane.js';
+import { reportFipsRules } from '../../hsm-users/fips-rules.js';
 import { cryptography, type Cryptography } from '../../hsm-users/key-actions.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';
 import { CUT_OFF } from '../leases/read-lease.js';
@@ -37,7 +38,7 @@ export async function serveHsmUsers(
     return cluster;
   };
   const context = { findCluster, sessions, events };
-  const handlers = cryptography(context);
+  const handlers = reportFipsRules(cryptography(context), context);
   const own = new ActionRunner<Cryptography, ServedCluster>(context, handlers);
   const isOwn = (action: Request[0], params: Request[1]): action is Cryptography =>
     action in handlers &&

@@ -1,6 +1,7 @@
 // What the daemon tells about the requests and calls that AWS would have refused.
 import { SEED_ACTION } from '../../core/call.js';
 import type { AwsRuleId, AwsRuleKind } from '../aws/rules.js';
+import type { FIPS_RULES } from '../cloudhsm/call-rules.js';
 import type { Finding } from './pkcs11-trace.js';
 
 export interface CheckedRequest {
@@ -17,8 +18,8 @@ export interface CheckedRequest {
 }
 
 export interface RequestFinding extends Omit<Finding, 'rule' | 'kind' | 'firstCall'> {
-  readonly rule: AwsRuleId;
-  readonly kind: AwsRuleKind;
+  readonly rule: AwsRuleId | keyof typeof FIPS_RULES;
+  readonly kind: AwsRuleKind | Finding['kind'];
   /** the subject without the ids that Keyspan has chosen, if it has any */
   readonly stableSubject?: string | undefined;
   readonly firstCall: CheckedRequest;

@@ -89,6 +89,7 @@ export function importPublic(
   if (read.type !== type) {
     throw new KeyspanError('HsmDataInvalid', `the public key is not of type ${type}`);
   }
+  enforce(checkFipsCurve(hsm.fips, session, read.curve));
   const plan = planObject(hsm, session, key, { class: 'public-key', local: false, common });
   const publicHalf = publicKey(read.spki, { ...read, keyId: key.keyId });
   return finishObject(hsm, session, key, publicHalf, { plan, common });

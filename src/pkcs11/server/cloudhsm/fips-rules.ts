@@ -2,7 +2,7 @@
 import { CKM } from '../../../core/pkcs11.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';
 import type { Detail, Detectors } from '../../../protocol/cloudhsm/rules.js';
-import { findNeededHash } from '../../../protocol/hsm/fips.js';
+import { describeWeakHash } from '../../../protocol/hsm/fips.js';
 import type { MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../../protocol/p11/mechanism-uses.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
@@ -35,9 +35,6 @@ interface Signing {
 export const SIGNING_DETECTORS: Detectors<Signing> = {
   'fips-weak-hash': ({ info: { family, hash }, inputBytes, signatureBytes }) => {
     const hashBytes = hash ? HASHES[hash].bytes : inputBytes;
-    const needed = family === 'ec' && findNeededHash({ hashBytes, keyBytes: signatureBytes / 2 });
-    if (!needed) return false;
-    const subject = `ECDSA with a hash of ${8 * hashBytes} bits, where the key needs ${8 * needed}`;
-    return { subject, advice: `Use SHA-${8 * needed}.` };
+    return family === 'ec' && describeWeakHash({ hashBytes, keyBytes: signatureBytes / 2 });
   },
 };
