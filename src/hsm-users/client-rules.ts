@@ -4,6 +4,7 @@ import { describeHsm } from '../cluster/records/api-description.js';
 import { KeyspanError } from '../core/errors.js';
 import { isTestName } from '../core/ids.js';
 import { AWS_RULES, type AwsBreach } from '../protocol/aws/rules.js';
+import { CLI_EXTENSIONS } from '../protocol/cli-extensions.js';
 import { isKeyCreation, type HsmSessionAction } from '../protocol/hsm/session.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 
@@ -47,6 +48,21 @@ function findRefusal(action: HsmSessionAction, params: Fields): AwsBreach | unde
   if (params.quorum?.manage === 0 || params.quorum?.use === 0)
     return { rule: 'zero-key-quorum', subject: 'a quorum value of 0 for a new key' };
   return undefined;
+}
+
+/** The action with which `cloudhsm-cli` reports what only its command line shows. */
+export function cliActions({
+  sessions,
+  events,
+}: UserContext): HsmSessionHandlers<'CliExtensionUsed'> {
+  return {
+    CliExtensionUsed: ({ session, extension }, { requestId }) => {
+      const breach: AwsBreach = { rule: 'cli-option', ...CLI_EXTENSIONS[extension] };
+      const caller = sessions.use(session).session.username;
+      events.breachEvent({ breach, action: 'cloudhsm-cli', caller, requestId });
+      return Promise.resolve({});
+    },
+  };
 }
 
 /** Returns the handlers, with the rules applied to each request that they concern. */

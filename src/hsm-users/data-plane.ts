@@ -17,7 +17,7 @@ import {
   type HsmSessionParams,
   type HsmSessionResults,
 } from '../protocol/hsm/session.js';
-import { applyClientRules, type RuleSettings } from './client-rules.js';
+import { applyClientRules, cliActions, type RuleSettings } from './client-rules.js';
 import { reportFipsRules } from './fips-rules.js';
 import { LoginSessions, type LoginOwner } from './login-sessions.js';
 import { keyActions } from './key-actions.js';
@@ -207,6 +207,7 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
   constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
     const shared = { ...options, sessions: options.sessions ?? new LoginSessions() };
     const own = handlers ?? {
+      ...cliActions(shared),
       ...userActions(shared),
       ...quorumActions(shared),
       ...mtlsActions(shared),

@@ -69,9 +69,13 @@ export function userActions(options: UserContext) {
   } satisfies Partial<HsmSessionHandlers>;
 }
 
-const LOGGED_IN: AwsBreach = {
+const DELETED_WHILE_LOGGED_IN: AwsBreach = {
   rule: 'logged-in-user',
   subject: 'deleting an HSM user who is logged in',
+};
+const CHANGED_WHILE_LOGGED_IN: AwsBreach = {
+  rule: 'logged-in-user',
+  subject: 'changing the password of an HSM user who is logged in',
 };
 
 /** The actions that change HSM users. */
@@ -94,17 +98,23 @@ function userChanges(context: UserContext) {
         const request = { action: 'user delete', caller: session.username, requestId };
         // a kit deletes a test's user, and that is no fault of the program
         if (isLoggedIn && !isTestName(username)) {
-          context.events.breachEvent({ ...request, breach: LOGGED_IN });
+          context.events.breachEvent({ ...request, breach: DELETED_WHILE_LOGGED_IN });
         }
       }),
-    UserChangePassword: async ({ withReceipt, ...user }) => {
+    UserChangePassword: async ({ withReceipt, ...user }, { requestId }) => {
       let receipt: string | undefined;
       const changed = await change('user change-password', user, async ({ cluster, session }) => {
         const { session: _, ...fields } = user;
         const { password } = user;
         const username = user.username.toLowerCase();
         refuseKmsUser(cluster, username);
+        // users may change their own password, so the caller's login does not count
+        const isLoggedIn = cluster.logins.has(username, { except: session });
         await changePassword(session, fields);
+        if (isLoggedIn && !isTestName(username)) {
+          const request = { action: 'user change-password', caller: session.username, requestId };
+          context.events.breachEvent({ ...request, breach: CHANGED_WHILE_LOGGED_IN });
+        }
         await storeShownPassword({ cluster, secrets }, username, password);
         if (withReceipt)
           receipt = secrets.issueReceipt({ cluster: cluster.id, username, password });

@@ -1,7 +1,9 @@
+// @module-tag jq
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { CLI_EXTENSIONS } from '../../src/protocol/cli-extensions.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -24,8 +26,8 @@ async function check(options: string, script: string) {
   const command = `keyspan check ${options} --report out -- bash -ec "$SCRIPT" 2>&1; echo exit $?`;
   const env = { ...withoutNpm(), KEYSPAN_HOME: '', SCRIPT: script, JOIN };
   const output = await outputIn(folder, ['bash', '-c', command], env);
-  const { findings, gaps } = JSON.parse(readFileSync(join(folder, 'out'), 'utf8'));
-  return { output, gaps, rules: findings.map(({ rule }: { rule: string }) => rule) };
+  const { findings, gaps, notes } = JSON.parse(readFileSync(join(folder, 'out'), 'utf8'));
+  return { output, gaps, notes, rules: findings.map(({ rule }: { rule: string }) => rule) };
 }
 
 test("what AWS's client refuses is a finding, and an error if it is enforced", async () => {
@@ -48,4 +50,41 @@ test('a user that is created while an HSM joins fails a check with a time scale'
   const { output, rules, gaps } = await check('--hsms 1 --time-scale 0.5', script);
   expect({ rules, gaps }).toEqual({ rules: ['change-during-join'], gaps: [] });
   expect(output).toMatch(/user create while an HSM joins[^]*exit 1/);
+});
+
+test("options that AWS lacks, and a logged-in user's new password, get notes", async () => {
+  const script = `
+    admin_pin=admin:$(keyspan credentials --json | jq -r .admin.password)
+    as_admin() { CLOUDHSM_ROLE=admin CLOUDHSM_PIN=$admin_pin cloudhsm-cli "$@"; }
+    bob='--username bob --role crypto-user'
+    as_admin user create $bob --password password-1
+    cloudhsm-cli key generate-asymmetric-pair ec --curve ed25519 --public-label public \\
+      --private-label private --private-attributes sign=true --disable-key-availability-check
+    CLOUDHSM_DISABLE_KEY_AVAILABILITY_CHECK=true \\
+      cloudhsm-cli key generate-file --encoding pem --path key.pem --filter attr.label=public
+    import='key import pem --path key.pem --label imported --key-type-class ec-public'
+    cloudhsm-cli $import --session
+    cloudhsm-cli $import --share-crypto-users bob
+    as_admin user change-mfa token-sign $bob --disable --change-password password-2
+    cloudhsm-cli crypto sign ed25519ph --key-filter attr.label=private \\
+      --hash-function sha512 --data aGk=
+
+    # only the last change meets another login of Bob
+    as_admin user change-password $bob --password password-3
+    CLOUDHSM_PIN=bob:password-3 cloudhsm-cli user change-password $bob --password password-4
+    coproc cloudhsm-cli interactive
+    echo "login $bob --password password-4" >&\${COPROC[1]}
+    grep -q error_code <&\${COPROC[0]}
+    as_admin user change-password $bob --password password-5`;
+  const { output, rules, notes } = await check('--hsms 2 --cloudhsm', script);
+  expect(output).not.toContain('"error_code": 1');
+  expect(rules).toEqual([]);
+  expect(notes).toMatchObject([
+    ...Object.values(CLI_EXTENSIONS).map(({ subject }) => ({
+      rule: 'cli-option',
+      subject,
+      count: 1,
+    })),
+    { rule: 'logged-in-user', subject: expect.stringContaining('password'), count: 1 },
+  ]);
 });

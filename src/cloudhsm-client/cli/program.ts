@@ -9,6 +9,7 @@ import {
   explainMissingRole,
 } from './commands/login-handlers.js';
 import { addQuorum } from './commands/quorum-options.js';
+import { reportExtensions } from './extensions.js';
 import { OperatorTransport } from './transport.js';
 import { addVersion, clusterCommand, type Outcome, type Tree } from './tree.js';
 import { addCluster, addLogin, addUsers } from './commands/user-options.js';
@@ -30,6 +31,9 @@ export async function runLine(words: readonly string[], options: ProgramOptions)
   const program = buildProgram(options, (found) => (outcome = found));
   // commander would also find -V among a command's values, as in the password -Very-secret
   if (words.length === 1) addVersion(program);
+  program.hook('postAction', (_program, command) =>
+    reportExtensions(command, options.context.session),
+  );
   let help = '';
   forEachCommand(program, (command) =>
     command.exitOverride().configureOutput({

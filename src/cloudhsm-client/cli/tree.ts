@@ -56,7 +56,7 @@ export const withUser = (command: Command): Command =>
 export const withAvailabilityCheck = (command: Command): Command =>
   command.option(
     '--disable-key-availability-check',
-    'allow this even if fewer HSMs are available than a new key requires',
+    'allow this even if fewer HSMs are available than a new key requires (Keyspan only)',
   );
 
 /** Adds the filter for a single key. */

@@ -45,8 +45,10 @@ export class Logins {
   }
 
   /** Whether a user is logged in through any interface of this daemon. */
-  has(username: string): boolean {
-    return this.#sessions.some((one) => one.username.toLowerCase() === username);
+  has(username: string, { except }: { except?: ClusterSession } = {}): boolean {
+    return this.#sessions.some(
+      (session) => session !== except && session.username.toLowerCase() === username,
+    );
   }
 
   /** Opens a session for KMS, which logs in on every HSM that starts until `logout`. */

@@ -321,10 +321,20 @@ const UNCERTAIN_RULES = {
   'logged-in-user': {
     kind: 'request',
     outcome,
-    title: 'deleting an HSM user who is logged in',
-    reason: "AWS's guide says that such a user cannot be deleted, but names no error",
+    title: 'deleting an HSM user who is logged in, or changing their password',
+    reason: "AWS's guide rules out both while the user is logged in, but names no error",
     advice: 'Log the user out first.',
-    source: 'CloudHSM guide, "user delete"',
+    source: 'CloudHSM guide, "user delete" and "user change-password"',
+  },
+  'cli-option': {
+    kind: 'request',
+    outcome,
+    title: "a command line that AWS's cloudhsm-cli may not accept",
+    reason: "AWS's reference lacks one of its options, or requires another",
+    advice: "Follow the syntax in AWS's reference.",
+    source:
+      'CloudHSM guide, "Reference for CloudHSM CLI commands". ' +
+      'See [the list](cloudhsm-cli.md#options-that-aws-lacks)',
   },
   'backup-misses-changes': {
     kind: 'request',

@@ -2,6 +2,7 @@
 // `UserLogin` returns a session id, which the user's other actions need. Blobs are bytes in CBOR
 // and base64 in JSON.
 import { LIMITS } from '../../core/limits.js';
+import { CLI_EXTENSION_NAMES } from '../cli-extensions.js';
 import { parseBase64 } from '../../core/bytes.js';
 import {
   UNWRAP_KINDS,
@@ -176,6 +177,12 @@ export const HSM_SESSION_ACTIONS = {
     { namesCluster: true, console: 'button' },
   ),
   UserLogout: action(object({ session }), returns(), { console: 'button' }),
+  /** lets a check mention that a command of `cloudhsm-cli` has used an option that AWS's lacks */
+  CliExtensionUsed: action(
+    object({ session, extension: oneOf(...CLI_EXTENSION_NAMES) }),
+    returns(),
+    { isReadOnly: true },
+  ),
   // user management: only for admins, except for changing one's own password, second factor and key
   UserCreate: action(
     object({ session, username, role, password: chosenPassword, approval: approved }),

@@ -21,12 +21,11 @@ export interface KeyOptions extends ClusterOptions {
 type Found = HsmSessionResults['KeyFind'];
 export type Key = Found['keys'][number];
 
-const UNCHECKED_VARIABLE = 'CLOUDHSM_DISABLE_KEY_AVAILABILITY_CHECK';
+export const isUncheckedByVariable = (): boolean =>
+  process.env['CLOUDHSM_DISABLE_KEY_AVAILABILITY_CHECK'] === 'true';
 
 const availabilityCheckParams = ({ disableKeyAvailabilityCheck }: KeyOptions) =>
-  disableKeyAvailabilityCheck || process.env[UNCHECKED_VARIABLE] === 'true'
-    ? { availabilityCheck: false }
-    : {};
+  disableKeyAvailabilityCheck || isUncheckedByVariable() ? { availabilityCheck: false } : {};
 
 /**
  * Finds the single key that matches a filter.
