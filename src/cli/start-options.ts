@@ -22,7 +22,7 @@ const GROUPS: OptionGroups = [
   [
     'AWS:',
     'account auth no-cluster enforce check-principals no-closing-line reports s3-require-tls ' +
-      'time-scale',
+      'time-scale require-waits',
   ],
   ['Beside another emulator:', 'per-service except with keep-aws'],
   ['Network:', 'bind name eni-mode source-vpc source-vpce xks-port metrics faults'],

@@ -16,7 +16,16 @@ import type { ServedCluster } from './served-cluster.js';
 
 export interface ClustersOptions extends Pick<
   RunningClusterOptions,
-  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host' | 'steady'
+  | 'home'
+  | 'store'
+  | 'secrets'
+  | 'log'
+  | 'faults'
+  | 'openBackup'
+  | 'syncMs'
+  | 'host'
+  | 'steady'
+  | 'waits'
 > {
   readonly block: Block;
   /** clusters other than the default cluster that hold KMS keys */

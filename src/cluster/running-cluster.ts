@@ -15,7 +15,7 @@ import { Replicator } from './keys/replicator.js';
 import { StoreAge } from './keys/store-age.js';
 import { LeaderPartitions } from './partitions/leader-partitions.js';
 import { ClusterRecords } from './records/cluster-records.js';
-import { requireWritable } from './records/cluster-states.js';
+import { listClusterSteps, requireWritable } from './records/cluster-states.js';
 import type { ClusterRecord, HsmRecord } from './records/cluster.js';
 import type { Eni } from './records/eni-addresses.js';
 import { FaultInjector, type StepName } from './fault-injector.js';
@@ -49,11 +49,14 @@ import { Mtls } from './trust/mtls.js';
 import { LeaderObjects } from './users/leader-objects.js';
 import { UserKeys } from './users/user-keys.js';
 import { WriteGate } from './write-gate.js';
+import type { RequiredWaits } from '../core/tasks/required-waits.js';
 
 export interface RunningClusterOptions extends ServedClusterOptions {
   readonly home: Home;
   /** see `SimulatedTime` */
   readonly steady: () => number;
+  /** present with `--require-waits` */
+  readonly waits?: RequiredWaits | undefined;
   /** called when an HSM was repaired or has unexpected copies */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
   /** the time between repair rounds */
@@ -185,7 +188,16 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   /** @throws KeyspanError HsmWritesLimited during a migration or a rollback; the gate's refusal */
   requireWritable(): void {
     this.gate.requireOpen();
-    requireWritable(this.record, this.#options.steady());
+    const { steady, waits, log } = this.#options;
+    try {
+      requireWritable(this.record, steady());
+    } catch (error) {
+      // a refused write counts as a poll, which ends the migration only for later writes
+      waits?.poll(listClusterSteps(this, steady)).catch((err: unknown) => {
+        log.warn({ err, cluster: this.id }, 'a migration could not be ended early');
+      });
+      throw error;
+    }
   }
 
   /** Whether this daemon runs the cluster's jobs. */

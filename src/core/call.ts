@@ -58,6 +58,8 @@ export interface Call {
   readonly deadline: Deadline;
   /** the HSM whose ENI received the request, which is preferred for serving it */
   readonly entry?: HsmId | undefined;
+  /** true for a read that does not count as waiting under `--require-waits` */
+  readonly isPassive?: boolean;
   /** set by KMS for callers' requests; absent for its background work */
   purpose?: CallPurpose;
   /** the operator's addition to a request that creates or updates an external key store */

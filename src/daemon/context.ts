@@ -18,6 +18,7 @@ import type { ProxyMonitors } from './kms/proxy-monitors.js';
 import type { OperatorClock } from './operator-clock.js';
 import type { RunningTests } from '../recorder/running-tests.js';
 import type { PermissionLog } from '../recorder/permission-log.js';
+import type { RequiredWaits } from '../core/tasks/required-waits.js';
 
 /** Where a listener is bound. */
 export interface ListenAddress {
@@ -74,6 +75,8 @@ export interface DaemonContext extends SimulatedTime {
   readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */
   readonly faults?: CallFaults | undefined;
+  /** present with `--require-waits` */
+  readonly waits?: RequiredWaits | undefined;
   /** whether another daemon has served this home before */
   readonly isRestarted: boolean;
   readonly state: () => DaemonState;

@@ -23,6 +23,7 @@ import { RunningTests } from '../recorder/running-tests.js';
 import { PermissionLog } from '../recorder/permission-log.js';
 import { startJobs, startServices } from './services.js';
 import { warnOfMutualTls } from './xks/tls.js';
+import { RequiredWaits } from '../core/tasks/required-waits.js';
 
 export interface Daemon {
   /** for whoever started it */
@@ -100,6 +101,7 @@ export async function startDaemon(
       events,
       tests,
       proxies: new ProxyMonitors(events, log),
+      waits: config.requireWaits ? new RequiredWaits() : undefined,
       permissions: new PermissionLog(),
       announce: (text) => {
         log.warn(text);

@@ -28,6 +28,7 @@ import { HsmTrouble } from '../recorder/hsm-trouble.js';
 import { Recorder } from '../recorder/recorder.js';
 import { XksEndpoint } from './xks/endpoint.js';
 import { listClusterNames, renewCertificate } from './enis/cluster-certificate.js';
+import { getTimeScale } from '../core/tasks/required-waits.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */
 export interface Services {
@@ -103,7 +104,8 @@ export async function startServices(
   const loadViews = async (): Promise<ServiceViews> =>
     (await import('../console/views/views.js')).createViews({
       ...parts,
-      cloudHsm: createCloudHsmService(parts),
+      // an open console must not do a script's waiting for it
+      cloudHsm: createCloudHsmService({ ...parts, waits: undefined }),
       listKeyStores: () => summarizeKeyStores(served.kms, hsms, context),
     });
   if (!context.isUnlisted) {
@@ -155,5 +157,5 @@ const createDataPlane = (
     secrets,
     events,
     sessions,
-    rules: { enforce: config.enforce, timeScale: config.timeScale, steady },
+    rules: { enforce: config.enforce, timeScale: getTimeScale(config), steady },
   });

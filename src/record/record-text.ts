@@ -68,7 +68,7 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     case 'unlisted-callers':
       return 'There were more roles and users than a record tells apart, so omit --as.';
     case 'unscaled-wait':
-      return line`Add --time-scale to see whether it waits for AWS's slow steps: ${subject}.`;
+      return line`Add --require-waits to see whether it waits for AWS's slow steps: ${subject}.`;
     case 'unreviewed-cluster':
       return 'Whether the cluster that it has initialized is sound. Run keyspan cluster review.';
   }

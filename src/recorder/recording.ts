@@ -17,6 +17,7 @@ import { RequestLog } from './request-log.js';
 import { RoleRun } from './role-run.js';
 import type { Roles } from './roles.js';
 import { openSocketLookup } from './socket-inode.js';
+import { getTimeScale } from '../core/tasks/required-waits.js';
 
 export interface RecordingParts {
   readonly config: {
@@ -24,6 +25,7 @@ export interface RecordingParts {
     readonly ephemeral: boolean;
     readonly softhsm: boolean;
     readonly timeScale: number;
+    readonly requireWaits?: boolean;
     readonly module?: string | undefined;
   };
   readonly events: Events;
@@ -185,12 +187,12 @@ export class Recording {
       { kind: 'unlisted-notes', subject: '', count: notes },
       ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
-      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, config.timeScale) : []),
+      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, getTimeScale(config)) : []),
     ];
   }
 }
 
-/** Keyspan does not guess whether a script has waited: only a time scale shows that. */
+/** Keyspan does not guess whether a script has waited: only steps that take time show that. */
 function listRunbookGaps(steps: ReadonlyMap<string, number>, timeScale: number): Gap[] {
   const waits = timeScale > 0 ? [] : [...steps];
   const count = steps.get('cloudhsm:InitializeCluster') ?? 0;

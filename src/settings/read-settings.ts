@@ -54,6 +54,12 @@ export async function readSettings(
     if (pairedWith === undefined || name in settings === pairedWith in settings) continue;
     throw invalid(`The settings ${name} and ${pairedWith} are only valid together.`);
   }
+  if (settings.requireWaits === true && settings.timeScale !== 0) {
+    throw invalid(
+      'The settings requireWaits and timeScale cannot be combined. ' +
+        'To use --require-waits, remove the time scale or give --time-scale 0.',
+    );
+  }
   return { settings: settings as Settings, sources, warnings };
 }
 

@@ -386,6 +386,13 @@ export const SETTINGS = {
     flag: '--time-scale <factor>',
     help: 'duration of CloudHSM operations: 0 is instant (default), 1 is as long as on AWS',
   },
+  /** See [Finding missing waits](docs/guides/cloudhsm-api.md#finding-missing-waits). */
+  requireWaits: {
+    type: types.boolean,
+    default: false,
+    flag: '--require-waits',
+    help: "keep AWS's slow operations in progress until a client polls or retries",
+  },
   /** How many clusters an account may have in one region. */
   clustersPerRegion: { type: types.integer(0, 1_000), default: 4 },
   /** How many HSMs an account may have in one region. */

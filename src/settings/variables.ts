@@ -24,6 +24,7 @@ const GUARDS: readonly SettingName[] = [
   's3RequireTls',
   'fips',
   'timeScale',
+  'requireWaits',
   'pkcs11Profile',
   'recordCalls',
   'accessKeyId',

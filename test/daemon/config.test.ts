@@ -51,6 +51,7 @@ describe('the configuration', () => {
     expect(await read(undefined)).toMatchObject({
       ownCluster: true,
       timeScale: 0,
+      requireWaits: false,
       clustersPerRegion: 4,
       hsmsPerRegion: 6,
       allowHsm1: false,
@@ -63,6 +64,7 @@ describe('the configuration', () => {
       hsmsPerRegion: 28,
       allowHsm1: true,
     });
+    expect(await refused('timeScale: 0.5\nrequireWaits: true\n')).toContain('cannot be combined');
     expect(await refused('timeScale: 2\n')).toBe(
       'KeyspanConfig: The setting timeScale must be a number from 0 to 1.',
     );

@@ -38,19 +38,22 @@ test("what AWS's client refuses is a finding, and an error if it is enforced", a
   );
   expect(rules).toEqual(['token-attribute', 'zero-key-quorum', 'enforcement-login']);
   expect(output).toContain("'-a' cannot be used multiple times");
-  expect(output).toMatch(/Add --time-scale .*: CreateHsm\.[^]*exit 1/);
+  expect(output).toMatch(/Add --require-waits .*: CreateHsm\.[^]*exit 1/);
   expect(gaps).toEqual([{ kind: 'unscaled-wait', subject: 'cloudhsm:CreateHsm', count: 1 }]);
   const strict = await check('--hsms 2 --cloudhsm --enforce', LENIENT.join(' || '));
   expect(strict.output.match(/"error_code": 1/g)).toHaveLength(3);
 });
 
-test('a user that is created while an HSM joins fails a check with a time scale', async () => {
-  const create = 'echo a-password | keyspan user create';
-  const script = `${create} early; node -e "$JOIN"; ${create} late`;
-  const { output, rules, gaps } = await check('--hsms 1 --time-scale 0.5', script);
-  expect({ rules, gaps }).toEqual({ rules: ['change-during-join'], gaps: [] });
-  expect(output).toMatch(/user create while an HSM joins[^]*exit 1/);
-});
+test.each(['--time-scale 0.5', '--require-waits'])(
+  'a user that is created while an HSM joins fails a check with %s',
+  async (option) => {
+    const create = 'echo a-password | keyspan user create';
+    const script = `${create} early; node -e "$JOIN"; ${create} late`;
+    const { output, rules, gaps } = await check(`--hsms 1 ${option}`, script);
+    expect({ rules, gaps }).toEqual({ rules: ['change-during-join'], gaps: [] });
+    expect(output).toMatch(/user create while an HSM joins[^]*exit 1/);
+  },
+);
 
 test("options that AWS lacks, and a logged-in user's new password, get notes", async () => {
   const script = `

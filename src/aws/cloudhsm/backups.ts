@@ -41,6 +41,7 @@ import {
   type CloudHsmParts,
   type CloudHsmActions,
 } from './operation.js';
+import { selectPolled } from './waits.js';
 
 /**
  * The filters of DescribeBackups (CloudHSM V2 API), each with the value that it matches against.
@@ -73,18 +74,23 @@ export const BACKUP_ACTIONS: CloudHsmActions = {
     },
     response: { Backups: list(field.BACKUP), NextToken: field.NEXT_TOKEN },
     access: on.everything,
-    run: async (parts, params, caller) => {
-      const nowMs = parts.steady();
+    run: async (parts, params, caller, call) => {
       const isWanted = readFilters(params.Filters, FILTERS);
       const sign = params.SortAscending === true ? -1 : 1;
       const order = (a: BackupSortKey, b: BackupSortKey): number => sign * newestFirst(a, b);
       const after = parsePageToken(params.NextToken, parseBackupSortKey);
-      const listed = params.Shared === true ? [] : ownBackups(parts, caller);
-      const selected = listed
-        .filter((record) => isWanted(record, nowMs))
-        .filter((record) => after === undefined || order(record, after) > 0)
-        .toSorted(order);
       const { MaxResults = PER_PAGE } = params;
+      const listRemaining = (): BackupRecord[] =>
+        (params.Shared === true ? [] : ownBackups(parts, caller))
+          .filter((record) => after === undefined || order(record, after) > 0)
+          .toSorted(order);
+      if (parts.waits && !call.isPassive) {
+        const page = { table: FILTERS, filters: params.Filters, size: MaxResults };
+        const polled = selectPolled(listRemaining(), page, parts.steady());
+        await parts.waits.poll(polled.flatMap((record) => parts.backups.listSlowSteps(record)));
+      }
+      const nowMs = parts.steady();
+      const selected = listRemaining().filter((record) => isWanted(record, nowMs));
       const { items, next } = firstPage(
         selected,
         MaxResults,

@@ -16,6 +16,7 @@ import { CLUSTER_ACTIONS } from './clusters.js';
 import { LIFECYCLE_ACTIONS } from './lifecycle.js';
 import type { CloudHsmAction, CloudHsmActions, CloudHsmParts } from './operation.js';
 import { TAG_ACTIONS } from './tags.js';
+import { toBlockableRequest } from './waits.js';
 
 export const CLOUDHSM_ACTIONS: CloudHsmActions = {
   ...BACKUP_ACTIONS,
@@ -63,12 +64,17 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
         return { parsed, params: parsed.params, resource: named, caller, call };
       },
       authorize: (request) => authorize(options, request),
-      run: ({ parsed, caller, call }) => parsed.run(options, parsed.params, caller, call),
+      run: (request) => attempt(options, request),
       publicError: cloudHsmError,
       reason: (error, { parsed }) => parsed.reason?.(error, parsed.params),
     },
     options,
   );
+
+function attempt(parts: CloudHsmParts, { parsed, caller, call }: Request): Promise<object> {
+  const run = (): Promise<object> => parsed.run(parts, parsed.params, caller, call);
+  return parts.waits ? parts.waits.attempt(toBlockableRequest(parts, parsed, caller), run) : run();
+}
 
 async function authorize(parts: CloudHsmParts, { parsed, caller, call }: Request): Promise<void> {
   await authorizeRequest(parts, parsed, caller);

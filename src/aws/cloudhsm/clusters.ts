@@ -13,6 +13,7 @@ import {
   type CloudHsmParts,
   type CloudHsmActions,
 } from './operation.js';
+import { selectPolled } from './waits.js';
 
 /**
  * The filters of DescribeClusters (CloudHSM V2 API), each with the value that it matches against.
@@ -46,14 +47,20 @@ export const CLUSTER_ACTIONS: CloudHsmActions = {
     },
     response: { Clusters: list(field.CLUSTER), NextToken: field.NEXT_TOKEN },
     access: on.everything,
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, call) => {
       const { Filters, MaxResults = PER_PAGE, NextToken } = params;
-      const nowMs = parts.steady();
       const isWanted = readFilters(Filters, FILTERS);
       const after = parsePageToken(NextToken, (id) => id) ?? '';
-      const selected = (await listWithDeleted(parts, caller))
-        .filter((view) => isWanted(view, nowMs))
-        .filter(({ record }) => record.id > after);
+      const listRemaining = async (): Promise<ClusterView[]> =>
+        (await listWithDeleted(parts, caller)).filter(({ record }) => record.id > after);
+      if (parts.waits && !call.isPassive) {
+        const page = { table: FILTERS, filters: Filters, size: MaxResults };
+        const polled = selectPolled(await listRemaining(), page, parts.steady());
+        const ids = new Set(polled.map(({ record }) => record.id));
+        await parts.waits.poll(parts.control.listSlowSteps(({ id }) => ids.has(id)));
+      }
+      const nowMs = parts.steady();
+      const selected = (await listRemaining()).filter((view) => isWanted(view, nowMs));
       const { items, next } = firstPage(selected, MaxResults, ({ record }) => record.id);
       const Clusters = await Promise.all(
         items.map((view) => describeClusterWithTags(parts, view, nowMs)),

@@ -10,11 +10,14 @@ import { readToken } from '../codecs/pagination.js';
 import type { AccessParts } from '../../auth/policies/account-access.js';
 import type { SimulatedTime } from '../../core/clock.js';
 import type { AwsCaller } from '../endpoint/service.js';
+import type { RequiredWaits } from '../../core/tasks/required-waits.js';
 
 /** The dependencies of CloudHSM's operations. */
 export interface CloudHsmParts extends AccessParts, SimulatedTime {
   /** the clusters of all accounts */
   readonly clusters: () => readonly ClusterView[];
+  /** present with `--require-waits` */
+  readonly waits?: RequiredWaits | undefined;
   readonly tags: ResourceTags;
   readonly control: ControlPlane;
   readonly backups: BackupRequests;

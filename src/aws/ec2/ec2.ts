@@ -1,7 +1,7 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
-import { isRegion } from '../../core/arn.js';
+import { isRegion, lastPart } from '../../core/arn.js';
 import type { Call } from '../../core/call.js';
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { invalidValue, parseEc2Request } from '../codecs/ec2-query.js';
 import { missingAction } from '../codecs/missing-action.js';
 import type { QueryParameters } from '../codecs/query.js';
@@ -35,6 +35,7 @@ import { GROUP_ACTIONS } from './security-groups.js';
 import { SUBNET_ACTIONS } from './subnets.js';
 import { readTagSpecifications, TAG_ACTIONS, TAG_SPECIFICATIONS } from './tags.js';
 import { VPC_ACTIONS } from './vpcs.js';
+import type { RequiredWaits, SlowStep } from '../../core/tasks/required-waits.js';
 
 export const EC2_ACTIONS: Ec2Actions = {
   ...ACL_ACTIONS,
@@ -68,6 +69,10 @@ export interface Ec2Options extends AccessParts, AuditOptions {
   readonly keyStoreServices: () => ReadonlyMap<string, string>;
   /** waits until the clusters that count as deleted have left their networks */
   readonly finishDeletions: () => Promise<void>;
+  /** present with `--require-waits` */
+  readonly waits?: RequiredWaits | undefined;
+  /** lists the steps of the clusters that use a VPC, subnet or security group */
+  readonly listSlowSteps?: (id: string) => SlowStep[];
 }
 
 const COMMON = { DryRun: BOOLEAN };
@@ -107,7 +112,7 @@ export const ec2Service = (options: Ec2Options): AwsOperations =>
         if (isInterfaceEndpoint(request))
           requireNetworkPermissions(options, { ...request, action: request.name });
       },
-      run: (request) => run(options, request),
+      run: (request) => attempt(options, request),
     },
     options,
   );
@@ -130,6 +135,19 @@ function parse(name: string, given: QueryParameters, caller: AwsCaller): Request
   );
   const tags = creates ? readTagSpecifications(creates, params.TagSpecification) : [];
   return { name, action, params, tags, caller, scope: { account: principal.account, region } };
+}
+
+/** A script may wait for a cluster's deletion by retrying the deletion of its network. */
+function attempt(options: Ec2Options, request: Request): Promise<Ec2Result> {
+  const { waits, listSlowSteps, finishDeletions } = options;
+  if (!waits || !listSlowSteps) return run(options, request);
+  const { name, resource = '' } = request;
+  const findObstacles = (error: unknown): SlowStep[] =>
+    isKeyspanError(error, 'DependencyViolation') ? listSlowSteps(lastPart(resource)) : [];
+  return waits.attempt({ identity: [name, resource], findObstacles }, async () => {
+    await finishDeletions();
+    return await run(options, request);
+  });
 }
 
 async function run(

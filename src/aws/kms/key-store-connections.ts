@@ -24,6 +24,7 @@ import {
   type KeyStoreRecord,
 } from './records/key-store-records.js';
 import type { RecordCache } from './cache/record-cache.js';
+import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
 
 /** Estimates of how long AWS takes, in milliseconds. They are multiplied by the time scale. */
 const STEP_TIMES_MS = { connect: 300_000, disconnect: 60_000 } as const;
@@ -160,6 +161,22 @@ export class Connections implements AsyncDisposable {
   dueMs(step: keyof typeof STEP_TIMES_MS): number {
     const { clock, timeScale } = this.#options;
     return clock.steady() + STEP_TIMES_MS[step] * timeScale;
+  }
+
+  /** Lists the key store's connection or disconnection, if one is in progress. */
+  listSlowSteps({ account, region, id, dueMs = 0 }: StoredKeyStore): SlowStep[] {
+    const { records, clock } = this.#options;
+    if (dueMs <= clock.steady()) return [];
+    const current = (): StoredKeyStore | undefined => {
+      const store = records.keyStore(account, region, id);
+      return store?.dueMs === dueMs ? store : undefined;
+    };
+    const finish = async (): Promise<void> => {
+      if (!(await this.#change(current, () => ({ dueMs: undefined })))) return;
+      // this turn comes after the connection attempt
+      await waitForOutcome(this.#queue.run(id, () => Promise.resolve()));
+    };
+    return [{ resource: id, dueMs, finish }];
   }
 
   seal(secret: Uint8Array, { path }: Pick<StoredKeyStore, 'path'>): Uint8Array {

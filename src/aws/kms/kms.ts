@@ -48,8 +48,9 @@ import type { StoredKeyStore } from './records/key-store-records.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 import { getDeclaration, parseKmsRequest } from './action-table.js';
 import type { KmsForwarder } from './following.js';
+import { toBlockableRequest } from './key-stores/key-store-waits.js';
 
-export interface KmsDependencies {
+export interface KmsDependencies extends Pick<KmsContext, 'waits' | 'listClusterSteps'> {
   readonly store: Store;
   readonly vaults: VaultDirectory;
   readonly clock: Clock;
@@ -135,7 +136,7 @@ export class Kms implements AsyncDisposable {
       },
       // each operation does its own authorization, after finding the key and its policy
       authorize: undefined,
-      run: (request: KmsRequest) => this.#serve(request),
+      run: (request: KmsRequest) => this.#attempt(request),
       publicError,
       reason: (error: KeyspanError, request: KmsRequest) =>
         ciphertextFault(error.code, request, parts.records),
@@ -181,6 +182,8 @@ export class Kms implements AsyncDisposable {
       usage,
       vaults: connections.directory(vaults),
       connections,
+      waits: dependencies.waits,
+      listClusterSteps: dependencies.listClusterSteps,
       clock,
       events,
       identities,
@@ -347,6 +350,12 @@ export class Kms implements AsyncDisposable {
     const findArn = (): string => principalArn(principal, this.#parts.identities.of(principal));
     call.purpose = { action, origin, principalArn: findArn };
     return request;
+  }
+
+  #attempt(request: KmsRequest): Promise<KmsResponse> {
+    const { waits } = this.#parts;
+    if (!waits) return this.#serve(request);
+    return waits.attempt(toBlockableRequest(this.#parts, request), () => this.#serve(request));
   }
 
   /** Not async, because each promise costs time. */

@@ -108,6 +108,14 @@ export class AwsSteps implements ClusterSteps {
     return await callLongRunning(this.home, 'KmsCall', request);
   }
 
+  /** Under `--require-waits`, only AWS's own action counts as waiting for a key store. */
+  async pollKeyStore(id: string): Promise<void> {
+    if (this.#status.settings?.['requireWaits'] !== true) return;
+    const { account, region } = this.#place;
+    const request = { action: 'DescribeCustomKeyStores', params: { CustomKeyStoreId: id } };
+    await callLongRunning(this.home, 'KmsCall', { ...request, region, as: rootArn(account) });
+  }
+
   async cloudHsm<Result>(action: string, params: Params): Promise<Result> {
     this.show(this.#format('cloudhsmv2', action, params));
     return await this.callCloudHsm<Result>(action, params);

@@ -93,6 +93,7 @@ async function initialize(steps: AwsSteps, id: string, chosen: string | undefine
   const { signedCert, trustAnchor } = await callOperator(home, 'SignClusterCsr', { cluster: id });
   const claim = { ClusterId: id, SignedCert: signedCert, TrustAnchor: trustAnchor };
   await steps.callCloudHsm('InitializeCluster', claim);
+  await waitForState(steps, id, 'INITIALIZED');
   await showNextStep(steps, id, 'activate');
   const password =
     chosen ?? (await callOperator(home, 'AdminPasswordCreate', { cluster: id })).password;

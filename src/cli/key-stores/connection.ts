@@ -43,6 +43,7 @@ export const fetchKeyStore = async (home: Home, id: string): Promise<KeyStoreSum
 /** Waits until a key store has finished connecting or disconnecting. */
 export const waitUntilSettled = (steps: AwsSteps, id: string): Promise<KeyStoreSummary> =>
   steps.waitFor(`${id} to connect or disconnect`, async () => {
+    await steps.pollKeyStore(id);
     const store = await fetchKeyStore(steps.home, id);
     return !store.state.endsWith('CONNECTING') && store;
   });

@@ -13,6 +13,7 @@ import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { refused } from './refusals.js';
+import type { SlowStep } from '../../core/tasks/required-waits.js';
 
 export interface BackupRequestsOptions extends SimulatedTime {
   readonly backups: Backups;
@@ -37,6 +38,17 @@ export class BackupRequests {
 
   find(id: string): BackupRecord | undefined {
     return isBackupId(id) ? this.present().find((record) => record.id === id) : undefined;
+  }
+
+  /** Lists the creation of a backup or a copy, if its file is written but it is not READY yet. */
+  listSlowSteps({ id, readyMs }: BackupRecord): SlowStep[] {
+    const { backups, steady } = this.#options;
+    if (readyMs === null || readyMs <= steady()) return [];
+    const finish = async (): Promise<void> => {
+      if (this.find(id)?.readyMs !== readyMs) return;
+      await backups.change(id, (now) => ({ ...now, readyMs: Math.floor(steady()) }));
+    };
+    return [{ resource: id, dueMs: readyMs, finish }];
   }
 
   /** The HSM keys that a backup contains. */

@@ -1,5 +1,4 @@
 import type { SimulatedTime } from '../../core/clock.js';
-import { deadlineIn, within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import {
   isClusterId,
@@ -23,6 +22,7 @@ import {
   findPendingRollback,
   HSM1,
   isActivated,
+  listClusterSteps,
   shownState,
 } from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
@@ -42,6 +42,8 @@ import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clus
 import { changeHsmType } from './migration.js';
 import { finishRollback } from './rollback.js';
 import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
+import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
+import { listHsmSteps } from './hsm-steps.js';
 
 /** An account's limits in one region (CloudHSM User Guide, quotas). */
 export interface Quotas {
@@ -178,6 +180,17 @@ export class ControlPlane implements AsyncDisposable {
       this.#begin(cluster.id, () => this.#erase(cluster));
       return false;
     });
+  }
+
+  /** Lists the steps that some clusters and their HSMs have in progress. */
+  listSlowSteps(isWanted: (record: ClusterRecord) => boolean): SlowStep[] {
+    const { steady } = this.#options;
+    return this.present()
+      .filter(({ record }) => isWanted(record))
+      .flatMap((cluster) => [
+        ...listClusterSteps(cluster, steady),
+        ...listHsmSteps(cluster, steady, (id) => this.#work.get(id)),
+      ]);
   }
 
   /** Waits until the clusters that count as deleted are erased, with their security groups. */
@@ -410,7 +423,7 @@ export class ControlPlane implements AsyncDisposable {
     this.#beginRollback(cluster);
     // without a time scale, the next request should see the result, unless that takes long
     const rollback = this.#work.get(`rollback ${cluster.id}`) ?? Promise.resolve();
-    await within(rollback, deadlineIn(LIMITS.create_wait_ms), 'a rollback').catch(() => undefined);
+    await waitForOutcome(rollback);
   }
 
   #beginRollback(cluster: RunningCluster): void {

@@ -30,9 +30,11 @@ export async function removeHsmWhenDue(
   options: RemovalOptions,
 ): Promise<void> {
   const { steady, signal, log } = options;
-  const leaveMs = cluster.member(id).record.leaveMs ?? 0;
-  for (let nowMs = steady(); nowMs < leaveMs && !signal.aborted; nowMs = steady()) {
-    await pause(Math.min(leaveMs - nowMs, POLL_MS), signal);
+  const leaving = cluster.member(id);
+  // `--require-waits` can bring the time forward
+  const remainingMs = (): number => (leaving.record.leaveMs ?? 0) - steady();
+  for (let leftMs = remainingMs(); leftMs > 0 && !signal.aborted; leftMs = remainingMs()) {
+    await pause(Math.min(leftMs, POLL_MS), signal);
   }
   const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
   while (!signal.aborted) {

@@ -1,6 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterRecord, HsmRecord } from './cluster.js';
 import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
+import type { SlowStep } from '../../core/tasks/required-waits.js';
 
 /**
  * The states of clusters and HSMs in the CloudHSM API. They are computed from the last request, its
@@ -112,4 +113,21 @@ export function isBeingCreated(cluster: ClusterRecord, hsm: HsmRecord, nowMs: nu
   if (hsm.readyMs !== null && nowMs < hsm.readyMs) return true;
   // the first HSM is shown as active only when the CSR is available
   return cluster.origin === 'caller' && cluster.ceremony === null && cluster.certificate === null;
+}
+
+interface ChangeableCluster {
+  readonly record: ClusterRecord;
+  changeRecord(change: (record: ClusterRecord) => ClusterRecord): Promise<unknown>;
+}
+
+/** Lists the cluster's own step, if it has one in progress. */
+export function listClusterSteps(cluster: ChangeableCluster, steady: () => number): SlowStep[] {
+  const { dueMs } = cluster.record;
+  if (dueMs === null || dueMs <= steady()) return [];
+  const finish = async (): Promise<void> => {
+    if (cluster.record.dueMs !== dueMs || dueMs <= steady()) return;
+    const finished = { dueMs: Math.floor(steady()), typeDueMs: undefined };
+    await cluster.changeRecord((now) => (now.dueMs === dueMs ? { ...now, ...finished } : now));
+  };
+  return [{ resource: cluster.record.id, dueMs, finish }];
 }

@@ -18,6 +18,8 @@ export const CLUSTER_LIMITS = {
   /** how long DescribeClusters lists a deleted cluster, in simulated time */
   deleted_cluster_listed_ms: 3_600_000,
   deleted_clusters_max: 100,
+  /** how many steps, and how many refused requests, `--require-waits` remembers */
+  seen_slow_steps_max: 10_000,
   /** an HSM closes a batch of keys when it reaches this size */
   backup_batch_max_bytes: 524_288,
   backup_file_max_bytes: 512 << 20,

@@ -47,7 +47,12 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
   const ask = async (service: AwsService, action: string, params: object, region = record.region) =>
     (await (
       await service.load()
-    ).perform(action, params, { principal, region, origin }, newCall())) as Fields;
+    ).perform(
+      action,
+      params,
+      { principal, region, origin },
+      { ...newCall(), isPassive: true },
+    )) as Fields;
   const listBackups = async (region: string, NextToken?: unknown): Promise<unknown[]> => {
     const page = await ask(cloudHsm, 'DescribeBackups', NextToken ? { NextToken } : {}, region);
     const rest = page['NextToken'] ? await listBackups(region, page['NextToken']) : [];

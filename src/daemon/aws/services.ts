@@ -9,6 +9,7 @@ import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { LeaderServices } from '../kms/kms-services.js';
 import { findServiceResources } from './service-resources.js';
+import type { ClusterRecord } from '../../cluster/records/cluster.js';
 
 export interface AwsOptions extends DaemonContext, LeaderServices {
   readonly hsms: HsmServices;
@@ -55,7 +56,7 @@ export function createCloudHsmService(options: AwsOptions): AwsService {
     const tags = new ResourceTags(store);
     const identities = callers.directory;
     const parts = { clusters, control, backups, simulated, steady, rewound, tags, identities };
-    return cloudHsmService({ ...parts, events, log });
+    return cloudHsmService({ ...parts, waits: options.waits, events, log });
   };
   return { target: 'BaldrApiService', signingName: 'cloudhsm', load: once(open) };
 }
@@ -87,6 +88,8 @@ export function createEc2Service(options: AwsOptions): AwsService {
     return ec2Service({
       networks: async () => (await hsms.networks.open()).networks,
       finishDeletions: () => hsms.control.finishDeletions(),
+      waits: options.waits,
+      listSlowSteps: (id) => hsms.control.listSlowSteps((cluster) => usesNetwork(cluster, id)),
       vpcsPerRegion: config.vpcsPerRegion,
       zonesWithoutCloudHsm: config.zonesWithoutCloudHsm,
       keyStoreServices: () => listKeyStoreServices(options.kms),
@@ -98,6 +101,9 @@ export function createEc2Service(options: AwsOptions): AwsService {
   };
   return { signingName: 'ec2', load: once(open) };
 }
+
+const usesNetwork = ({ vpcId, securityGroupId, subnets }: ClusterRecord, id: string): boolean =>
+  [vpcId, securityGroupId, ...Object.values(subnets)].includes(id);
 
 /** On AWS, KMS has an endpoint to the service of each external key store that is connected. */
 const listKeyStoreServices = (kms: Kms): Map<string, string> =>

@@ -21,9 +21,10 @@ import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import { getEniIp } from '../../cluster/records/cluster.js';
+import { getTimeScale } from '../../core/tasks/required-waits.js';
 
 export interface ClusterServicesOptions
-  extends SimulatedTime, Pick<ClustersOptions, 'changed' | 'repaired' | 'host'> {
+  extends SimulatedTime, Pick<ClustersOptions, 'changed' | 'repaired' | 'host' | 'waits'> {
   readonly config: DaemonConfig;
   readonly store: Store;
   readonly secrets: Secrets;
@@ -54,7 +55,8 @@ export async function openClusterServices(
 ): Promise<ClusterServices> {
   const { config, store, secrets, sealer, simulated, steady, rewound, log, cleanup } = options;
   const time = { simulated, steady, rewound };
-  const { home, timeScale } = config;
+  const { home } = config;
+  const timeScale = getTimeScale(config);
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
   const block = await loadAddressBlock(store, config, reservations);
@@ -76,6 +78,7 @@ export async function openClusterServices(
       block,
       regional: new Set(Object.values(config.regions)),
       host: options.host,
+      waits: options.waits,
       changed: options.changed,
       repaired: options.repaired,
       openBackup: (id) => backups.read(id),

@@ -5,8 +5,7 @@ import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { CompletedRequests } from '../../websocket/idempotency.js';
-import type { KmsForwarder } from '../../aws/kms/following.js';
-import { Kms } from '../../aws/kms/kms.js';
+import { Kms, type KmsDependencies } from '../../aws/kms/kms.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import { isFromHook } from '../../recorder/hooks.js';
@@ -17,6 +16,7 @@ import { Callers } from '../../auth/callers.js';
 import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 import { watchRevocations, type Revocations } from '../../auth/callers/client-certificates.js';
+import { getTimeScale } from '../../core/tasks/required-waits.js';
 
 /** The services offered on a cluster's ENIs and on the AWS endpoint. */
 export interface ClientServices {
@@ -35,6 +35,11 @@ export interface LeaderServices extends ClientServices {
   readonly s3: S3Service;
 }
 
+/** What differs between a follower and the daemon that makes the changes. */
+interface RoleOptions extends Pick<KmsDependencies, 'forward' | 'listClusterSteps'> {
+  readonly findService?: FindService;
+}
+
 /**
  * Opens KMS, with its callers and its connectors for each type of custom key store.
  * @throws KeyspanError KeyspanConfig
@@ -43,7 +48,7 @@ export async function openKms(
   context: DaemonContext,
   { clusters, account, region }: ServedClusters,
   cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
-  { forward, findService }: { forward?: KmsForwarder; findService?: FindService },
+  { forward, findService, listClusterSteps }: RoleOptions,
 ): Promise<ClientServices> {
   const { config, store, sealer, secrets, clock, events, log, cleanup, deriveSecret } = context;
   const vaults = createVaultDirectory(clusters, config);
@@ -63,6 +68,8 @@ export async function openKms(
   callers.directory.observeAlways(context.permissions);
   const kms = await Kms.open({
     forward,
+    waits: context.waits,
+    listClusterSteps,
     collectUsage: context.collectUsage,
     store,
     sealer,
@@ -77,7 +84,7 @@ export async function openKms(
     attestationRoots: () => readAttestationRoots(config.attestationRoots),
     keyStores: {
       connectors: { AWS_CLOUDHSM: cloudHsm, EXTERNAL_KEY_STORE: external },
-      timeScale: config.timeScale,
+      timeScale: getTimeScale(config),
       isStarted: () => context.state() === 'READY',
     },
     jobs: { isHeld: () => clusters.all.some((one) => one.holdsKmsKeys && one.isStoreBehind) },
@@ -109,7 +116,10 @@ export async function openKmsServices(
     const { networks } = await hsms.networks.open();
     return services.findService(await networks.read(owner), name);
   };
-  const served = await openKms(context, hsms, cloudHsm, { findService });
+  const served = await openKms(context, hsms, cloudHsm, {
+    findService,
+    listClusterSteps: (id) => hsms.control.listSlowSteps((cluster) => cluster.id === id),
+  });
   const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters: hsms.clusters }));
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }

@@ -49,6 +49,7 @@ const COMMON_SETTINGS = [
   'pkcs11Profile',
   'region',
   'regions',
+  'requireWaits',
   's3RequireTls',
   'sourceVpc',
   'sourceVpce',

@@ -178,8 +178,17 @@ async function describeCustomKeyStores(
   kms: KmsContext,
   request: KmsRequest<'DescribeCustomKeyStores'>,
 ): Promise<KmsResponse> {
-  const { caller, params } = request;
   authorizeAccount(kms, request);
+  if (kms.waits && !request.call.isPassive) {
+    const { items } = selectPage(kms, request);
+    await kms.waits.poll(items.flatMap((store) => kms.connections.listSlowSteps(store)));
+  }
+  const { items, fields } = selectPage(kms, request);
+  const nowMs = kms.clock.steady();
+  return { CustomKeyStores: items.map((store) => describe(store, nowMs)), ...fields };
+}
+
+function selectPage(kms: KmsContext, { caller, params }: KmsRequest<'DescribeCustomKeyStores'>) {
   const { CustomKeyStoreId: id, CustomKeyStoreName: name, Limit = LIST_LIMIT, Marker } = params;
   if (id !== undefined && name !== undefined) {
     throw invalid('You can specify CustomKeyStoreId or CustomKeyStoreName, but not both.');
@@ -188,9 +197,7 @@ async function describeCustomKeyStores(
     id === undefined ? listKeyStores(kms, caller) : [findKeyStore(kms.records, caller, id)];
   const found = all.filter((store) => name === undefined || store.name === name);
   if (name !== undefined && found.length === 0) throw unknownKeyStore(name);
-  const { items, fields } = pageByName(found, { Limit, Marker }, (store) => store.id);
-  const nowMs = kms.clock.steady();
-  return { CustomKeyStores: items.map((store) => describe(store, nowMs)), ...fields };
+  return pageByName(found, { Limit, Marker }, (store) => store.id);
 }
 
 /** KMS API, CustomKeyStoresListEntry */

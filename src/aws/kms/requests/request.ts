@@ -19,6 +19,7 @@ import type { StoredKey } from '../records/records.js';
 import type { Quota, QuotaSettings, RequestQuotas } from './request-quotas.js';
 import type { ApplicationFaults } from '../../../core/faults/application-faults.js';
 import type { WrappingKeyRecords } from '../records/wrapping-key-records.js';
+import type { RequiredWaits, SlowStep } from '../../../core/tasks/required-waits.js';
 
 /** The caller and its region. The principal's account owns what the request creates. */
 export interface KmsCaller {
@@ -76,6 +77,10 @@ export interface KmsContext {
   readonly vaults: VaultDirectory;
   /** the connections to custom key stores */
   readonly connections: Connections;
+  /** present with `--require-waits` */
+  readonly waits?: RequiredWaits | undefined;
+  /** lists the steps that a cluster and its HSMs have in progress */
+  readonly listClusterSteps?: ((id: string) => SlowStep[]) | undefined;
   readonly clock: Clock;
   /** audits the actions of KMS itself; requests are audited elsewhere */
   readonly events: Pick<Events, 'serviceEvent'>;
