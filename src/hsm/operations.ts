@@ -33,6 +33,7 @@ import * as vaults from './operations/cryptography/vault-operations.js';
 import * as wraps from './operations/cryptography/wrap-operations.js';
 import { applyUsers, extractUsers, restoreUsers } from './operations/users/user-table.js';
 import { extractUser, insertUser } from './operations/users/user-transfer.js';
+import { compareUsers } from './operations/users/user-comparison.js';
 
 export interface OperationRequest {
   readonly operation: string;
@@ -130,6 +131,7 @@ const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   'user-extract': extractUser,
   'user-insert': insertUser,
   'users-extract': extractUsers,
+  'users-compare': compareUsers,
   'users-apply': applyUsers,
   'users-restore': restoreUsers,
   'token-create': quorum.createToken,

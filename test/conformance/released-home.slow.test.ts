@@ -175,6 +175,9 @@ test('an encrypted file, a backup, the audit log and the cluster itself', async 
     const { code, stderr } = await keyspan(command, { home });
     expect([command[1], code, stderr]).toEqual([command[1], 0, '']);
   }
+  const [oldest] = (await callOperator(daemon.home, 'BackupList')).backups;
+  const { changes } = await callOperator(daemon.home, 'BackupShow', { id: oldest?.id });
+  expect(changes).toMatchObject({ deletedUsers: [], passwords: [] });
 });
 
 test('users from a release without password costs can log in, and keep their keys', async () => {
@@ -183,6 +186,7 @@ test('users from a release without password costs can log in, and keep their key
   await start(older);
   const { home } = older;
   const before = await callOperator(home, 'UserList');
+  const { id } = await callOperator(home, 'BackupCreate', {});
   // bob has a record of version 2, alice of version 1
   expect(before.users.find(({ username }) => username === 'bob')?.quorum).toHaveLength(1);
   for (const username of ['alice', 'bob']) {
@@ -192,4 +196,6 @@ test('users from a release without password costs can log in, and keep their key
     expect(await callOperator(home, 'UserLogin', user)).toHaveProperty('session');
   }
   expect(await callOperator(home, 'UserList')).toEqual(before);
+  const { changes } = await callOperator(home, 'BackupShow', { id });
+  expect(changes).toMatchObject({ passwords: ['alice', 'bob'], userKeys: [] });
 });

@@ -62,6 +62,7 @@ const ROWS: readonly Row[] = [
       'extract',
       'insert',
       'users-extract',
+      'users-compare',
       'users-apply',
       'users-restore',
       'token-check',

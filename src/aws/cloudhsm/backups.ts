@@ -42,6 +42,9 @@ import {
   type CloudHsmActions,
 } from './operation.js';
 import { selectPolled } from './waits.js';
+import { describeChanges } from '../../protocol/keyspan/backup-actions.js';
+import { AWS_RULES } from '../../protocol/aws/rules.js';
+import { LIMITS } from '../../core/limits.js';
 
 /**
  * The filters of DescribeBackups (CloudHSM V2 API), each with the value that it matches against.
@@ -295,10 +298,21 @@ export async function noteMissedChanges(
   { call, use }: { readonly call: Call; readonly use: 'copying' | 'restoring' },
 ): Promise<void> {
   // the request has succeeded, whatever happens here
-  const { keys = [], users = [] } =
-    (await backups.compare(record).catch(() => undefined))?.gains ?? {};
+  const compared = await backups.compare(record).catch(() => undefined);
+  const { keys = [], users = [] } = compared?.gains ?? {};
   for (const [what, { length }] of Object.entries({ keys, users })) {
     const subject = `${use} a backup that lacks ${what} of its cluster`;
     if (length > 0) noteBreach(call, { rule: 'backup-misses-changes', subject });
+  }
+  for (const [kind, items = []] of Object.entries(describeChanges(compared?.changes))) {
+    if (items.length === 0) continue;
+    const rule = 'backup-misses-changes';
+    const named = items.slice(0, LIMITS.backup_changes_named_max);
+    const rest = items.length > named.length ? ` and ${items.length - named.length} more` : '';
+    noteBreach(call, {
+      rule,
+      subject: `${use} a backup from before its cluster ${kind}`,
+      advice: `The cluster has ${kind}: ${named.join(', ')}${rest}. ${AWS_RULES[rule].advice}`,
+    });
   }
 }

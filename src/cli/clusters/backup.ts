@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
+import { describeChanges, type BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import { DaemonFile } from '../../installation/daemon-file.js';
@@ -30,7 +30,7 @@ export function define(program: Command): void {
   const fromFile = 'file whose first line is the passphrase; prompted for by default';
   backup.add('list', 'list the backups of all clusters').handle(listBackups);
   backup
-    .add('show', 'show what a backup holds, and what its cluster has gained since')
+    .add('show', 'show what a backup holds, and what its cluster has gained or changed since')
     .argument('<id>', 'backup-…')
     .handle(showBackup);
   backup
@@ -70,7 +70,7 @@ async function listBackups(options: SharedOptions): Promise<number> {
 
 async function showBackup(options: SharedOptions & { readonly id: string }): Promise<number> {
   const backup = await callLongRunning(findHome(options.home), 'BackupShow', { id: options.id });
-  const { id, state, cluster, region, created, keys, users, gains } = backup;
+  const { id, state, cluster, region, created, keys, users, gains, changes } = backup;
   const join = (names: readonly string[] | undefined): string =>
     names === undefined ? 'unknown' : names.toSorted().join(', ') || 'none';
   const since = gains
@@ -78,6 +78,10 @@ async function showBackup(options: SharedOptions & { readonly id: string }): Pro
         'Since then, the cluster has gained:',
         line`  users: ${join(gains.users)}`,
         `  keys: ${gains.keys.length}`,
+        'A restore would also undo:',
+        ...Object.entries(describeChanges(changes)).map(
+          ([kind, items]) => line`  ${kind}: ${join(items)}`,
+        ),
       ]
     : ['Its cluster is not in this installation, so nothing was compared.'];
   const text = [
@@ -86,6 +90,9 @@ async function showBackup(options: SharedOptions & { readonly id: string }): Pro
     `  keys: ${keys}, including the cluster's own`,
     ...since,
   ];
+  if (changes?.unknownPasswords.length) {
+    text.push(line`These users' passwords cannot be compared: ${join(changes.unknownPasswords)}.`);
+  }
   return printResult(options, backup, text.join('\n'));
 }
 

@@ -8,12 +8,13 @@ import {
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { findGains } from '../backups/backup-gains.js';
-import type { BackupGains } from '../../protocol/keyspan/backup-actions.js';
+import type { BackupDetails } from '../../protocol/keyspan/backup-actions.js';
 import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { refused } from './refusals.js';
 import type { SlowStep } from '../../core/tasks/required-waits.js';
+import { findChanges } from '../backups/backup-changes.js';
 
 export interface BackupRequestsOptions extends SimulatedTime {
   readonly backups: Backups;
@@ -56,11 +57,13 @@ export class BackupRequests {
     return (await this.#options.backups.read(id)).keys;
   }
 
-  /** @returns no `gains` if the backup's cluster is gone, or of another installation */
-  async compare(record: BackupRecord): Promise<{ keys: number; gains?: BackupGains }> {
-    const keys = await this.readKeys(record.id);
+  /** @returns only `keys` if the backup's cluster is gone, or of another installation */
+  async compare(record: BackupRecord): Promise<Pick<BackupDetails, 'keys' | 'gains' | 'changes'>> {
+    const { keys, head } = await this.#options.backups.read(record.id);
     const cluster = this.#options.clusters().find(({ id }) => id === record.cluster);
-    return { keys: keys.size, ...(cluster && { gains: await findGains(cluster, record, keys) }) };
+    if (!cluster) return { keys: keys.size };
+    const gains = await findGains(cluster, record, keys);
+    return { keys: keys.size, gains, changes: await findChanges(cluster, head.users) };
   }
 
   /**

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { KeyspanError, isErrorCode, isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
@@ -16,7 +17,7 @@ export async function createUser(
   session: UserSession,
   user: HsmFields<'user-create'>,
 ): Promise<void> {
-  const outcomes = await session.runOnEach('user-create', user);
+  const outcomes = await session.runOnEach('user-create', { ...user, passwordId: randomUUID() });
   checkOutcomes('User create', outcomes, 'HsmAlreadyExists');
   await deleteUnusedTokens(session, user.approval, outcomes);
 }
@@ -39,7 +40,10 @@ export async function changePassword(
   session: UserSession,
   user: HsmFields<'user-change-password'>,
 ): Promise<void> {
-  const outcomes = await session.runOnEach('user-change-password', user);
+  const outcomes = await session.runOnEach('user-change-password', {
+    ...user,
+    passwordId: randomUUID(),
+  });
   const isOwn = user.username.toLowerCase() === session.username;
   // even after a partial failure, because some HSMs have the new password
   if (isOwn && outcomes.some(isDone)) session.setPassword(user.password);

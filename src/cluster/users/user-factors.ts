@@ -1,4 +1,5 @@
 // Changes second factors and approval keys on each HSM, in the same way as user-changes.ts.
+import { randomUUID } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { readPublicKey } from '../../core/text/input-keys.js';
@@ -49,8 +50,9 @@ export async function changeMfa(
   tokens: readonly SignedToken[] = [],
 ): Promise<void> {
   const { username, password, publicKey } = change;
+  const fields = password === undefined ? change : { ...change, passwordId: randomUUID() };
   const outcomes = await session.runOnEach('user-change-mfa', (hsm) =>
-    publicKey ? { ...change, proof: findTokenForHsm(tokens, hsm) } : change,
+    publicKey ? { ...fields, proof: findTokenForHsm(tokens, hsm) } : fields,
   );
   const isOwn = username.toLowerCase() === session.username;
   if (isOwn && password !== undefined && outcomes.some(isDone)) session.setPassword(password);

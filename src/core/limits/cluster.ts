@@ -14,6 +14,8 @@ export const CLUSTER_LIMITS = {
   check_keys_listed_max: 100,
   hsm_state_message_max_chars: 1_000,
   discard_keys_max: 1_000,
+  /** in a check's note about an outdated backup */
+  backup_changes_named_max: 5,
   backup_batch_keys_max: 32,
   /** how long DescribeClusters lists a deleted cluster, in simulated time */
   deleted_cluster_listed_ms: 3_600_000,

@@ -27,13 +27,13 @@ import { RECORD_VERSION } from '../../protocol/hsm/handshake.js';
 import { keyObject, type KeyObject } from '../../protocol/hsm/key-frames.js';
 import { isKeyClass } from '../../protocol/hsm/objects.js';
 import { maskingKeyId, keyId, stamp, label } from '../../protocol/hsm/key-schemas.js';
-import { publicKey } from '../../protocol/hsm/user-schemas.js';
+import { passwordId, publicKey } from '../../protocol/hsm/user-schemas.js';
 
 /**
  * The records on an HSM's token. Each begins with a version: 1 for basic records, 2 for keys with
  * an object and users with a public key, 3 for objects that only PKCS #11 supports completely and
- * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys, 5 for files of partitions,
- * 6 for ML-DSA and ML-KEM keys without a seed.
+ * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys and users with a password
+ * id, 5 for files of partitions, 6 for ML-DSA and ML-KEM keys without a seed.
  */
 const version = oneOf(RECORD_VERSION);
 /** The record version for keys with attributes. */
@@ -100,15 +100,23 @@ const USER_WITH_KEY_VERSION = 2;
  * password.
  */
 const USER_WITH_COST_VERSION = 3;
+const USER_WITH_PASSWORD_ID_VERSION = 4;
 
 const userFields = object({
-  version: oneOf(RECORD_VERSION, USER_WITH_KEY_VERSION, USER_WITH_COST_VERSION),
+  version: oneOf(
+    RECORD_VERSION,
+    USER_WITH_KEY_VERSION,
+    USER_WITH_COST_VERSION,
+    USER_WITH_PASSWORD_ID_VERSION,
+  ),
   /** lower case: names are not case-sensitive */
   username: name,
   role: oneOf(...HSM_ROLES),
   revision,
   salt: bytes({ min: 16, max: 16 }),
   hash: bytes({ min: 32, max: 32 }),
+  /** absent if Keyspan 0.8.0 or earlier set the password, or if it was set on one HSM directly */
+  passwordId,
   /** the cost of the hash, if it is below the default */
   cost: optional(int(PASSWORD_COST)),
   /** the password is random, so it is not stretched */
@@ -127,6 +135,7 @@ export type UserRecord = Infer<typeof userFields>;
 
 /** Adds the lowest record version that supports all of the user's fields. */
 export function withVersion(user: Omit<UserRecord, 'version'>): UserRecord {
+  if (user.passwordId !== undefined) return { ...user, version: USER_WITH_PASSWORD_ID_VERSION };
   if (user.cost !== undefined) return { ...user, version: USER_WITH_COST_VERSION };
   return { ...user, version: user.publicKey ? USER_WITH_KEY_VERSION : RECORD_VERSION };
 }

@@ -339,7 +339,7 @@ const UNCERTAIN_RULES = {
   'backup-misses-changes': {
     kind: 'request',
     outcome,
-    title: "copying or restoring a backup that lacks some of its cluster's keys or users",
+    title: 'copying or restoring a backup that lacks changes to keys, users or policies',
     reason: 'AWS takes backups only daily, at activation, and when an HSM joins or leaves',
     advice: 'Unless you mean to go back, add an HSM and use its backup. See keyspan backup show.',
     source: 'CloudHSM guide, "Cluster backups in AWS CloudHSM"',

@@ -32,7 +32,7 @@ import {
 } from './quorum-frames.js';
 import { MTLS_FIELDS, type MtlsResults } from './mtls-frames.js';
 import { signatureFields, type SignatureResults } from './signature-frames.js';
-import { username, role } from './user-schemas.js';
+import { passwordId, username, role } from './user-schemas.js';
 import type { ReplicationResults } from './replication-frames.js';
 import { vaultFields, type VaultResults, GCM_TAG_BYTES } from './vault-frames.js';
 
@@ -162,6 +162,7 @@ export const HSM_OPERATIONS = {
       username,
       role,
       password: hsmPassword,
+      passwordId,
       approval,
       /** the password has at least 20 random letters and digits, so it is not stretched */
       random: optional(flag),
@@ -175,6 +176,7 @@ export const HSM_OPERATIONS = {
       username,
       role: oneOf(...HSM_ROLES),
       password: hsmPassword,
+      passwordId,
       approval,
       deregisterMfa: optional(flag),
       deregisterQuorum: optional(flag),
@@ -191,6 +193,7 @@ export const HSM_OPERATIONS = {
   'user-insert': operation(QUORUM_FIELDS['user-insert'], ADMIN, mutating),
   /** all users, for HSMs that missed changes */
   'users-extract': operation(QUORUM_FIELDS['users-extract'], AU),
+  'users-compare': operation(QUORUM_FIELDS['users-compare'], AU),
   'users-apply': operation(QUORUM_FIELDS['users-apply'], AU, mutating),
   /** adds the users and quorum values that the token has lost */
   'users-restore': operation(MEMBER_FIELDS.usersRestore, AU, mutating),

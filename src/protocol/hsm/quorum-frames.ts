@@ -15,6 +15,7 @@ import {
   username,
   type AdminService,
   type QuorumService,
+  passwordId,
 } from './user-schemas.js';
 
 /** A password that an HSM user chooses. */
@@ -53,6 +54,7 @@ export const QUORUM_FIELDS = {
     /** use the same key for approvals */
     changeQuorum: optional(flag),
     password: optional(hsmPassword),
+    passwordId,
     approval,
   }),
   'user-change-quorum': object({ publicKey, proof: signedToken }),
@@ -70,6 +72,8 @@ export const QUORUM_FIELDS = {
     /** with `missed`: the policies are taken from `earlier` too */
     missedPolicies: optional(flag),
   }),
+  /** `present` stands in for the HSM's own users, if it has missed changes */
+  'users-compare': object({ earlier: sealedUsers, present: optional(sealedUsers) }),
   /**
    * Applied only if the token's watermark is lower than `below`. Without `sealed`, the HSM has
    * already made the change itself and only stores the watermark
@@ -119,6 +123,17 @@ export interface QuorumResults {
   'user-insert': NamedUser;
   /** all users and policies, sealed with mask-seal, and those policies, which are public */
   'users-extract': { readonly sealed: Uint8Array; readonly policies: Policies };
+  'users-compare': {
+    readonly deleted: readonly string[];
+    readonly kept: readonly {
+      readonly username: string;
+      readonly password: 'same' | 'changed' | 'unknown';
+      /** whether the key for MFA and approvals, or its use, differs */
+      readonly isKeyChanged: boolean;
+    }[];
+    /** absent if the earlier table is too old to have policies */
+    readonly policies?: { readonly before: Policies; readonly now: Policies };
+  };
   'token-create': { readonly token: Uint8Array };
   'token-list': { readonly tokens: readonly HsmToken[]; readonly values: HsmQuorumValues };
   'token-delete': Empty;

@@ -15,6 +15,9 @@ import {
 export const CLI_ROLES = ['admin', 'crypto-user'] as const;
 export type CliRole = (typeof CLI_ROLES)[number];
 
+/** A random id for one setting of a password. Unlike the salt, it is the same on every HSM. */
+export const passwordId = optional(text({ max: 64 }));
+
 /** Services of quorum authentication (M of N) whose quorum value an admin sets. */
 export const ADMIN_SERVICES = ['user', 'quorum', 'cluster'] as const;
 export type AdminService = (typeof ADMIN_SERVICES)[number];

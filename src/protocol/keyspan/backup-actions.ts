@@ -25,6 +25,37 @@ export interface BackupGains {
   readonly users?: readonly string[] | undefined;
 }
 
+interface Change<T> {
+  readonly from: T;
+  readonly to: T;
+}
+
+interface Anchor {
+  readonly reference: string;
+  readonly subject: string;
+}
+
+export interface PolicyChanges {
+  readonly quorums: readonly (Change<number> & { readonly service: string })[];
+  readonly addedAnchors: readonly Anchor[];
+  readonly removedAnchors: readonly Anchor[];
+  /** present if the enforcement of mutual TLS has changed */
+  readonly enforcement?: Change<string>;
+}
+
+/** What a backup's cluster has changed since, and a restore would undo. */
+export interface BackupChanges {
+  readonly deletedUsers: readonly string[];
+  /** the users whose password was set again, even to the same text */
+  readonly passwords: readonly string[];
+  /** the users whose password cannot be compared */
+  readonly unknownPasswords: readonly string[];
+  /** the users whose key for MFA or approvals has changed */
+  readonly userKeys: readonly string[];
+  /** absent if the backup is too old to have policies */
+  readonly policies?: PolicyChanges | undefined;
+}
+
 export interface BackupDetails extends BackupStatus {
   /** how many keys and other objects it has, including the cluster's own key */
   readonly keys: number;
@@ -32,6 +63,8 @@ export interface BackupDetails extends BackupStatus {
   readonly users?: readonly string[] | undefined;
   /** absent if its cluster is not in this installation */
   readonly gains?: BackupGains | undefined;
+  /** also absent if none of the cluster's HSMs answers */
+  readonly changes?: BackupChanges | undefined;
 }
 
 /** an absolute path that the daemon reads or writes */
@@ -63,3 +96,32 @@ export const BACKUP_ACTIONS = {
     returns<BackupStatus>(),
   ),
 };
+
+/**
+ * Lists a cluster's changes by kind, for `backup show` and the check. A list is undefined if it is
+ * unknown. Baselines match the names of the kinds, so their spelling must not change.
+ */
+export function describeChanges(
+  changes: BackupChanges | undefined,
+): Record<string, readonly string[] | undefined> {
+  const policies = changes?.policies;
+  const isUnsure = changes?.passwords.length === 0 && changes.unknownPasswords.length > 0;
+  return {
+    'deleted users': changes?.deletedUsers,
+    'changed passwords': isUnsure ? undefined : changes?.passwords,
+    'changed MFA or quorum keys': changes?.userKeys,
+    'changed quorum values': policies?.quorums.map(
+      ({ service, from, to }) => `${service} from ${from} to ${to}`,
+    ),
+    'changed trust anchors': policies && describeAnchors(policies),
+    'changed mTLS enforcement': policies && describeEnforcement(policies),
+  };
+}
+
+const describeAnchors = ({ addedAnchors, removedAnchors }: PolicyChanges): string[] => [
+  ...addedAnchors.map(({ reference, subject }) => `added ${reference} (${subject})`),
+  ...removedAnchors.map(({ reference, subject }) => `removed ${reference} (${subject})`),
+];
+
+const describeEnforcement = ({ enforcement }: PolicyChanges): string[] =>
+  enforcement ? [`from ${enforcement.from} to ${enforcement.to}`] : [];

@@ -63,6 +63,7 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'users-extract': ['member', ['appliance-user'], false],
   'token-check': ['member', ['appliance-user'], false],
   'users-restore': ['member', ['appliance-user'], true],
+  'users-compare': ['member', ['appliance-user'], false],
   'users-apply': ['member', ['appliance-user'], true],
   'token-create': ['member', ['admin', 'crypto-user'], false],
   'token-list': ['member', 'anyone', false],

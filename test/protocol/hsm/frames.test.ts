@@ -53,6 +53,7 @@ const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   },
   'user-extract': { username: 'alice', role: 'crypto-user' },
   'user-insert': { sealed: bytes(200) },
+  'users-compare': { earlier: bytes(200) },
   'users-extract': { stamp: 1 },
   'users-apply': { stamp: 1, below: 0 },
   'users-restore': { sealed: bytes(200), missed: ['alice'] },

@@ -94,6 +94,7 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'user-change-quorum': () => ({ publicKey: dice.bytes(294), proof: signed() }),
     'user-extract': () => ({ username, role: 'crypto-user' }),
     'user-insert': () => ({ sealed: dice.bytes(200) }),
+    'users-compare': () => ({ earlier: dice.bytes(200) }),
     'users-extract': () => ({ stamp: 1 + dice.below(100) }),
     'users-restore': () => ({ sealed: dice.bytes(200), missed: [username] }),
     'users-apply': () => ({

@@ -26,7 +26,7 @@ export async function changeMfa(
   const user = hsm.user(fields.username);
   enforce(checkPasswordChange(session, user, fields.role));
   if (!user) throw new KeyspanError('HsmUserNotFound');
-  const { approval, password, changeQuorum = false, proof } = fields;
+  const { approval, password, passwordId, changeQuorum = false, proof } = fields;
   const publicKey = fields.publicKey && readUserKey(fields.publicKey);
   // checked before tokens are consumed, and again when the user is changed
   requireSameKey(user, publicKey, changeQuorum);
@@ -40,7 +40,7 @@ export async function changeMfa(
     const key = publicKey ?? now.publicKey;
     return withKey(now, { publicKey: key, mfa: publicKey !== undefined, quorum: approves });
   };
-  if (password !== undefined) await setPassword(hsm, user, { password }, changed);
+  if (password !== undefined) await setPassword(hsm, user, { password, passwordId }, changed);
   else hsm.putUser(changed({ ...user, revision: user.revision + 1 }));
   // older logins used the old factor
   hsm.closeUserSessions(user.username, session.id);

@@ -83,23 +83,26 @@ export function logout(hsm: Hsm, session: Session): Record<string, never> {
 
 export async function newUser(
   hsm: Hsm,
-  user: {
-    username: string;
-    role: UserRecord['role'];
-    password: string;
-    random?: boolean | undefined;
-  },
+  user: Pick<UserRecord, 'username' | 'role'> & NewPassword,
 ): Promise<UserRecord> {
-  const { role } = user;
+  const { role, passwordId } = user;
   const username = user.username.toLowerCase();
   const random = user.random ? ({ random: true } as const) : {};
   const hashed = await hsm.passwords.hash(user.password, { username, role, ...random });
   const state = { revision: 1, failures: 0, locked: false };
-  return withVersion({ username, role, ...hashed, ...random, ...state });
+  return withVersion({
+    username,
+    role,
+    ...hashed,
+    ...(passwordId && { passwordId }),
+    ...random,
+    ...state,
+  });
 }
 
 interface NewPassword {
   readonly password: string;
+  readonly passwordId?: string | undefined;
   /** as in `user-create` */
   readonly random?: boolean | undefined;
 }
@@ -108,7 +111,7 @@ interface NewPassword {
 export async function setPassword(
   hsm: Hsm,
   user: UserRecord,
-  { password, random }: NewPassword,
+  { password, passwordId, random }: NewPassword,
   change: (user: UserRecord) => UserRecord = (now) => now,
 ): Promise<void> {
   const { username, role: owner } = user;
@@ -117,11 +120,12 @@ export async function setPassword(
   const known = hsm.user(user.username);
   // the user was deleted, replaced or activated during the hashing
   if (!known || known.role !== user.role) throw new KeyspanError('HsmUserNotFound');
-  const { random: _random, cost: _cost, ...now } = known;
+  const { random: _random, cost: _cost, passwordId: _passwordId, ...now } = known;
+  const secret = { ...kind, ...hashed, ...(passwordId && { passwordId }) };
   const role = now.role === 'unactivated-admin' ? 'admin' : now.role;
   const revision = now.revision + 1;
   hsm.putUser(
-    change(withVersion({ ...now, ...kind, ...hashed, role, revision, failures: 0, locked: false })),
+    change(withVersion({ ...now, ...secret, role, revision, failures: 0, locked: false })),
   );
 }
 
@@ -217,7 +221,7 @@ export async function changePassword(
   if (session.role === 'admin' && (!isOwn || deregisterMfa || deregisterQuorum)) {
     requireApproval(hsm, session, { service: 'user' }, approval);
   }
-  await setPassword(hsm, user, { password: fields.password }, (now) => {
+  await setPassword(hsm, user, fields, (now) => {
     requireActive(hsm, session);
     return withKey(now, {
       publicKey: now.publicKey,

@@ -133,3 +133,20 @@ test('a change is refused if the login ended while the password was being hashed
   await fixture.login('carol', OLD);
   await expectCode(fixture.login('dave', OLD), 'HsmCredentialsRefused');
 });
+
+test('a comparison returns only names, and does not guess about a password without an id', async () => {
+  const { sealed: earlier } = await extract(1);
+  const change = (fields: object) =>
+    fixture.ask('user-change-password', { password: NEW, ...fields }, { session: admin });
+  await change({ ...crypto('bob'), passwordId: 'first' });
+  await change({ ...crypto('carol'), passwordId: 'second' });
+  await change(crypto('carol'));
+  const { kept } = await fixture.ask('users-compare', { earlier }, { session: appliance });
+  expect(kept).toEqual(
+    expect.arrayContaining([
+      { username: 'alice', password: 'same', isKeyChanged: false },
+      { username: 'bob', password: 'changed', isKeyChanged: false },
+      { username: 'carol', password: 'unknown', isKeyChanged: false },
+    ]),
+  );
+});
