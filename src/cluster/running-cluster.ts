@@ -15,7 +15,7 @@ import { Replicator } from './keys/replicator.js';
 import { StoreAge } from './keys/store-age.js';
 import { LeaderPartitions } from './partitions/leader-partitions.js';
 import { ClusterRecords } from './records/cluster-records.js';
-import { listClusterSteps, requireWritable } from './records/cluster-states.js';
+import { listClusterSteps, requireWritable, shownState } from './records/cluster-states.js';
 import type { ClusterRecord, HsmRecord } from './records/cluster.js';
 import type { Eni } from './records/eni-addresses.js';
 import { FaultInjector, type StepName } from './fault-injector.js';
@@ -49,7 +49,8 @@ import { Mtls } from './trust/mtls.js';
 import { LeaderObjects } from './users/leader-objects.js';
 import { UserKeys } from './users/user-keys.js';
 import { WriteGate } from './write-gate.js';
-import type { RequiredWaits } from '../core/tasks/required-waits.js';
+import type { RequiredWaits, SlowStep } from '../core/tasks/required-waits.js';
+import { KeyspanError } from '../core/errors.js';
 
 export interface RunningClusterOptions extends ServedClusterOptions {
   readonly home: Home;
@@ -198,6 +199,20 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
       });
       throw error;
     }
+  }
+
+  /**
+   * Under a time scale, an early activation is accepted, because scripts may rely on that.
+   * @throws KeyspanError KeyspanRefused during the initialization, with `--require-waits`
+   */
+  async requireInitialized(): Promise<void> {
+    const { steady, waits } = this.#options;
+    const findObstacles = (): SlowStep[] => listClusterSteps(this, steady);
+    await waits?.attempt({ identity: ['activate', this.id], findObstacles }, async () => {
+      if (shownState(this.record, steady()) !== 'INITIALIZE_IN_PROGRESS') return;
+      const message = 'Cluster is not initialized yet. Wait until its state is INITIALIZED';
+      throw new KeyspanError('KeyspanRefused', message);
+    });
   }
 
   /** Whether this daemon runs the cluster's jobs. */

@@ -29,6 +29,8 @@ export interface UsersCluster {
   readonly members: readonly QueriedMember[];
   /** distributes the activation to offline HSMs */
   readonly users?: Pick<UserTable, 'storeChange' | 'missedBy'> | undefined;
+  /** throws if the client has yet to wait for the initialization */
+  requireInitialized?(): Promise<void>;
 }
 
 export interface ClusterUsersOptions {
@@ -111,6 +113,7 @@ export class ClusterUsers {
     if (cluster.record.certificate === null) {
       throw new KeyspanError('KeyspanRefused', 'Cluster is not initialized');
     }
+    await cluster.requireInitialized?.();
     const answers = await queryAllHsms(this.#options.cluster.members, 'user-list', {});
     const isFresh = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.role === 'unactivated-admin');

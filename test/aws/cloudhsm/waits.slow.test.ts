@@ -105,7 +105,8 @@ test("each slow step of a cluster's life needs a wait", async () => {
     expect(await readStates()).toEqual(['CREATE_IN_PROGRESS', 'UNINITIALIZED']);
     await account.createHsm(cluster);
     TrustAnchorCertificate = await account.initialize(cluster);
-    expect(await readStates()).toEqual(['INITIALIZE_IN_PROGRESS', 'INITIALIZED']);
+    expect(await readState(cluster)).toBe('INITIALIZE_IN_PROGRESS');
+    await expect(account.activate(cluster, password)).rejects.toThrow(/not initialized yet/);
     await account.activate(cluster, password);
     expect(await readStates()).toEqual(['INITIALIZED', 'ACTIVE']);
   });
