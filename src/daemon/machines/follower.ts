@@ -86,7 +86,7 @@ export async function startFollower(
 
   const keyStores = new CloudHsmOpener(() => hsms.control.present());
   const { kms, callers, revocations } = await openKms(context, hsms, keyStores, {
-    forward: forwardKms(machine),
+    forward: forwardKms(machine, config),
   });
   opened.kms = kms;
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());

@@ -18,10 +18,11 @@ export function receiveAnswer({ result, servedBy }: Answer, call: Call): Answer[
 }
 
 export const forwardKms =
-  ({ leader, lease }: Machine): KmsForwarder =>
+  ({ leader, lease }: Machine, { requireWaits = false } = {}): KmsForwarder =>
   (request) => {
     if (!lease.isHeld) return Promise.reject(new KeyspanError('KMSInternalException', CUT_OFF));
-    if (!needsLeader(request)) return undefined;
+    // any poll or retry may end a key store's step, which only the leader can do
+    if (!requireWaits && !needsLeader(request)) return undefined;
     const { call } = request;
     return leader
       .call(KMS, { ...request, call: sendCall(call) }, call.deadline)
