@@ -4,7 +4,7 @@ import { SymbolFlags } from 'typescript/unstable/sync';
 import { formatName, isBuiltIn, TypePrinter } from './type-printer.mjs';
 
 /** A type with more members has only their names listed. */
-const DETAILED_MEMBERS_MAX = 40;
+const DETAILED_MEMBERS_MAX = 50;
 /** A union with more alternatives is left to its doc comment. */
 const ALTERNATIVES_MAX = 100;
 

@@ -354,7 +354,7 @@ export const SETTINGS = {
   xksCertificate: { type: types.path, pairedWith: 'xksPrivateKey' },
   /** The private key of that certificate. */
   xksPrivateKey: { type: types.path },
-  /** CA certificates. If set, clients must present a certificate from one of these CAs. */
+  /** CAs from which clients must present a certificate. This shuts out AWS KMS, which has none. */
   xksClientCa: { type: types.path },
   /** The common name that client certificates must have. */
   xksClientName: { type: types.string(256) },
@@ -370,7 +370,7 @@ export const SETTINGS = {
   },
   /** A CA to trust for the proxies' certificates, in addition to the public CAs. */
   keyStoreCa: { type: types.path },
-  /** A client certificate for proxies that request one. */
+  /** A client certificate for proxies that request one. AWS KMS has none. */
   keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
   /** The private key of that certificate. */
   keyStorePrivateKey: { type: types.path },

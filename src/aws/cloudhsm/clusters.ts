@@ -71,9 +71,13 @@ export const CLUSTER_ACTIONS: CloudHsmActions = {
 };
 
 export async function describeClusterWithTags(
-  { tags, rewound }: CloudHsmParts,
+  { tags, rewound, waits }: CloudHsmParts,
   view: ClusterView,
   nowMs: number,
 ): Promise<field.CloudHsmCluster> {
-  return describeCluster(view, await tags.of(view.record.id), nowMs, rewound());
+  const cluster = describeCluster(view, await tags.of(view.record.id), nowMs, rewound());
+  const isCsrEarly =
+    cluster.State === 'UNINITIALIZED' && cluster.Hsms?.[0]?.State === 'CREATE_IN_PROGRESS';
+  // under a time scale, scripts may rely on the early CSR
+  return waits && isCsrEarly ? { ...cluster, Certificates: {} } : cluster;
 }

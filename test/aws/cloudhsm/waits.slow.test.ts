@@ -104,6 +104,9 @@ test("each slow step of a cluster's life needs a wait", async () => {
   await step('creating, initializing and activating', async () => {
     expect(await readStates()).toEqual(['CREATE_IN_PROGRESS', 'UNINITIALIZED']);
     await account.createHsm(cluster);
+    const sign = () => callOperator(home, 'SignClusterCsr', { cluster }).catch(() => undefined);
+    await eventually(sign, 'the HSM has made its CSR');
+    expect((await account.cluster(cluster)).Certificates).toEqual({});
     TrustAnchorCertificate = await account.initialize(cluster);
     expect(await readState(cluster)).toBe('INITIALIZE_IN_PROGRESS');
     await expect(account.activate(cluster, password)).rejects.toThrow(/not initialized yet/);
