@@ -218,3 +218,25 @@ describe('unsupported items are refused before any expensive work', () => {
     expect(() => decodeCborItem(hex('a2 a0 01 69 5f5f70726f746f5f5f 02'))).toThrow(Error);
   });
 });
+
+describe.each(['keyspan', 'smithy'] as const)('text in the %s dialect', (dialect) => {
+  test.each([
+    ['Latin-1', '63 4d fc 72'],
+    ['an overlong sequence', '64 4d c0 af 72'],
+    ['a missing continuation byte', '63 4d c3 41'],
+    ['a surrogate', '63 ed a0 80'],
+    ['a truncated sequence', '63 f0 9f 98'],
+    ['Latin-1 in a long string', `78 20 ${'4d'.repeat(31)} fc`],
+  ])('is refused with %s, as a value and as a map key', (_, text) => {
+    const map = `a1 ${text} 80`;
+    // the second map would find its key in the cache
+    for (const item of [text, map, map]) {
+      expect(() => decodeCborItem(hex(item), dialect)).toThrow('not UTF-8');
+    }
+  });
+
+  test('may contain the replacement character itself', () => {
+    const item = { 'M\uFFFDller': 'M\uFFFDller', Müller: 'Möller' };
+    expect(decodeCborItem(encodeCborItem(item), dialect)).toEqual(item);
+  });
+});

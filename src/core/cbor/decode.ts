@@ -19,7 +19,7 @@ import {
 
 /**
  * Smithy RPC v2 also has times, which are read as seconds since 1970, and strings of indefinite
- * length. Its map keys must be strings, and its strings must be valid UTF-8.
+ * length. Its map keys must be strings.
  */
 type Dialect = 'keyspan' | 'smithy';
 
@@ -127,8 +127,7 @@ class Reader {
   }
 
   #text(length: number): string {
-    const start = this.#skip(length);
-    return this.#bytes.toString('utf8', start, this.at);
+    return decodeText(this.#bytes, this.#skip(length), this.at);
   }
 
   /** The bytes of a string, which may come in chunks. */
@@ -148,7 +147,7 @@ class Reader {
     this.#strings += 1;
     if (this.#strings > STRINGS_MAX) throw new Error('there are too many strings');
     const chunk = this.#slice(this.#length(info));
-    if (major === MAJOR.text && !isUtf8(chunk)) throw new Error('a string is not UTF-8');
+    if (major === MAJOR.text && !isUtf8(chunk)) throw notUtf8();
     return chunk;
   }
 
@@ -219,7 +218,7 @@ class Reader {
     const slot = (length * 37 + first * 5 + last * 3) % NAME_SLOTS;
     const known = names[slot];
     if (known && holds(bytes, start, known.bytes, length)) return known.name;
-    const name = bytes.toString('utf8', start, this.at);
+    const name = decodeText(bytes, start, this.at);
     names[slot] = { bytes: Uint8Array.prototype.slice.call(bytes, start, this.at), name };
     return name;
   }
@@ -257,6 +256,17 @@ class Reader {
 }
 
 const endsEarly = (): Error => new Error('the item is truncated');
+const notUtf8 = (): Error => new Error('a string is not UTF-8');
+
+/**
+ * Node.js replaces invalid bytes with U+FFFD, which would make different strings equal. Only a
+ * string with that character needs to be validated, so the others cost almost nothing.
+ */
+function decodeText(bytes: Buffer, start: number, end: number): string {
+  const text = bytes.toString('utf8', start, end);
+  if (text.includes('\uFFFD') && !isUtf8(bytes.subarray(start, end))) throw notUtf8();
+  return text;
+}
 
 function negative(value: number | bigint): number | bigint {
   if (typeof value === 'bigint') return -1n - value;
