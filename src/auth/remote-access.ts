@@ -13,7 +13,9 @@ export interface Protection {
   readonly pkcs11Secret?: string | undefined;
 }
 
-const CONFIGURE_KEY = 'set accessKeyId and secretAccessKey, or start with --auth any.';
+const CONFIGURE_KEY =
+  'set KEYSPAN_ACCESS_KEY_ID and KEYSPAN_SECRET_ACCESS_KEY (or accessKeyId and secretAccessKey ' +
+  'in keyspan.yaml) and restart, or start with --auth any.';
 
 export const KNOWN_SECRET_REFUSAL =
   'The well-known default secret is not accepted from other machines. Use a certificate from ' +

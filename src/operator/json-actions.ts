@@ -51,6 +51,6 @@ function parseJson(body: Uint8Array): unknown {
   try {
     return body.length === 0 ? {} : JSON.parse(decodeUtf8(body));
   } catch {
-    throw new KeyspanError('SerializationException', 'the body is not JSON');
+    throw new KeyspanError('SerializationException', 'the body is not JSON in UTF-8');
   }
 }

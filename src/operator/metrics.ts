@@ -5,7 +5,7 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../core/system/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
-import { listen } from '../core/system/server.js';
+import { describeListenFailure, listen } from '../core/system/server.js';
 
 /**
  * Metrics are served only to this machine. They name HSMs and actions, but never keys or
@@ -53,7 +53,8 @@ export class MetricsServer {
     try {
       await listen(this.#server, { port, host: ADDRESS });
     } catch (cause) {
-      const message = `Cannot listen on metrics port ${port} of ${ADDRESS}.`;
+      const reason = describeListenFailure(cause);
+      const message = `Cannot listen on metrics port ${port} of ${ADDRESS}: ${reason}.`;
       throw new KeyspanError('KeyspanConfig', message, { cause });
     }
     const address = this.#server.address() as AddressInfo;

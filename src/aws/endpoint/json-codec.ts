@@ -32,8 +32,8 @@ export const AWS_JSON: RpcProtocol = {
 
 /** @throws SerializationException when the body is not a JSON document in UTF-8 */
 function parseJson(body: Uint8Array): unknown {
+  if (!isUtf8(body)) throw new KeyspanError('SerializationException', 'The body is not UTF-8.');
   try {
-    if (!isUtf8(body)) throw new Error('not UTF-8');
     return JSON.parse(asBuffer(body).toString('utf8'));
   } catch (cause) {
     throw new KeyspanError('SerializationException', 'The body is not JSON.', { cause });

@@ -4,7 +4,12 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { closeHttp, isWildcardAddress, listen } from '../../core/system/server.js';
+import {
+  closeHttp,
+  describeListenFailure,
+  isWildcardAddress,
+  listen,
+} from '../../core/system/server.js';
 
 /** A TLS key and certificate in PEM. */
 export interface ServerIdentity {
@@ -172,7 +177,8 @@ async function listenOn(server: Server, at: { port: number; host: string }): Pro
   try {
     await listen(server, at);
   } catch (cause) {
-    const message = `Cannot listen on port ${at.port} of ${at.host}.`;
+    const reason = describeListenFailure(cause);
+    const message = `Cannot listen on port ${at.port} of ${at.host}: ${reason}.`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }

@@ -14,6 +14,20 @@ export const listen = (server: Server, at: ListenOptions): Promise<void> =>
     server.listen(at, resolve);
   });
 
+const LISTEN_FAILURES: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'the port is in use',
+  EADDRNOTAVAIL: 'this machine has no such address',
+  EACCES: 'this user may not open that port',
+  ENOTFOUND: 'the name cannot be resolved',
+  EAI_AGAIN: 'the name cannot be resolved',
+};
+
+/** Says why `listen` failed on a TCP port. */
+export function describeListenFailure(error: unknown): string {
+  const { code = '', message } = error as NodeJS.ErrnoException;
+  return LISTEN_FAILURES[code] ?? message;
+}
+
 /** Whether a listen address is reachable only from this machine. */
 export const isLoopback = (address: string): boolean =>
   address === 'localhost' || address === '::1' || address.startsWith('127.');

@@ -120,7 +120,7 @@ test('an address that this machine does not have is named in the error, and the 
   // an address reserved for documentation (RFC 5737)
   const at = { port: 0, address: '203.0.113.7' };
   await expect(listener.listen(at)).rejects.toThrow(
-    /^Cannot listen on port \d+ of 203\.0\.113\.7\.$/,
+    /^Cannot listen on port \d+ of 203\.0\.113\.7: this machine has no such address\.$/,
   );
   const port = await listener.listen({ port: 0 });
   expect(await answerTo((answer) => get({ port, host: '127.0.0.1' }, answer))).toBe('http 0');

@@ -149,14 +149,14 @@ describe('a signed request', () => {
   });
 
   test.each([
-    ['no JSON', '{'],
-    ['no UTF-8', Buffer.from([0x22, 0xff, 0x22])],
-  ])('is rejected when the body is %s', async (...[, body]) => {
+    ['not JSON', '{'],
+    ['not UTF-8', Buffer.from([0x22, 0xff, 0x22])],
+  ])('is rejected when the body is %s', async (problem, body) => {
     const { url, asked } = await scene();
     const { status, json } = await awsRequest(url, { target: 'Service.A', body });
     expect([status, json]).toEqual([
       400,
-      { __type: 'SerializationException', message: 'The body is not JSON.' },
+      { __type: 'SerializationException', message: `The body is ${problem}.` },
     ]);
     expect(asked).toEqual([]);
   });
@@ -417,7 +417,7 @@ test('an unavailable port is named in the error', async () => {
   await expect(server.listen(port)).rejects.toThrow(
     expect.objectContaining({
       code: 'KeyspanConfig',
-      message: `Cannot listen on port ${port} of 127.0.0.1.`,
+      message: `Cannot listen on port ${port} of 127.0.0.1: the port is in use.`,
     }),
   );
 });

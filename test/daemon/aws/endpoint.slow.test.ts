@@ -49,7 +49,7 @@ test('a configured port must be available', async () => {
   const { port } = server.address() as { port: number };
   await expect(DaemonFixture.ofTest().up({ hsms: 1, port })).rejects.toMatchObject({
     code: 'KeyspanConfig',
-    message: `Cannot listen on port ${port} of 127.0.0.1.`,
+    message: `Cannot listen on port ${port} of 127.0.0.1: the port is in use.`,
   });
 });
 
