@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { KeyspanClient } from '../../src/client/client.js';
@@ -60,6 +60,22 @@ test("a deleted user's certificate stays valid, and the list marks it", async ()
 test('an unknown serial number and a foreign certificate are refused', async () => {
   await expect(run('cert revoke 4A0F')).rejects.toThrow('No listed certificate');
   await expect(run(`cert revoke ${daemon.home.customerCa}`)).rejects.toThrow('not a client cert');
+});
+
+test('a file may hold a chain in any order, but not two client certificates', async () => {
+  const first = await issueFolder(daemon.home.root, { principal: 'user/first' });
+  const second = await issueFolder(daemon.home.root, { principal: 'user/second' });
+  const revokeBundle = (...paths: string[]) => {
+    const bundle = join(first, 'bundle.crt');
+    writeFileSync(bundle, paths.map((path) => readFileSync(path, 'utf8')).join('\n'));
+    return run(`cert revoke ${bundle}`);
+  };
+  const firstFile = join(first, 'client.crt');
+  const secondFile = join(second, 'client.crt');
+  await expect(revokeBundle(firstFile, secondFile)).rejects.toThrow('2 client certificates');
+  expect(await findListed('first')).toMatchObject({ state: 'valid' });
+  expect(await revokeBundle(firstFile, daemon.home.customerCa)).toContain('user/first');
+  expect(await revokeBundle(daemon.home.customerCa, secondFile)).toContain('user/second');
 });
 
 /** Opens two PKCS #11 streams, and expects an answer only on the one that asks before `end`. */

@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
@@ -46,7 +47,19 @@ function readSerialOrFile(given: string): string {
   if (/^[\da-f]{1,64}$/i.test(digits) && !existsSync(given)) return digits.toUpperCase();
   const inFolder = join(given, 'client.crt');
   const path = existsSync(inFolder) ? inFolder : given;
-  return readInputFile(path, LIMITS.certificate_file_max_bytes, readCertificates)[0].toString();
+  return readClientCertificate(path).toString();
+}
+
+/** Skips the CAs of a chain. A revocation is final, so it does not guess among several clients. */
+function readClientCertificate(path: string): X509Certificate {
+  const certificates = readInputFile(path, LIMITS.certificate_file_max_bytes, readCertificates);
+  const clients = certificates.filter(({ ca }) => !ca);
+  const serials = new Set(clients.map(({ serialNumber }) => serialNumber));
+  if (serials.size <= 1) return clients[0] ?? certificates[0];
+  const message =
+    `${path} holds ${serials.size} client certificates, so nothing was revoked. ` +
+    `Revoke each by a file of its own, or by its serial number: ${[...serials].join(', ')}.`;
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /** The home's own commands, and those with `--as`, must go on working. */
