@@ -83,7 +83,8 @@ class StreamConnection {
         return await this.#open(url);
       } catch (cause) {
         const eni = describeEni(url.host, this.#options.tunnel);
-        const message = `${eni} cannot be reached: ${(cause as Error).message}`;
+        const problem = isRefusal(cause) ? 'refused the connection' : 'cannot be reached';
+        const message = `${eni} ${problem}: ${(cause as Error).message}`;
         // a refusal says more than another ENI's being down
         if (!isRefusal(failure.cause))
           failure = new KeyspanError('KeyspanConnection', message, { cause });

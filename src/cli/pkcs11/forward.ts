@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { lstatSync, rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { resolve } from 'node:path';
+import type { Duplex } from 'node:stream';
+import { isFatal } from '../../client/connection.js';
 import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-stream.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -28,7 +30,8 @@ const UMASK = 0o177;
  * Listens on a socket until the process receives a signal. If the cluster does not respond yet,
  * this is reported and the connection is retried for each application.
  * @param ready called with the socket's path once applications can connect
- * @throws KeyspanError KeyspanUsage, KeyspanConfig, or KeyspanRefused if the path is in use
+ * @throws KeyspanError KeyspanUsage, KeyspanConfig, or KeyspanRefused if the path is in use;
+ * KeyspanConnection if either side refuses the other's certificate
  */
 export async function forwardApplications(
   options: ForwardOptions,
@@ -38,11 +41,14 @@ export async function forwardApplications(
   await testConnection(cluster);
   const path = resolve(options.listen);
   await removeStaleSocket(path);
+  // a client folder is read again for each application, because it may have been renewed
+  const openStream = async (): Promise<Duplex> =>
+    await openPkcs11Stream((await findFolderCluster(options)) ?? cluster);
   const open = new Set<Socket>();
   const server = createServer((socket) => {
     open.add(socket);
     socket.once('close', () => open.delete(socket));
-    void connect(socket, cluster);
+    void connect(socket, openStream);
   });
   server.maxConnections = LIMITS.p11_connections_max + LIMITS.p11_surplus_connections_max;
   reportRefusedConnections((message) => note(`Warning: ${message}`));
@@ -64,13 +70,13 @@ function readNamedCluster(options: RemoteOptions): Pkcs11StreamOptions {
 
 /**
  * Tests the connection, so that a wrong certificate or address is reported now and not when the
- * first application connects.
+ * first application connects. It throws unless a later attempt may succeed.
  */
 async function testConnection(cluster: Pkcs11StreamOptions): Promise<void> {
   try {
     (await openPkcs11Stream(cluster)).destroy();
   } catch (error) {
-    if (!isKeyspanError(error) || error.code !== 'KeyspanConnection') throw error;
+    if (!isKeyspanError(error) || error.code !== 'KeyspanConnection' || isFatal(error)) throw error;
     printError(error);
   }
 }
@@ -107,10 +113,10 @@ async function listen(server: Server, path: string): Promise<void> {
   }
 }
 
-async function connect(socket: Socket, cluster: Pkcs11StreamOptions): Promise<void> {
+async function connect(socket: Socket, openStream: () => Promise<Duplex>): Promise<void> {
   socket.on('error', () => socket.destroy());
   try {
-    await pump(await openPkcs11Stream(cluster), { input: socket, output: socket });
+    await pump(await openStream(), { input: socket, output: socket });
   } catch (error) {
     printError(error);
   } finally {

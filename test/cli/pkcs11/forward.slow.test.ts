@@ -1,13 +1,14 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, statSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { cpSync, existsSync, statSync, writeFileSync } from 'node:fs';
+import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { formatSocketAddress, clientModule } from '../../../src/native-files/client-module.js';
 import { packageFile } from '../../../src/core/package-file.js';
+import { issueFolder } from '../../support/daemon/client-folder.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -115,5 +116,51 @@ describe('keyspan pkcs11 forward', () => {
     ]);
     const plain = [...remote.slice(2), '--endpoint', 'ws://127.0.0.1:1'];
     expect(await run(...socket, ...plain)).toEqual([252, expect.stringContaining('wss://')]);
+  });
+});
+
+describe('keyspan pkcs11 forward with a client folder', () => {
+  const revoke = (folder: string) =>
+    keyspan(['cert', 'revoke', folder], { home: fixture.daemon.home.root });
+
+  function forwardWith(folder: string) {
+    const socket = join(temporaryDirectory(), 'p11.sock');
+    const words = [packageFile('dist/cli/keyspan.cjs'), 'pkcs11', 'forward', '--listen', socket];
+    const forwarder = new Program(words, { KEYSPAN_CLIENT_DIR: folder });
+    onTestFinished(() => void forwarder.child.kill());
+    return { socket, forwarder };
+  }
+
+  test('uses a renewed folder for the next application', async () => {
+    const folder = await issueFolder(fixture.daemon.home.root);
+    const { socket, forwarder } = forwardWith(folder);
+    await forwarder.line();
+    await revoke(folder);
+    cpSync(await issueFolder(fixture.daemon.home.root), folder, { recursive: true });
+    const application = createConnection(socket);
+    application.write(Buffer.of(0));
+    expect(await application.take(1).toArray()).toEqual([Buffer.of(0)]);
+  });
+
+  test('fails at the start if its certificate is refused', async () => {
+    const folder = await issueFolder(fixture.daemon.home.root);
+    await revoke(folder);
+    const { socket, forwarder } = forwardWith(folder);
+    expect(await forwarder.line()).toBe('ended');
+    expect(existsSync(socket)).toBe(false);
+    const env = { KEYSPAN_CLIENT_DIR: folder };
+    const { code, stderr } = await keyspan(['pkcs11', 'forward', '--listen', socket], { env });
+    expect(code).toBeGreaterThan(0);
+    expect(stderr).toMatch(/refused the connection: .*has been revoked/);
+  });
+
+  test('starts although the installation does not respond', async () => {
+    const server = createServer((client) => client.destroy()).listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const endpoint = `http://127.0.0.1:${server.address().port}`;
+    const folder = await issueFolder(fixture.daemon.home.root, { endpoint });
+    const { socket, forwarder } = forwardWith(folder);
+    expect(await forwarder.line()).toContain(socket);
   });
 });
