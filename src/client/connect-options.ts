@@ -2,12 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import type { LookupOptions } from './address-lookup.js';
 import type { ClientIdentity } from './connection.js';
-import {
-  findClientFolder,
-  isTunnelUrl,
-  readClientFolder,
-  TUNNEL_FORMAT,
-} from './remote/client-folder.js';
+import { findClientFolder, objectToTunnelUrl, readClientFolder } from './remote/client-folder.js';
 import {
   findFolderAccess,
   readVariableAccess,
@@ -86,8 +81,9 @@ export async function completeOptions(
   if (options.mtls && options.credentials === undefined) {
     throw usageError('mtls needs credentials, which identify the caller');
   }
-  if (options.tunnel !== undefined && !isTunnelUrl(options.tunnel)) {
-    throw usageError(`tunnel must be ${TUNNEL_FORMAT}`);
+  if (options.tunnel !== undefined) {
+    const objection = objectToTunnelUrl(options.tunnel);
+    if (objection) throw usageError(`tunnel ${objection}`);
   }
   return options;
 }

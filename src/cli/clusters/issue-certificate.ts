@@ -1,19 +1,24 @@
 // `keyspan cert issue`.
+import type { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CLIENT_FILES,
-  isTunnelUrl,
-  TUNNEL_FORMAT,
+  objectToTunnelUrl,
   type InstallationFile,
 } from '../../client/remote/client-folder.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
-import { withFileAsync } from '../../core/text/input-file.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import { readInputFile, withFileAsync } from '../../core/text/input-file.js';
+import { readCertificates } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { CertificateDocument } from '../../protocol/keyspan/credential-actions.js';
-import { writeOutputFile } from '../../terminal/file-target.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult } from '../../terminal/output.js';
 
@@ -23,10 +28,6 @@ interface IssueOptions extends SharedOptions {
   readonly endpoint?: string;
   readonly days?: number;
 }
-
-const ONLY_LOCAL =
-  'Only this machine can reach the installation. For other machines, restart it with --bind and ' +
-  'an access key of your own, and issue the folder again.';
 
 /** Without `out` it prints the key, then the certificate. */
 export async function issueCertificate(options: IssueOptions): Promise<number> {
@@ -40,9 +41,12 @@ export async function issueCertificate(options: IssueOptions): Promise<number> {
 
 async function issueFolder(options: IssueOptions, out: string): Promise<number> {
   const given = options.endpoint === undefined ? undefined : parseEndpoint(options.endpoint);
-  const status = await callOperator(findHome(options.home), 'Status');
+  const home = findHome(options.home);
+  const status = await callOperator(home, 'Status');
   const tunnel = status.remote?.find(({ listener }) => listener === 'tunnel')?.address;
   const endpoint = given ?? tunnel ?? status.endpoints.aws;
+  await checkExistingFolder(out);
+  const replaced = findCertificate(out);
   const issued = await requestCertificate(options);
   const cluster = status.cluster?.id;
   const files = await writeFolder(out, issued, {
@@ -50,12 +54,16 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
     endpoint,
     region: status.region,
     ...(cluster && { cluster }),
+  }).catch(async (error: unknown) => {
+    await revokeUnused(home, issued);
+    throw error;
   });
   if (!options.json) {
     noteExpiry(issued);
     note(line`${files.installation} sends clients with KEYSPAN_CLIENT_DIR to ${endpoint}.`);
-    if (tunnel === undefined) note(ONLY_LOCAL);
+    if (tunnel === undefined) note(describeMissingTunnel(status.remote));
   }
+  if (replaced) await warnIfStillValid(home, replaced);
   const { serial, notAfter } = issued;
   return printResult(
     options,
@@ -78,8 +86,63 @@ function noteExpiry({ serial, notAfter }: CertificateDocument): void {
 
 function parseEndpoint(text: string): string {
   const url = /^[^/]+:\d+$/.test(text) ? `http://${text}` : text;
-  if (isTunnelUrl(url)) return new URL(url).origin;
-  throw new KeyspanError('KeyspanUsage', `--endpoint must be ${TUNNEL_FORMAT}.`);
+  const objection = objectToTunnelUrl(url);
+  if (objection) throw new KeyspanError('KeyspanUsage', `--endpoint ${objection}.`);
+  return new URL(url).origin;
+}
+
+/** @param remote what other machines can reach, which a daemon without a tunnel does not report */
+export function describeMissingTunnel(remote: InstallationStatus['remote']): string {
+  if (remote === undefined) {
+    return (
+      'Warning: the running daemon is of Keyspan 0.8.0 or earlier, and lacks the tunnel that ' +
+      'KEYSPAN_CLIENT_DIR needs. Run `keyspan restart`, and issue the folder again.'
+    );
+  }
+  const problem =
+    remote.length === 0
+      ? 'Only this machine can reach the installation.'
+      : 'Other machines cannot reach the tunnel; `keyspan status` shows what they can reach.';
+  return (
+    `${problem} To use a folder on another machine, restart with --bind and an access key of ` +
+    'your own, and issue the folder again.'
+  );
+}
+
+/** Fails before anything is issued, and before a working folder is half overwritten. */
+async function checkExistingFolder(folder: string): Promise<void> {
+  if (!existsSync(folder)) return;
+  // this fails if the path is not a folder
+  await createFolder(folder);
+  for (const name of Object.values(CLIENT_FILES)) requireWritableOutput(join(folder, name));
+}
+
+function findCertificate(folder: string): X509Certificate | undefined {
+  const path = join(folder, CLIENT_FILES.certificate);
+  const read = () => readInputFile(path, LIMITS.certificate_file_max_bytes, readCertificates);
+  return tryOr(read, undefined)?.[0];
+}
+
+async function warnIfStillValid(home: Home, replaced: X509Certificate): Promise<void> {
+  if (Date.parse(replaced.validTo) < Date.now()) return;
+  const serial = replaced.serialNumber;
+  // a daemon of 0.8.0 or earlier has no list
+  const list = await callOperator(home, 'CertificateList').catch(() => undefined);
+  const listed = list?.certificates.find((certificate) => certificate.serial === serial);
+  if (listed?.state === 'revoked') return;
+  note("Warning: the folder's previous certificate was overwritten, but its copies stay valid.");
+  if (listed) note(line`To revoke it, run \`keyspan cert revoke ${serial}\`.`);
+  else note('To revoke it, give a copy to `keyspan cert revoke` where it was issued.');
+}
+
+/** Revokes a certificate whose folder could not be written. */
+async function revokeUnused(home: Home, { certificate }: CertificateDocument): Promise<void> {
+  // the error to report is the folder's
+  await callOperator(home, 'CertificateRevoke', { certificate }).catch(() => undefined);
+}
+
+async function createFolder(folder: string): Promise<void> {
+  await withFileAsync(folder, 'written', () => mkdir(folder, { recursive: true }));
 }
 
 async function writeFolder(
@@ -87,7 +150,7 @@ async function writeFolder(
   issued: CertificateDocument,
   installation: InstallationFile,
 ): Promise<Record<keyof typeof CLIENT_FILES, string>> {
-  await withFileAsync(folder, 'written', () => mkdir(folder, { recursive: true }));
+  await createFolder(folder);
   const files = {
     certificate: join(folder, CLIENT_FILES.certificate),
     privateKey: join(folder, CLIENT_FILES.privateKey),

@@ -14,14 +14,7 @@ import {
   toTlsIdentity,
 } from '../../core/text/input-keys.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
-import {
-  object,
-  oneOf,
-  optional,
-  SchemaError,
-  validate,
-  type Infer,
-} from '../../protocol/schema.js';
+import { object, optional, SchemaError, validate, type Infer } from '../../protocol/schema.js';
 
 export const CLIENT_FILES = {
   certificate: 'client.crt',
@@ -30,11 +23,33 @@ export const CLIENT_FILES = {
   installation: 'installation.json',
 } as const;
 
-export const TUNNEL_FORMAT = 'http://HOST:PORT, because the tunnel carries TLS of its own';
+const TUNNEL_FORMAT = 'must be http://HOST:PORT';
 
-export function isTunnelUrl(text: string): boolean {
+/** @returns what is wrong with a tunnel's URL, worded to follow the name of its option or field */
+export function objectToTunnelUrl(text: string): string | undefined {
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  return url?.protocol === 'http:' && url.href === `${url.origin}/`;
+  if (url?.protocol === 'https:') {
+    return `${TUNNEL_FORMAT}, because the tunnel carries TLS of its own`;
+  }
+  if (url?.protocol !== 'http:') return TUNNEL_FORMAT;
+  if (url.username || url.password) return `${TUNNEL_FORMAT}, without a user or password`;
+  if (url.href !== `${url.origin}/`) return `${TUNNEL_FORMAT}, without a path, query or fragment`;
+  if (url.hostname === '0.0.0.0' || url.hostname === '[::]') {
+    return `must name a host that the client can reach; ${url.hostname} is only for listening`;
+  }
+  return undefined;
+}
+
+function tunnelUrl(value: unknown): string {
+  if (typeof value !== 'string') throw new SchemaError(TUNNEL_FORMAT);
+  const objection = objectToTunnelUrl(value);
+  if (objection) throw new SchemaError(objection);
+  return value;
+}
+
+function knownVersion(value: unknown): 1 {
+  if (value === 1) return value;
+  throw new SchemaError('must be 1. If a newer Keyspan wrote this file, upgrade this one');
 }
 
 const matching =
@@ -45,9 +60,9 @@ const matching =
   };
 
 const installationFile = object({
-  version: oneOf(1),
+  version: knownVersion,
   /** the AWS endpoint, as the client reaches it */
-  endpoint: matching(isTunnelUrl, TUNNEL_FORMAT),
+  endpoint: tunnelUrl,
   region: matching(isRegion, 'a region'),
   /** the default cluster, if there is one */
   cluster: optional(matching(isClusterId, 'a cluster id')),

@@ -1,0 +1,63 @@
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { describeMissingTunnel } from '../../../src/cli/clusters/issue-certificate.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+let daemon: DaemonFixture;
+
+beforeAll(async () => {
+  daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
+});
+afterAll(() => daemon[Symbol.asyncDispose]());
+
+const cert = (...words: string[]) => keyspan(['cert', ...words], { home: daemon.home.root });
+const issue = (out: string, ...options: string[]) =>
+  cert('issue', '--principal', 'arn:aws:iam::123456789012:root', '--out', out, ...options);
+
+async function listValid() {
+  const { certificates } = await callOperator(daemon.home, 'CertificateList');
+  return certificates.filter(({ state }) => state === 'valid');
+}
+
+test('a folder that cannot be written leaves no valid certificate behind', async () => {
+  const folder = temporaryDirectory();
+  const file = join(folder, 'file');
+  writeFileSync(file, '');
+  mkdirSync(join(folder, 'installation.json'));
+  const before = await listValid();
+  for (const out of [file, join(file, 'below'), folder]) {
+    expect((await issue(out)).code).toBeGreaterThan(0);
+    expect(await listValid()).toEqual(before);
+  }
+  expect(readdirSync(folder)).not.toContain('client.key');
+});
+
+test('overwriting a folder warns of its old certificate, unless that is revoked', async () => {
+  const folder = temporaryDirectory();
+  const { serial } = JSON.parse((await issue(folder, '--json')).stdout.toString());
+  expect((await issue(folder)).stderr).toContain(`keyspan cert revoke ${serial}`);
+  await cert('revoke', folder);
+  expect((await issue(folder)).stderr).not.toContain('Warning');
+});
+
+test.each([
+  ['https://localhost:8000', 'TLS of its own'],
+  ['http://localhost:8000/keys', 'without a path'],
+  ['http://me@localhost:8000', 'without a user'],
+  ['localhost', 'must be http://HOST:PORT.'],
+  ['http://0.0.0.0:8000', 'only for listening'],
+  ['[::]:8000', 'only for listening'],
+])('the endpoint %s is refused with its own reason', async (endpoint, reason) => {
+  const { stderr } = await issue(temporaryDirectory(), '--endpoint', endpoint);
+  expect(stderr).toContain(reason);
+});
+
+test('without a tunnel, the note says what is closed and how to open it', () => {
+  expect(describeMissingTunnel([])).toContain('Only this machine');
+  expect(describeMissingTunnel([{ listener: 'websocket' }])).toContain('cannot reach the tunnel');
+  expect(describeMissingTunnel(undefined)).toMatch(/0\.8\.0.*keyspan restart/);
+});
