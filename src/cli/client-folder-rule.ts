@@ -13,6 +13,8 @@ const CLIENTS = [
   'call',
   'cloudhsm-cli',
   'cloudhsm-client',
+  'doctor',
+  'pkcs11 doctor',
   'pkcs11 forward',
   'pkcs11 stdio',
 ];
@@ -34,12 +36,10 @@ const LOCAL = [
   'completion',
   'man',
   'version',
-  'doctor',
   'softhsm',
   'user sign-token',
   'pkcs11 env',
   'pkcs11 config',
-  'pkcs11 doctor',
   'pkcs11 show',
   'pkcs11 probe',
 ];

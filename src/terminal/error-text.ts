@@ -12,6 +12,10 @@ export function withHint<T>(error: T, hint: string | undefined): T {
   return error;
 }
 
+const FOREIGN_FOLDER =
+  'The client folder may belong to another installation, or to one that has since been deleted ' +
+  "and created again. Issue a new folder on the daemon's machine.";
+
 /** Each pattern is matched against `CODE: MESSAGE`, and the first match wins. */
 const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^KeyspanNotRunning/, 'Start it with `keyspan up -d`, or select another home with --home.'],
@@ -24,6 +28,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
     /client certificate (?:\w+ has been revoked|expired)/,
     '`keyspan cert issue --principal ARN --out DIR` issues another.',
   ],
+  [/ through http:.*no such cluster or HSM/, FOREIGN_FOLDER],
+  // OpenSSL's messages for a certificate from an unknown CA
+  [/ through http:.*(?:unable to (?:verify|get)|self.signed|signature failure)/, FOREIGN_FOLDER],
+  [/^KeyspanConnection: The CA of .* is not trusted/, FOREIGN_FOLDER],
   [/^NotFoundException: Alias/, '`keyspan key list` shows the aliases of all regions.'],
   [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
   [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],

@@ -15,6 +15,7 @@ import { callOperator } from '../../installation/operator-client.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import { describeFaults } from '../status-text.js';
 import { diagnoseAwsClients } from './aws-clients.js';
+import { diagnoseClientFolder } from './folder-diagnosis.js';
 import { judgeCertificate } from '../clusters/certificate-findings.js';
 import { fine, wrong, type Finding, warning } from '../finding.js';
 import {
@@ -39,7 +40,7 @@ export async function diagnose(
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<Finding[]> {
   const status = await fetchStatus(home);
-  const here = [...(await modules()), ...tools(env), ...(await diagnoseAwsClients(env))];
+  const here = await diagnoseApplications(env);
   const other = givenSocket(env)?.path;
   // a service that has access through a group uses another user's installation
   if (!status && other !== undefined && other !== applicationSocket(home)) {
@@ -58,6 +59,19 @@ export async function diagnose(
     ...needed.filter(({ isFine }) => isFine),
     ...here,
   ];
+}
+
+/** Checks a client of another machine's installation, which needs no daemon and no SoftHSM2. */
+export async function diagnoseClient(folder: string, env: Environment): Promise<Finding[]> {
+  return [
+    ...(await diagnoseClientFolder(folder)),
+    ...checkKeyspan(),
+    ...(await diagnoseApplications(env)),
+  ];
+}
+
+async function diagnoseApplications(env: Environment): Promise<Finding[]> {
+  return [...(await modules()), ...tools(env), ...(await diagnoseAwsClients(env))];
 }
 
 /**
@@ -83,8 +97,7 @@ async function machine(): Promise<Finding[]> {
   const cache = findCacheInUse();
   const onPath = 'keyspan run adds it to the PATH of its command.';
   return [
-    fine(`Keyspan ${describeVersion().text}`),
-    ...(isArchive() ? [checkArchive()] : []),
+    ...checkKeyspan(),
     await look(() => `the HSMs' PKCS #11 module is ${findModuleLibrary()}`),
     ...(cache ? [fine(`softhsm2-util is in ${cache.programs}`, onPath)] : []),
     await look(async () => {
@@ -93,6 +106,10 @@ async function machine(): Promise<Finding[]> {
     }),
     checkAlgorithms(),
   ];
+}
+
+function checkKeyspan(): Finding[] {
+  return [fine(`Keyspan ${describeVersion().text}`), ...(isArchive() ? [checkArchive()] : [])];
 }
 
 function checkArchive(): Finding {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { Argument, Option } from 'commander';
-import { findHome } from '../../core/system/home.js';
+import { findClientFolderPath, findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import {
@@ -9,6 +9,7 @@ import {
   pkcs11Variables,
 } from '../../installation/client-variables.js';
 import type { Command } from '../command.js';
+import type { Finding } from '../finding.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -159,11 +160,18 @@ async function moduleFor(options: { readonly stock?: boolean }): Promise<string>
   return path;
 }
 
-async function pkcs11Doctor(options: SharedOptions & { readonly fix?: boolean }): Promise<number> {
-  const { diagnose, fixMachine } = await import('./doctor.js');
-  const findings = options.fix
-    ? await fixMachine()
-    : await diagnose(findHome(options.home), process.env);
+type DoctorOptions = SharedOptions & { readonly fix?: boolean };
+
+async function collectFindings({ fix, home }: DoctorOptions): Promise<Finding[]> {
+  const { diagnose, diagnoseClient, fixMachine } = await import('./doctor.js');
+  if (fix) return await fixMachine();
+  const folder = findClientFolderPath(home);
+  if (folder !== undefined) return await diagnoseClient(folder, process.env);
+  return await diagnose(findHome(home), process.env);
+}
+
+async function pkcs11Doctor(options: DoctorOptions): Promise<number> {
+  const findings = await collectFindings(options);
   if (options.json) printJson({ findings });
   else {
     for (const { what, isFine, isWarning, advice } of findings) {

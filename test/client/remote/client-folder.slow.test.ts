@@ -134,3 +134,30 @@ test("without a folder, the layout trusts the installation's CA for HTTPS", asyn
   expect(await configure('', `--hsm-ca-cert ${customerCa}`)).toMatch(/^configured$/m);
   expect(await configure(`KEYSPAN_CA=${customerCa}`)).toMatch(/^configured$/m);
 });
+
+test('doctor checks the folder and its connection instead of a local daemon', async () => {
+  const shell = await openShell();
+  const healthy = await shell('keyspan doctor; echo passed');
+  expect(healthy).toMatch(/^ok .* accepts the certificate/m);
+  expect(healthy).toMatch(/^passed$/m);
+  expect(await shell('keyspan doctor --home $SERVER')).toContain('HSMs are active');
+  await shell('keyspan cert revoke $KEYSPAN_CLIENT_DIR --home $SERVER');
+  expect(await shell('keyspan doctor')).toMatch(/^WRONG .*revoked.*\n.*On the daemon's machine/m);
+  await shell('rm $KEYSPAN_CLIENT_DIR/client.key');
+  expect(await shell('keyspan doctor')).toMatch(/^WRONG .*client\.key/m);
+});
+
+test.each([
+  ['CA', 'cp client.crt customerCA.crt'],
+  ['cluster', "sed -i.old 's/cluster-[a-z0-9]*/cluster-aaaaaaaaaaa/' installation.json"],
+])('with the wrong %s, the hint suspects the folder', async (_, change) => {
+  const shell = await openShell();
+  const printed = await shell(`cd $KEYSPAN_CLIENT_DIR; ${change}; keyspan call ListKeys`);
+  expect(printed).toContain('may belong to another installation');
+});
+
+test('a folder of an unknown version suggests an upgrade', async () => {
+  const clientDir = await issueFolder(home);
+  writeFileSync(join(clientDir, 'installation.json'), '{"version": 2}');
+  await expect(KeyspanClient.connect({ clientDir })).rejects.toThrow('must be 1. If a newer');
+});

@@ -1,0 +1,40 @@
+// What `doctor` checks in place of a local daemon while KEYSPAN_CLIENT_DIR is set.
+import { readClientFolder, type ClientFolder } from '../../client/remote/client-folder.js';
+import { downloadAddresses } from '../../client/remote/public-files.js';
+import { CLIENT_DIR } from '../../core/system/home.js';
+import { connectToCluster } from '../../installation/cluster-client.js';
+import { findHint, referToDaemonMachine } from '../../terminal/error-text.js';
+import { describeError } from '../../terminal/output.js';
+import { fine, warning, wrong, type Finding } from '../finding.js';
+
+const LOCAL_ADVICE = 'To check an installation on this machine instead, unset it or give --home.';
+
+export async function diagnoseClientFolder(path: string): Promise<Finding[]> {
+  let folder: ClientFolder;
+  try {
+    folder = readClientFolder(path);
+  } catch (error) {
+    return [wrong((error as Error).message, `${CLIENT_DIR} names that folder. ${LOCAL_ADVICE}`)];
+  }
+  return [
+    fine(`${CLIENT_DIR} names the client folder ${folder.path}`, LOCAL_ADVICE),
+    await checkConnection(folder).catch(describeFailure),
+  ];
+}
+
+async function checkConnection({ cluster, tunnel }: ClientFolder): Promise<Finding> {
+  if (cluster === undefined) {
+    await downloadAddresses(tunnel);
+    const advice = 'To test the certificate, run: keyspan call ListKeys --cluster ID';
+    return warning(`${tunnel} responds, but the folder names no default cluster`, advice);
+  }
+  const client = await connectToCluster({}, { isSetUp: true });
+  await client.close();
+  return fine(`${cluster} responds through ${tunnel}, and accepts the certificate`);
+}
+
+function describeFailure(error: unknown): Finding {
+  const described = describeError(error).error;
+  const hint = findHint(error, described, 'keyspan doctor');
+  return wrong(described.message, referToDaemonMachine(hint));
+}
