@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A production runbook for AWS CloudHSM. docs/tutorials/a-production-runbook.md explains it. To rehearse it:
 #
-#     POLL=0.2 keyspan check --hsms 1 --cloudhsm --time-scale 0.002 -- bash runbook.sh
+#     POLL=0.2 keyspan check --hsms 1 --cloudhsm --require-waits -- bash runbook.sh
 #
 # It writes keys and certificates to the current folder. Comments that start with "On AWS:" mark what differs there.
 set -euo pipefail
@@ -9,22 +9,44 @@ export AWS_PAGER=
 unset CLOUDHSM_ROLE CLOUDHSM_PIN
 HOME_REGION=${AWS_REGION:?}
 export REMOTE_REGION=${REMOTE_REGION:-us-west-2}
+# All three are in seconds. An HSM usually takes five minutes on AWS, but it can take 25.
+POLL=${POLL:-15}
+WAIT_TIMEOUT=${WAIT_TIMEOUT:-3600}
+SESSION_TIMEOUT=${SESSION_TIMEOUT:-300}
 
 # On AWS: each person chooses and types their own password, and holds their own approval key.
 password() { echo "$1-rehearses"; }
 
 say() { printf '\n# %s\n' "$*"; }
+fail() {
+  printf '%s\n' "$*" >&2
+  exit 1
+}
+use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
 query() { aws "${@:2}" --output text --query "$1"; }
 cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"; }
-# await VALUE COMMAND…
+# await SUBJECT VALUE COMMAND…: repeats the command until it prints the value
 await() {
-  local now
-  while now=$("${@:2}") || exit; [ "$now" != "$1" ]; do sleep "${POLL:-15}"; done
+  local subject=$1 wanted=$2 answer
+  local deadline=$((SECONDS + WAIT_TIMEOUT))
+  while true; do
+    answer=$("${@:3}") || fail "Stopped waiting for $subject, because the request failed."
+    case $answer in
+      "$wanted") return 0 ;;
+      DEGRADED | DELETE_IN_PROGRESS | DELETED | PENDING_DELETION) fail "Stopped waiting for $subject, because it is $answer." ;;
+    esac
+    ((SECONDS < deadline)) || fail "Gave up waiting for $subject after $WAIT_TIMEOUT seconds. Expected $wanted, but got ${answer:-nothing}."
+    sleep "$POLL"
+  done
 }
+# add_hsm ZONE_LETTER: sets HSM to the new HSM's id
 add_hsm() {
-  local hsm
-  hsm=$(query Hsm.HsmId cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone "$AWS_REGION$1")
-  await ACTIVE cluster "Hsms[?HsmId=='$hsm'].State"
+  HSM=$(query Hsm.HsmId cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone "$AWS_REGION$1")
+  await "$HSM" ACTIVE cluster "Hsms[?HsmId=='$HSM'].State"
+}
+delete_hsm() {
+  query HsmId cloudhsmv2 delete-hsm --cluster-id "$CLUSTER" --hsm-id "$1"
+  await "the deletion of $1" 0 cluster "length(Hsms[?HsmId=='$1'])"
 }
 # create_cluster STATE [OPTION…]: creates a VPC with two private subnets, and a cluster in them
 create_cluster() {
@@ -33,7 +55,7 @@ create_cluster() {
   a=$(query Subnet.SubnetId ec2 create-subnet --vpc-id "$vpc" --availability-zone "${AWS_REGION}a" --cidr-block 10.42.0.0/24)
   b=$(query Subnet.SubnetId ec2 create-subnet --vpc-id "$vpc" --availability-zone "${AWS_REGION}b" --cidr-block 10.42.1.0/24)
   CLUSTER=$(query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode FIPS --subnet-ids "$a" "$b" "${@:2}")
-  await "$1" cluster State
+  await "$CLUSTER" "$1" cluster State
   # On AWS: now start the client's machine in this VPC, with the cluster's security group, and install the client.
 }
 new_ca() {
@@ -41,32 +63,112 @@ new_ca() {
     -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign,cRLSign -out "$1.crt" 2> /dev/null
 }
 sign_request() { openssl x509 -req -in "$1.csr" -CA "$2.crt" -CAkey "$2.key" -CAcreateserial -days 3650 -out "$1.crt" 2> /dev/null; }
+# new_client NAME CA: creates a client's key and certificate chain
+new_client() {
+  openssl req -new -config /dev/null -newkey rsa:2048 -nodes -keyout "$1.key" -subj /CN=orders -out "$1.csr" 2> /dev/null
+  sign_request "$1" "$2"
+  cat "$1.crt" "$2.crt" > "$1.pem"
+}
 # On AWS: run configure-cli with sudo, and put /opt/cloudhsm/bin on the PATH.
 configure() { configure-cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert customerCA.crt "$@"; }
+use_client() { configure --client-cert-hsm-tls-file "$PWD/$1.pem" --client-key-hsm-tls-file "$PWD/$1.key"; }
 as() { CLOUDHSM_ROLE=$1 CLOUDHSM_PIN=$2:$(password "$2") "${@:3}"; }
 create_user() { printf '%s\n' "$(password "$2")"{,} | as admin admin cloudhsm-cli user create --role "$1" --username "$2"; }
+sign() { as crypto-user orders cloudhsm-cli crypto sign ecdsa --key-filter attr.label=orders --hash-function sha256 --data b3JkZXI=; }
 collect() { keyspan cluster review "$CLUSTER" --commands > collect.sh && mkdir "$1" && (cd "$1" && sh ../collect.sh); }
 
+# newest_backup EXPRESSION FILTER: reads only the first page, because each page would print a result of its own
+newest_backup() { query "Backups[0] | $1" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending --no-paginate; }
+# await_backup_after OLDER: waits for a newer backup than that one, and sets BACKUP to its id
+await_backup_after() {
+  await "a new backup of $CLUSTER" True newest_backup "BackupId != null && BackupId != '$1'" clusterIds="$CLUSTER"
+  BACKUP=$(newest_backup BackupId clusterIds="$CLUSTER")
+  await "$BACKUP" READY newest_backup BackupState backupIds="$BACKUP"
+}
+# copy_backup ID: copies it to the remote region, switches to that region, and sets COPY to the copy's id
+copy_backup() {
+  query DestinationBackup.SourceBackup cloudhsmv2 copy-backup-to-region --backup-id "$1" --destination-region "$REMOTE_REGION"
+  use_region "$REMOTE_REGION"
+  await "the copy of $1" READY newest_backup BackupState sourceBackupIds="$1"
+  COPY=$(newest_backup BackupId sourceBackupIds="$1")
+}
+# restore ID: creates a cluster with one HSM from that backup, and switches to it
+restore() {
+  create_cluster ACTIVE --source-backup-id "$1"
+  add_hsm a
+  configure --disable-key-availability-check
+}
+use_first_cluster() {
+  use_region "$HOME_REGION"
+  CLUSTER=$(cat cluster-id)
+  configure --enable-key-availability-check
+}
+
 # A token is valid only within one login, so these functions drive an interactive session.
+abort_session() {
+  kill "$SESSION" 2> /dev/null || true
+  fail "$@"
+}
+# ask COMMAND [PASSWORD…]
 ask() {
-  local line answer=
-  printf '%s\n' "$@" >&3
-  while IFS= read -r line <&4 && answer+=$line$'\n' && [ "$line" != '}' ]; do :; done
-  grep -q '"error_code": 0' <<< "$answer" || { printf '%s\n%s' "$1" "$answer" >&2; exit 1; }
+  local line='' answer=''
+  local deadline=$((SECONDS + SESSION_TIMEOUT))
+  # If the session has ended, the broken pipe kills only this subshell, and the loop reports it.
+  (printf '%s\n' "$@" >&3) 2> /dev/null || true
+  while [ "$line" != '}' ]; do
+    local remaining=$((deadline - SECONDS))
+    ((remaining > 0)) || abort_session "cloudhsm-cli did not answer \"$1\" within $SESSION_TIMEOUT seconds.$answer"
+    if IFS= read -r -t "$remaining" line <&4; then
+      answer+=$'\n'$line
+    elif ((SECONDS < deadline)); then
+      abort_session "cloudhsm-cli exited without answering \"$1\".$answer"
+    fi
+  done
+  grep -q '"error_code": 0' <<< "$answer" || abort_session "cloudhsm-cli refused \"$1\".$answer"
 }
 log_in() {
   mkfifo questions answers
   cloudhsm-cli interactive < questions > answers &
+  SESSION=$!
   exec 3> questions 4< answers
   rm questions answers
   ask "login --username $1 --role admin" "$(password "$1")"
 }
-log_out() { printf 'quit\n' >&3; exec 3>&- 4<&-; wait; }
+log_out() {
+  local deadline=$((SECONDS + SESSION_TIMEOUT))
+  printf 'quit\n' >&3
+  exec 3>&- 4<&-
+  while kill -0 "$SESSION" 2> /dev/null; do
+    ((SECONDS < deadline)) || abort_session "cloudhsm-cli did not quit within $SESSION_TIMEOUT seconds."
+    sleep 0.1
+  done
+}
+register_approver() {
+  openssl genrsa -out "$1.key" 2048 2> /dev/null
+  openssl rsa -in "$1.key" -pubout -out "$1.pem" 2> /dev/null
+  log_in "$1"
+  ask 'quorum token-sign generate --service registration --token registration.json'
+  keyspan user sign-token registration.json --key "$1.key"
+  ask "user change-quorum token-sign register --public-key $1.pem --signed-token registration.json"
+  log_out
+}
+# approve SERVICE APPROVER…: writes approval.json, which allows one command in this session
+approve() {
+  local approver
+  ask "quorum token-sign generate --service $1 --token approval.json"
+  for approver in "${@:2}"; do
+    keyspan user sign-token approval.json --key "$approver.key" --username "$approver"
+  done
+}
+
+# A script that sources this file, such as second-day.sh, gets only the functions.
+if [ "${BASH_SOURCE[0]:-$0}" != "$0" ]; then return; fi
 
 say '1. Create the network, the cluster and its first HSM'
 create_cluster UNINITIALIZED
+echo "$CLUSTER" > cluster-id
 add_hsm a
-await True cluster 'Certificates | ClusterCsr != null'
+await "the cluster's CSR" True cluster 'Certificates | ClusterCsr != null'
 
 say "2. Sign the cluster's CSR with an offline CA"
 cluster Certificates.ClusterCsr > cluster.csr
@@ -76,18 +178,18 @@ sign_request cluster customerCA
 
 say '3. Verify the HSM and both certificates, because initialization cannot be undone'
 # On AWS: download the two roots from the links in the guide's "Verify the identity and authenticity of your cluster's HSM".
-curl -fsS -o aws-root.crt "$AWS_ENDPOINT_URL/public/AWS_CloudHSM_Root-G1.crt"
-curl -fsS -o manufacturer-root.crt "$AWS_ENDPOINT_URL/public/liquid_security_certificate.crt"
+curl -fsS --max-time 60 -o aws-root.crt "$AWS_ENDPOINT_URL/public/AWS_CloudHSM_Root-G1.crt"
+curl -fsS --max-time 60 -o manufacturer-root.crt "$AWS_ENDPOINT_URL/public/liquid_security_certificate.crt"
 collect before
-keyspan cluster review before --production --aws-root aws-root.crt --manufacturer-root manufacturer-root.crt \
+keyspan cluster review before --production --strict --aws-root aws-root.crt --manufacturer-root manufacturer-root.crt \
   --signed-cert cluster.crt --trust-anchor customerCA.crt
 
 say '4. Initialize and activate it'
 query State cloudhsmv2 initialize-cluster --cluster-id "$CLUSTER" --signed-cert file://cluster.crt --trust-anchor file://customerCA.crt
-await INITIALIZED cluster State
+await "$CLUSTER" INITIALIZED cluster State
 configure
 printf '%s\n' "$(password admin)"{,} | cloudhsm-cli cluster activate
-await ACTIVE cluster State
+await "$CLUSTER" ACTIVE cluster State
 
 say '5. Create two more admins and a crypto-user'
 create_user admin carol
@@ -96,28 +198,17 @@ create_user crypto-user orders
 
 say '6. Enforce mutual TLS'
 new_ca clientCA
-openssl req -new -config /dev/null -newkey rsa:2048 -nodes -keyout client.key -subj /CN=orders -out client.csr 2> /dev/null
-sign_request client clientCA
-cat client.crt clientCA.crt > client.pem
+new_client client clientCA
 as admin admin cloudhsm-cli cluster mtls register-trust-anchor --path clientCA.crt > /dev/null
-configure --client-cert-hsm-tls-file client.pem --client-key-hsm-tls-file client.key
+use_client client
 as admin admin cloudhsm-cli cluster mtls set-enforcement --level cluster
 
 say '7. Require two of the three admins for each change'
-for user in admin carol dave; do
-  openssl genrsa -out "$user.key" 2048 2> /dev/null
-  openssl rsa -in "$user.key" -pubout -out "$user.pem" 2> /dev/null
-  log_in "$user"
-  ask 'quorum token-sign generate --service registration --token registration.json'
-  keyspan user sign-token registration.json --key "$user.key"
-  ask "user change-quorum token-sign register --public-key $user.pem --signed-token registration.json"
-  log_out
-done
+for user in admin carol dave; do register_approver "$user"; done
 log_in admin
 ask 'quorum token-sign set-quorum-value --service quorum --value 2'
 for service in user cluster; do
-  ask 'quorum token-sign generate --service quorum --token approval.json'
-  for user in carol dave; do keyspan user sign-token approval.json --key "$user.key" --username "$user"; done
+  approve quorum carol dave
   ask "quorum token-sign set-quorum-value --service $service --value 2 --approval approval.json"
 done
 log_out
@@ -128,37 +219,24 @@ for zone in b a b; do add_hsm "$zone"; done
 say "9. Generate the application's key"
 as crypto-user orders cloudhsm-cli key generate-asymmetric-pair ec --curve secp256r1 --public-label orders-public \
   --private-label orders --private-attributes sign=true extractable=false > /dev/null
-sign() { as crypto-user orders cloudhsm-cli crypto sign ecdsa --key-filter attr.label=orders --hash-function sha256 --data b3JkZXI=; }
-backups() { query "Backups[$1].BackupId" cloudhsmv2 describe-backups --filters "$2"; }
-OLDER=$(backups '' clusterIds="$CLUSTER")
+OLDER=$(newest_backup BackupId clusterIds="$CLUSTER")
 
 say '10. Lose an HSM, sign without it, and replace it'
 LOST=$(cluster "Hsms[?AvailabilityZone=='${AWS_REGION}b'] | [0].HsmId")
-query HsmId cloudhsmv2 delete-hsm --cluster-id "$CLUSTER" --hsm-id "$LOST"
-await 3 cluster 'length(Hsms)'
+delete_hsm "$LOST"
 sign
 add_hsm b
 
 say '11. Copy a backup that is newer than the key to another region'
-until BACKUP=$(backups 0 clusterIds="$CLUSTER",states=READY) && [[ $BACKUP = backup-* && $OLDER != *$BACKUP* ]]; do
-  sleep "${POLL:-15}"
-done
-query DestinationBackup.SourceBackup cloudhsmv2 copy-backup-to-region --backup-id "$BACKUP" --destination-region "$REMOTE_REGION"
-use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
-use_region "$REMOTE_REGION"
-until COPY=$(backups 0 sourceBackupIds="$BACKUP",states=READY) && [[ $COPY = backup-* ]]; do sleep "${POLL:-15}"; done
+await_backup_after "$OLDER"
+copy_backup "$BACKUP"
 
 say '12. Restore it there, and sign with the key'
-PRIMARY=$CLUSTER
-create_cluster ACTIVE --source-backup-id "$COPY"
-add_hsm a
-configure --disable-key-availability-check
+restore "$COPY"
 sign
 # On AWS: delete this HSM and its cluster now. Each HSM is billed by the hour.
 
 say '13. Review the first cluster'
-use_region "$HOME_REGION"
-CLUSTER=$PRIMARY
-configure --enable-key-availability-check
+use_first_cluster
 as crypto-user orders collect evidence
-keyspan cluster review evidence --production
+keyspan cluster review evidence --production --strict
