@@ -7,17 +7,40 @@ import { awsCli } from '../support/aws/aws-cli.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
-import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import {
+  expectWalkthrough,
+  normalize,
+  outputPattern,
+  readSteps,
+} from '../support/manual/walkthrough.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test('the runbook passes the check and the review, as its tutorial prints', async () => {
-  const folder = temporaryDirectory();
-  copyFileSync(packageFile('docs/runbook.sh'), join(folder, 'runbook.sh'));
-  const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
-  await expectWalkthrough(['docs/tutorials/a-production-runbook.md'], (script) =>
-    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], env),
+const FIRST_DAY = 'docs/tutorials/a-production-runbook.md';
+const SECOND_DAY = 'docs/tutorials/the-second-day.md';
+
+/** The second tutorial runs the runbook too, so its output can vouch for the first. */
+function expectFirstDay(bothDays: string): void {
+  const steps = readSteps(FIRST_DAY);
+  const bothScripts = "sh -c 'bash runbook.sh && bash second-day.sh'";
+  expect(steps.map(({ commands }) => commands.replace('bash runbook.sh', bothScripts))).toEqual(
+    readSteps(SECOND_DAY).map(({ commands }) => commands),
   );
+  const withoutSecondDay = bothDays.replace(/\n# 14\. [^]*\n(?=.*AWS check: )/, '');
+  expect(normalize(withoutSecondDay)).toMatch(outputPattern(steps[0]?.output ?? ''));
+}
+
+test('the runbook and its second day pass the check and the review, as printed', async () => {
+  const folder = temporaryDirectory();
+  for (const name of ['runbook.sh', 'second-day.sh'])
+    copyFileSync(packageFile(`docs/${name}`), join(folder, name));
+  const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
+  let printed = '';
+  await expectWalkthrough([SECOND_DAY], async (script) => {
+    printed = await outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], env);
+    return printed;
+  });
+  expectFirstDay(printed);
   const inTenYears = new Date(Date.now() + 3_600 * 86_400_000).toISOString();
   const { stdout } = await quickKeyspan([
     'cluster',
@@ -27,7 +50,7 @@ test('the runbook passes the check and the review, as its tutorial prints', asyn
     inTenYears,
   ]);
   expect(stdout.toString()).toMatch(/\[mtls-lockout\]\n +The last trust anchor ends on/);
-}, 400_000);
+}, 800_000);
 
 test("the guide's examples run as printed", async () => {
   await using daemon = await DaemonFixture.start({ cluster: false, port: 0 });
