@@ -34,7 +34,7 @@ import { isClusterId } from '../core/ids.js';
 export { KeyspanError } from '../core/errors.js';
 export type { ErrorCode } from '../core/errors.js';
 export { ServiceError } from './service-error.js';
-export { decryptStream, encryptStream } from './envelope.js';
+export { decryptStream, encryptStream } from './envelope/envelope.js';
 export type { Answer, CallOptions } from './requests.js';
 export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
 export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connect-options.js';

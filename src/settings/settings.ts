@@ -160,7 +160,6 @@ export const SETTINGS = {
     flag: '--bind <address>',
     help: 'an address for other machines, or 0.0.0.0 for all',
   },
-  /** It applies to the AWS endpoint, the default cluster and the XKS proxy. */
   names: {
     type: types.listOf(types.serverName, 64),
     default: [],

@@ -155,8 +155,8 @@ test('with a key of its own, each listener demands its credentials', MANY_STEPS,
   });
 
   await step('the console', async () => {
-    const request =
-      "-H 'content-type: application/json' -d {} " + `http://${SERVER.v4}:4598/api/KeyList`;
+    const url = `http://${SERVER.v4}:4598/api/KeyList`;
+    const request = `-H 'content-type: application/json' -d {} ${url}`;
     const ask = (secret = '') => fetchStatus(`-H 'authorization: Bearer ${secret}' ${request}`);
     expect(await ask(/[\w-]+$/.exec(link.trim())?.[0])).toBe('200');
     expect(await ask('test')).toBe('401');

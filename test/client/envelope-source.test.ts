@@ -6,7 +6,11 @@ import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { decryptStream, encryptStream, type ByteSource } from '../../src/client/envelope.js';
+import {
+  decryptStream,
+  encryptStream,
+  type ByteSource,
+} from '../../src/client/envelope/envelope.js';
 import { CHUNK_BYTES } from '../../src/core/streams/chunked-gcm.js';
 
 const MISSING_FILE = new URL('missing-file', import.meta.url);

@@ -8,8 +8,8 @@ import {
   openEnvelope,
   sealEnvelope,
   type ByteSource,
-} from '../../src/client/envelope.js';
-import type { EnvelopeHeader } from '../../src/client/envelope-header.js';
+} from '../../src/client/envelope/envelope.js';
+import type { EnvelopeHeader } from '../../src/client/envelope/envelope-header.js';
 import { CHUNK_BYTES } from '../../src/core/streams/chunked-gcm.js';
 import { KeyspanError } from '../../src/core/errors.js';
 

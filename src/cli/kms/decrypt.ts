@@ -1,4 +1,4 @@
-import { decryptStream } from '../../client/envelope.js';
+import { decryptStream } from '../../client/envelope/envelope.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { CallerOptions } from '../../installation/caller.js';
 import { sendFile } from '../../installation/cluster-client.js';

@@ -1,4 +1,4 @@
-import { encryptStream } from '../../client/envelope.js';
+import { encryptStream } from '../../client/envelope/envelope.js';
 import type { CallerOptions } from '../../installation/caller.js';
 import { sendFile } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';

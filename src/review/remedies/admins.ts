@@ -148,8 +148,7 @@ function raiseQuorums(plan: Plan, services: readonly Service[], value: number): 
     [plan.cli('user list')],
   );
   for (const service of lower) {
-    const text =
-      `Raise the ${service} service's value to ${value}. ` + 'AWS documents no way back to 1.';
+    const text = `Raise the value for ${service} to ${value}. AWS documents no way back to 1.`;
     setQuorum(plan, service, value, { text, irreversible: true });
   }
 }

@@ -15,7 +15,11 @@ const sdk = ({ credentials }) => ({
 
 async function connect(options) {
   const client = await KeyspanClient.connect({ ca, connectTimeoutMs: 0, ...options });
-  await client.call('ListKeys').finally(() => client.close());
+  try {
+    await client.call('ListKeys');
+  } finally {
+    await client.close();
+  }
 }
 
 async function openStream({ credentials, ...certificate }) {
@@ -52,7 +56,7 @@ async function main() {
       outcomes[kind][listener] = await attempt(identity)?.then(() => 'in', describe);
     }
   }
-  console.log(JSON.stringify(outcomes));
+  process.stdout.write(JSON.stringify(outcomes));
 }
 
 void main();

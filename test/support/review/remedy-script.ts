@@ -46,7 +46,7 @@ function translateStep({ text, commands, until }: RemedyStep): string[] {
   const tolerance = text.includes('may report an error') ? ' || true' : '';
   const lines = commands.map((command) => translate(command) + tolerance);
   if (until === undefined) return lines;
-  return lines.with(-1, `repeat ${shellWord(commands.at(-1) ?? '')} ${until}`);
+  return [...lines.slice(0, -1), `repeat ${shellWord(commands.at(-1) ?? '')} ${until}`];
 }
 
 export function toScript(steps: readonly RemedyStep[]): string {

@@ -126,7 +126,7 @@ export class ReviewedCluster {
     return answer.all(wanted)[0] ?? '';
   }
 
-  kms(action: string, params: object): Promise<any> {
+  kms(action: string, params: object) {
     return this.hsms.ask('KmsCall', { action, params });
   }
 

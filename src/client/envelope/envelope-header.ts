@@ -1,7 +1,7 @@
 import { createHash, hkdfSync } from 'node:crypto';
-import { asBuffer } from '../core/bytes.js';
-import { KeyspanError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
+import { asBuffer } from '../../core/bytes.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 
 /** The format is specified in docs/reference/formats.md. */
 export const ENVELOPE_MAGIC = Buffer.from('KEYSPANENV', 'latin1');

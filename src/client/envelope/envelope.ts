@@ -1,13 +1,13 @@
-import { ByteReader } from '../core/streams/byte-reader.js';
-import { asBuffer, equalConstantTime, wipe } from '../core/bytes.js';
+import { ByteReader } from '../../core/streams/byte-reader.js';
+import { asBuffer, equalConstantTime, wipe } from '../../core/bytes.js';
 import {
   CHUNK_BYTES,
   openChunk,
   SEALED_CHUNK_BYTES,
   sealChunk,
-} from '../core/streams/chunked-gcm.js';
-import { KeyspanError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
+} from '../../core/streams/chunked-gcm.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import {
   COMMITMENT_BYTES,
   damagedHeader,
@@ -20,7 +20,7 @@ import {
   type EnvelopeHeader,
 } from './envelope-header.js';
 import { transformSource, type ByteSource } from './envelope-source.js';
-import type { EncryptionContext, KmsActions } from './kms-actions.js';
+import type { EncryptionContext, KmsActions } from '../kms-actions.js';
 
 export type { ByteSource };
 
