@@ -175,7 +175,7 @@ function warnAboutString(
   process.emitWarning(
     `The ${field} of ${action} is a string, which Keyspan reads as base64 and not as text. ` +
       "Pass bytes instead: Buffer.from(text), or Buffer.from(text, 'base64').",
-    { code: 'KEYSPAN_STRING_AS_BASE64' },
+    { code: 'KeyspanStringAsBase64' },
   );
 }
 

@@ -104,7 +104,7 @@ test.each([
   const request = JSON.stringify({ [field]: 'password' });
   const { stdout, stderr } = callInNewProcess(method, request);
   expect(stdout).toBe(`${request}\n${request}\n`);
-  expect(stderr.match(/\[KEYSPAN_STRING_AS_BASE64\].*/g)).toEqual([expect.stringContaining(field)]);
+  expect(stderr.match(/\[KeyspanStringAsBase64\].*/g)).toEqual([expect.stringContaining(field)]);
   expect(stderr).not.toContain('password');
 });
 

@@ -49,6 +49,7 @@ const STAYING_PREFIXES = [
   'machine/',
   'machine-activity/',
   'ledger/',
+  'certificate/',
   'key-reference/',
   'kms/key-store/',
 ] as const;

@@ -41,7 +41,7 @@ test('a certificate from another CA is refused, although it names the root', asy
   const subject = '/CN=arn:aws:iam::123456789012:root';
   const certificate = authorities.certify('stranger', { key: 'P-256', subject });
   const identity = { certificate, privateKey: authorities.privateKey('stranger') };
-  await expect(daemon.socket(identity)).rejects.toThrow(/hang up|ECONNRESET|alert/);
+  await expect(daemon.socket(identity)).rejects.toThrow('401');
 });
 
 test('an HSM user needs the right password', async () => {

@@ -16,6 +16,6 @@ test.each([
   ['0.0.0.0', 'far', 'far.test', undefined],
 ])('the ENI %s of an HSM on "%s" is at %s, and listens here on %s', (eniIp, on, host, listen) => {
   const roster = { placement: () => on, presence: (id: string) => PRESENT[id] };
-  const parts = [{ record: { eniIp } }, { roster, record: { id: 'here' } }, '::'];
+  const parts = [{ record: { eniIp } }, { roster, record: { id: 'here' } }, { bind: '::' }];
   expect(locateEni(...(parts as Parameters<typeof locateEni>))).toEqual({ host, listen });
 });
