@@ -1,7 +1,7 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../core/counts.js';
 import { OWN_PROGRAM, UNKNOWN_CALLER, type RunRecord } from '../protocol/keyspan/record.js';
-import type { RequestReport } from '../protocol/keyspan/request-check.js';
+import { isAboutSeed, type RequestReport } from '../protocol/keyspan/request-check.js';
 
 const SET_UP_PROGRAMS: readonly string[] = ['softhsm2-util', OWN_PROGRAM];
 
@@ -47,8 +47,12 @@ export function explainMissingEvidence(
     (record.calls?.calls ?? record.callCount) + record.requests.requests === 0 &&
     !hasCalls &&
     !hasRequests
-  )
-    return 'No call reached Keyspan, so nothing was checked.';
+  ) {
+    const { findings, notes } = record.requests;
+    return [...findings, ...notes].every(isAboutSeed)
+      ? 'No call reached Keyspan, so nothing was checked.'
+      : "HSM users' commands were judged, but a pass needs a PKCS #11 call or an AWS request.";
+  }
   if (expectsCalls && !hasCalls) return 'PKCS #11 calls were expected, but the program made none.';
   if ((hasCalls && !expectsRequests) || hasAnswers || (hasRequests && expectErrors))
     return undefined;

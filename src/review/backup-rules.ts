@@ -3,10 +3,12 @@ import {
   DAY_MS,
   formatDate,
   formatTime,
+  isCopy,
   isElsewhere,
   isReady,
   listCopies,
   listOwn,
+  newestFirst,
   parseCertificates,
   type Backup,
   type Case,
@@ -18,7 +20,7 @@ import {
   repairBackups,
   restoreNewerBackup,
 } from './remedies/backups.js';
-import { guide, unlessActive, unlessMtlsSupported, type Issue, type ReviewRule } from './rule.js';
+import { guide, unlessActive, unlessTypeHasMtls, type Issue, type ReviewRule } from './rule.js';
 
 /** AWS promises one a day. */
 const MAX_AGE_MS = 2 * DAY_MS;
@@ -27,6 +29,11 @@ const MAX_AGE_MS = 2 * DAY_MS;
 function* judgeCopyAge(given: Case): Iterable<Issue> {
   const [copy] = listCopies(given);
   if (!copy) return;
+  if (given.cluster.Hsms.length === 0 && !given.evidence.find('anchors')) {
+    const [final] = listOwn(given.evidence.need('backups'), given.cluster.ClusterId);
+    if (final && copy.CreateTimestamp >= final.CreateTimestamp) return;
+    throw new Unchecked('the copy is not of the last backup, and no HSM can list the anchors');
+  }
   const starts = given.evidence
     .need('anchors')
     .map(({ certificate }) => Date.parse(parseCertificates(certificate)[0]?.validFrom ?? ''));
@@ -43,6 +50,14 @@ function* judgeCopyAge(given: Case): Iterable<Issue> {
     };
   }
   if (starts.some(Number.isNaN)) throw new Unchecked('the trust anchors cannot be read');
+}
+
+/** Without an active HSM, only the newest backup has all keys. */
+function findDoomedBackup(backups: readonly Backup[], cluster: string): Backup | undefined {
+  const [newest] = backups
+    .filter((backup) => backup.ClusterId === cluster && !isCopy(backup))
+    .sort(newestFirst);
+  return newest?.BackupState === 'PENDING_DELETION' ? newest : undefined;
 }
 
 function unlessCopyAndAnchor(given: Case): string | false {
@@ -67,6 +82,12 @@ export const BACKUP_RULES = {
       const backups = evidence.need('backups');
       const [latest] = listOwn(backups, ClusterId);
       const isRunning = Hsms.some(({ State }) => State === 'ACTIVE');
+      const doomed = isRunning ? undefined : findDoomedBackup(backups, ClusterId);
+      if (doomed) {
+        const text = `The newest backup, ${doomed.BackupId}, is pending deletion.`;
+        yield { text, repair: repairBackups };
+        return;
+      }
       if (latest) {
         if (isRunning && atMs - latest.CreateTimestamp > MAX_AGE_MS)
           yield {
@@ -115,7 +136,8 @@ export const BACKUP_RULES = {
       'time.',
     remedy: 'Copy a new backup, and prove it with a restore.',
     source: `inferred from the ${guide('backups')}`,
-    exempt: (given) => unlessMtlsSupported(given) || unlessCopyAndAnchor(given),
+    exempt: (given) =>
+      unlessActive(given) || unlessTypeHasMtls(given) || unlessCopyAndAnchor(given),
     judge: judgeCopyAge,
   },
   'stale-restore': {

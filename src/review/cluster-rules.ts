@@ -158,7 +158,7 @@ export const CLUSTER_RULES = {
   'certificate-expiry': {
     kind: 'advice',
     title: 'a certificate that expires within a year',
-    harm: 'A cluster is initialized only once. This is a fault once it has expired.',
+    harm: 'A cluster is initialized only once, so an expired certificate is a lasting fault.',
     remedy: "Before initialization, sign it for ten years. Afterwards, ask AWS's support.",
     source: "inferred, because AWS's reaction is unknown",
     exempt: unlessHsms,

@@ -68,6 +68,13 @@ function planRepair(given: Case, state: PlannedState, repair: Repair): Plan {
   return plan;
 }
 
+function referToNewCluster(plan: Plan): void {
+  plan.add(
+    "A remedy above replaces this cluster, so follow the new cluster's review instead. To get " +
+      'the steps for this one, accept that finding with --baseline.',
+  );
+}
+
 export function listFindings(
   given: Case,
   issues: readonly FoundIssue[],
@@ -82,7 +89,8 @@ export function listFindings(
     const subject = [id, about, isFault && 'fault'].filter(Boolean).join(': ');
     const accepted = demands.accepted?.has(subject) ?? false;
     const fails = !accepted && (demands.production || kind === 'fault');
-    const { steps, state: after } = planRepair(given, state, issue.repair);
+    const repair = state.isReplaced ? referToNewCluster : issue.repair;
+    const { steps, state: after } = planRepair(given, state, repair);
     // nobody follows the remedy of an accepted finding
     if (!accepted) state = after;
     const remedy = steps.map((step) => step.text).join(' ');

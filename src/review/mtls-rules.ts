@@ -1,6 +1,13 @@
 // The rules about mutual TLS between clients and HSMs.
 import { Unchecked } from './evidence.js';
-import { ANCHOR_MARGIN_MS, backsKeyStore, findExpiry, formatDate, isAdmin } from './case.js';
+import {
+  ANCHOR_MARGIN_MS,
+  backsKeyStore,
+  differs,
+  findExpiry,
+  formatDate,
+  isAdmin,
+} from './case.js';
 import { addAnchor, enforceMtls, ensureDefaultAdmin } from './remedies/mtls.js';
 import { guide, unlessMtlsSupported, type ReviewRule } from './rule.js';
 
@@ -21,7 +28,7 @@ export const MTLS_RULES = {
       // enforcing it would cut off a key store
       if (evidence.listKnown('users').some(({ username }) => username === 'kmsuser'))
         evidence.need('keyStores');
-      yield { text: `The level is ${level}.`, repair: enforceMtls };
+      yield { text: `The enforcement level of mutual TLS is ${level}.`, repair: enforceMtls };
     },
   },
   'mtls-lockout': {
@@ -35,7 +42,8 @@ export const MTLS_RULES = {
       (given.evidence.find('enforcement')?.[0] === 'none' && 'it is not enforced'),
     *judge({ evidence, atMs }) {
       evidence.need('enforcement');
-      if (!evidence.need('users').some((one) => one.username === 'admin' && isAdmin(one)))
+      const admin = evidence.need('users').find(({ username }) => username === 'admin');
+      if (!admin || !(isAdmin(admin) || differs(admin.role)))
         yield { about: 'admin', text: 'The user admin is gone.', repair: ensureDefaultAdmin };
       const ends = evidence
         .need('anchors')
@@ -46,7 +54,7 @@ export const MTLS_RULES = {
       const text =
         ends.length === 0
           ? 'There is no trust anchor.'
-          : `The last trust anchor ends on ${formatDate(lastMs)}.`;
+          : `The last trust anchor ${lastMs < atMs ? 'ended' : 'ends'} on ${formatDate(lastMs)}.`;
       yield { about: 'anchors', text, repair: addAnchor };
     },
   },

@@ -67,10 +67,11 @@ function* judgeGroup(given: Case): Iterable<Issue> {
 function* findObstacles(given: Case): Iterable<readonly [string, string]> {
   const { evidence, cluster } = given;
   for (const { ConnectionState, ConnectionErrorCode = 'no error code' } of listStores(given))
-    if (ConnectionState === 'FAILED') yield ['state', `It is FAILED with ${ConnectionErrorCode}.`];
+    if (ConnectionState === 'FAILED')
+      yield ['state', `The key store is FAILED with ${ConnectionErrorCode}.`];
   const isConnected = listStores(given).some((store) => store.ConnectionState === 'CONNECTED');
   if (isConnected && countByZone(cluster).size === 0)
-    yield ['hsms', 'It is CONNECTED, but the cluster has no active HSM.'];
+    yield ['hsms', 'The key store is CONNECTED, but the cluster has no active HSM.'];
   if (evidence.find('enforcement')?.[0] === 'cluster') yield ['mtls', 'Mutual TLS is enforced.'];
   const users = evidence.find('users');
   const user = users?.find((one) => one.username === 'kmsuser' && one.role === 'crypto-user');

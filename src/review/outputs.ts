@@ -74,6 +74,14 @@ const permissions = orNone(
   }),
 );
 
+const route = open({
+  DestinationCidrBlock: maybe,
+  DestinationIpv6CidrBlock: maybe,
+  DestinationPrefixListId: maybe,
+  GatewayId: maybe,
+  State: maybe,
+});
+
 const strategies = optional(all(open({ status: word })));
 const user = open({
   username: word,
@@ -92,6 +100,7 @@ const key = open({
       'key-owners': holders,
       'shared-users': holders,
       'key-quorum-values': optional(mapOf(number)),
+      'cluster-coverage': maybe,
     }),
   ),
   attributes: open({
@@ -143,7 +152,7 @@ export const OUTPUTS = {
         Associations: orNone(
           open({ RouteTableAssociationId: maybe, Main: optional(flag), SubnetId: maybe }),
         ),
-        Routes: orNone(open({ GatewayId: maybe, State: maybe })),
+        Routes: orNone(route),
       }),
     ),
   ),

@@ -41,7 +41,7 @@ export interface ReviewPlan {
   readonly atMs?: number | undefined;
   readonly nowMs: number;
   readonly production?: boolean | undefined;
-  /** whether a rule that was not checked fails the review */
+  /** whether a rule that was not checked, or a file that was not used, fails the review */
   readonly strict?: boolean | undefined;
   readonly certificates?: NamedCertificates | undefined;
   /** the subjects of a baseline */
@@ -112,7 +112,7 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
     for (const issue of issues) found.push({ ...issue, id, rule });
   }
   const findings = listFindings(given, found, { production, accepted });
-  const isTooPartial = strict && rules.some(isUnchecked);
+  const isTooPartial = strict && (rules.some(isUnchecked) || evidence.problems.length > 0);
   const missing = production ? listMissing(given, rules) : [];
   return {
     version: 1,

@@ -36,9 +36,11 @@ export const unlessHsms = ({ cluster }: Case): string | false =>
 export const unlessRunning = (given: Case): string | false =>
   unlessActive(given) || unlessHsms(given);
 
+export const unlessTypeHasMtls = ({ cluster }: Case): string | false =>
+  cluster.HsmType === 'hsm1.medium' && 'hsm1.medium lacks mutual TLS';
+
 export const unlessMtlsSupported = (given: Case): string | false =>
-  unlessRunning(given) ||
-  (given.cluster.HsmType === 'hsm1.medium' && 'hsm1.medium lacks mutual TLS');
+  unlessRunning(given) || unlessTypeHasMtls(given);
 
 export const guide = (page: string): string =>
   `[CloudHSM guide](https://docs.aws.amazon.com/cloudhsm/latest/userguide/${page}.html)`;

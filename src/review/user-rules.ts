@@ -107,7 +107,7 @@ export const USER_RULES = {
     exempt: unlessRunning,
     judge: ({ evidence }) =>
       (needValues(evidence)['user'] ?? 1) <= 1
-        ? [{ text: 'The value for user is 1.', repair: requireQuorum }]
+        ? [{ text: 'The service user has the quorum value 1.', repair: requireQuorum }]
         : [],
   },
   'quorum-bypass': {
@@ -123,7 +123,7 @@ export const USER_RULES = {
         if (quorum < value)
           yield {
             about,
-            text: `The value for quorum is ${quorum}, but for ${about} ${value}.`,
+            text: `The service ${about} has the value ${value}, but quorum has only ${quorum}.`,
             repair: closeBypass,
           };
     },

@@ -16,7 +16,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/^CERT_NOT_YET_VALID/, 'its certificate is not valid yet'],
   [/wrong version number|packet length too long/, 'it does not speak TLS, but probably plain HTTP'],
   [/protocol version|unsupported protocol/, 'it does not support TLS 1.2 or 1.3'],
-  [/certificate required/, 'it requires a client certificate'],
+  [/certificate required/, 'it requires a client certificate, and AWS KMS has none'],
   [
     /unknown ca|bad certificate|certificate unknown|certificate expired/,
     'it refuses the client certificate',

@@ -81,6 +81,7 @@ test("options that AWS lacks, and a logged-in user's new password, get notes", a
     as_admin user change-password $bob --password password-5`;
   const { output, rules, notes } = await check('--hsms 2 --cloudhsm', script);
   expect(output).not.toContain('"error_code": 1');
+  expect(output).toContain('key import pem with --session');
   expect(rules).toEqual([]);
   expect(notes).toMatchObject([
     ...Object.values(CLI_EXTENSIONS).map(({ subject }) => ({

@@ -56,7 +56,7 @@ test('the network', MANY_STEPS, async () => {
     await cluster.repair([`key-store-unfit: ${REGION}a is full`], (script) =>
       script.replace(
         /.*UNUSED_INTERFACE.*/,
-        `for UNUSED_INTERFACE in ${unused[0]} ${unused[1]}; do $&; done`,
+        `for UNUSED_INTERFACE_A in ${unused[0]} ${unused[1]}; do $&; done`,
       ),
     );
     await cluster.expectWorking();
@@ -82,6 +82,17 @@ test('kmsuser, and mutual TLS', MANY_STEPS, async () => {
     await cluster.expectWorking();
   });
 
+  await step('someone who has logged in as kmsuser, with a new password', async () => {
+    await cluster.switchStore('Disconnect');
+    await cluster.shell(`${AS_ADMIN} user change-password --username kmsuser --role crypto-user \
+      --password yet-another`);
+    const session = await cluster.logIn('kmsuser', 'crypto-user', 'yet-another');
+    expect(await cluster.switchStore('Connect')).toBe('USER_LOGGED_IN');
+    await cluster.hsms.ask('UserLogout', { session });
+    await cluster.repair(['key-store-unfit: state']);
+    await cluster.expectWorking();
+  });
+
   await step('enforced mutual TLS', async () => {
     await cluster.enforceMtls();
     await cluster.repair(['key-store-unfit: mtls']);
@@ -89,7 +100,7 @@ test('kmsuser, and mutual TLS', MANY_STEPS, async () => {
   });
 });
 
-test('a deleted subnet', MANY_STEPS, async () => {
+test('a deleted subnet, and a locked kmsuser', MANY_STEPS, async () => {
   const cluster = await ReviewedCluster.start();
   const { account, id, variables } = cluster;
   await cluster.createStore();
@@ -100,6 +111,7 @@ test('a deleted subnet', MANY_STEPS, async () => {
   await cluster.shell('aws ec2 delete-subnet --subnet-id "$SUBNET_B"');
   const subnet = { VpcId: cluster.vpc, CidrBlock: '10.0.9.0/24', AvailabilityZone: `${REGION}b` };
   variables.SUBNET_B = await cluster.ec2('CreateSubnet', subnet, 'subnetId');
+  await cluster.lock('kmsuser');
   await cluster.repair([`key-store-unfit: ${REGION}b`]);
   await cluster.expectWorking();
 });

@@ -84,6 +84,13 @@ test('the only admin is locked', MANY_STEPS, async () => {
   await cluster.expectWorking();
 });
 
+test('the only admin has a second factor', MANY_STEPS, async () => {
+  const cluster = await ReviewedCluster.start();
+  await cluster.addSecondFactor();
+  await cluster.repair(['one-admin']);
+  await cluster.expectWorking();
+});
+
 test('HSMs that disagree', MANY_STEPS, async () => {
   const cluster = await ReviewedCluster.start();
   await cluster.createUser('frank');

@@ -66,6 +66,16 @@ test('a cluster without HSMs needs only a backup, however old', async () => {
   ]);
 });
 
+test('--strict needs usable files, and without HSMs a copy of the last backup', async () => {
+  const idle = { ...withCluster({ Hsms: [] }), users: undefined, values: undefined };
+  const copy = { ...BACKUP, BackupId: 'copy', SourceCluster: ID };
+  const passes = async (files: object) =>
+    (await review({ ...idle, ...files }, { strict: true })).passed;
+  expect(await passes({ copies: { Backups: [copy] } })).toBe(true);
+  expect(await passes({ copies: { Backups: [{ ...copy, CreateTimestamp: 1 }] } })).toBe(false);
+  expect(await passes({ copies: { Backups: [copy] }, damaged: '{' })).toBe(false);
+});
+
 test('it needs exactly one cluster', async () => {
   await expect(review({ clusters: undefined })).rejects.toThrow('No output of describe-clusters');
   await expect(review(withCluster({ State: 'DELETED' }))).rejects.toThrow('No output');
@@ -196,6 +206,44 @@ describe('remedies', () => {
     const commands = listCommands(await review({ ...withCluster({ Hsms: [] }), backups }));
     expect(commands[0]).toContain('aws cloudhsmv2 restore-backup --backup-id b ');
     expect(commands.join()).not.toContain('create-hsm');
+  });
+
+  test('restore the newest backup, although an older one is ready', async () => {
+    const older = { ...BACKUP, BackupId: 'older', CreateTimestamp: 1 };
+    const backups = { Backups: [older, { ...BACKUP, BackupState: 'PENDING_DELETION' }] };
+    const [command] = listCommands(await review({ ...withCluster({ Hsms: [] }), backups }));
+    expect(command).toContain('restore-backup --backup-id b ');
+  });
+
+  test.each([
+    { Hsms: [...hsms('a'), { ...hsms('b')[0], State: 'CREATE_IN_PROGRESS' }] },
+    { Hsms: [{ ...hsms('a')[0], State: 'DEGRADED' }] },
+    { State: 'MODIFY_IN_PROGRESS' },
+  ])('change nothing in a cluster with %j', async (fields) => {
+    const result = await review({ ...withCluster(fields), values: cli({ user: 2, quorum: 1 }) });
+    expect(listFound(result)).toContain('quorum-bypass');
+    expect(listCommands(result)).toEqual([]);
+  });
+
+  test('leave a cluster alone once they have replaced it', async () => {
+    const users = cli({ users: [admin('admin', { locked: 'true' })] });
+    const values = cli({ user: 1, quorum: 1 });
+    const result = await review({ ...withCluster({ Hsms: hsms('a', 'b') }), users, values });
+    expect(listFound(result)).toContain('no-spare-hsm');
+    expect(listCommands(result).join()).not.toContain(`create-hsm --cluster-id ${ID}`);
+  });
+
+  test('disconnect no key store without knowing that it can connect again', async () => {
+    const store = { CustomKeyStoreId: 'a', CloudHsmClusterId: ID, ConnectionState: 'CONNECTED' };
+    const result = await review({ stores: { CustomKeyStores: [store] } });
+    expect(listCommands(result)).toEqual(['aws ec2 describe-security-groups --region r-1']);
+  });
+
+  test('never delete the user admin', async () => {
+    const users = [admin('admin', { role: 'inconsistent' }), admin('carol'), admin('dave')];
+    const result = await review({ users: cli({ users }) });
+    expect(listFound(result)).toContain('inconsistent');
+    expect(listCommands(result).join()).not.toContain('user delete');
   });
 
   test('never delete the only HSM', async () => {

@@ -9,6 +9,7 @@ test.each([
   'check --baseline INPUT --junit LINK -- true',
   'check --report INPUT -- sh INPUT',
   'check --seed INPUT --report INPUT -- true',
+  'check --report INPUT -- with-seed-variable',
   'drill --baseline INPUT --junit INPUT -- true',
   'report --baseline INPUT --junit INPUT',
 ])('keyspan %s overwrites nothing', async (command) => {
@@ -17,7 +18,8 @@ test.each([
   writeFileSync(paths.INPUT, '{}');
   symlinkSync(paths.INPUT, paths.LINK);
   const words = command.split(' ').map((word) => paths[word] ?? word);
-  const { code, stderr } = await quickKeyspan(words, { home });
+  const env = { KEYSPAN_SEED: command.endsWith('variable') ? paths.INPUT : undefined };
+  const { code, stderr } = await quickKeyspan(words, { home, env });
   expect(stderr).toContain('is also an input');
   expect(code).toBe(252);
   expect(readFileSync(paths.INPUT, 'utf8')).toBe('{}');

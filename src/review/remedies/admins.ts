@@ -73,7 +73,7 @@ export function runAsAdmin(
   }
   const doubt = approvers.every(({ canLogIn }) => canLogIn)
     ? ''
-    : " If AWS refuses a locked admin's signature, only an earlier backup helps.";
+    : ' An approver is locked or inconsistent. If AWS refuses that, only an earlier backup helps.';
   runApproved(
     plan,
     admin,
@@ -148,7 +148,9 @@ function raiseQuorums(plan: Plan, services: readonly Service[], value: number): 
     [plan.cli('user list')],
   );
   for (const service of lower) {
-    const text = `Raise the value for ${service} to ${value}. AWS documents no way back to 1.`;
+    const isFirst = (plan.state.quorums[service] ?? 1) === 1;
+    const cost = isFirst ? 'AWS documents no way back to 1.' : 'Only a quorum can lower it again.';
+    const text = `Raise the value of the service ${service} to ${value}. ${cost}`;
     setQuorum(plan, service, value, { text, irreversible: true });
   }
 }
@@ -191,7 +193,7 @@ export function repeatQuorumValue(plan: Plan, service: string): void {
   );
   const command = sh`quorum token-sign set-quorum-value --service ${service} --value VALUE`;
   runAsAdmin(plan, 'quorum', {
-    text: 'Set it again, with that number as VALUE.',
+    text: 'Set it again. Replace the word VALUE with that number.',
     command,
     irreversible: true,
   });

@@ -176,6 +176,7 @@ export function createCluster(plan: Plan, backup?: Word): void {
   const create = sh`cloudhsmv2 create-cluster --hsm-type hsm2m.medium
     --mode ${plan.given.cluster.Mode ?? variable('MODE')}
     --subnet-ids ${variable('SUBNET_A')} ${variable('SUBNET_B')}`;
+  plan.state.isReplaced = true;
   const source = backup === undefined ? '' : sh` --source-backup-id ${backup}`;
   plan.add(
     'Create a new cluster, with private subnets in at least two zones. They cannot be ' +
@@ -193,10 +194,12 @@ export function restoreCluster(plan: Plan, backup: Word): void {
   createHsm(plan, "Add an HSM in the first subnet's zone.", variable('ZONE_A'), NEW_CLUSTER);
   createHsm(plan, "Add an HSM in the second subnet's zone.", variable('ZONE_B'), NEW_CLUSTER);
   plan.add(
-    "Give your clients the new cluster's id and security group. Review that cluster, and follow " +
-      `its report from then on. Keep ${plan.clusterId} until you have seen all its keys there.`,
+    "Give your clients the new cluster's id and security group. After this remedy, review that " +
+      `cluster. Keep ${plan.clusterId} until you have seen all its keys there.`,
   );
 }
+
+const NEEDS_BOTH = 'For that, give the CLI both clusters, with configure-cli add-cluster.';
 
 export function restoreNewerBackup(plan: Plan, newer: Backup): void {
   plan.add(
@@ -204,14 +207,13 @@ export function restoreNewerBackup(plan: Plan, newer: Backup): void {
       'Otherwise look up what this cluster has gained since, because the new one will lack that.',
   );
   restoreCluster(plan, fetchBackup(plan, newer));
-  plan.add('Copy what it lacks with user replicate, and then key replicate.');
+  plan.add(`Copy what it lacks with user replicate, and then key replicate. ${NEEDS_BOTH}`);
 }
 
 /** For a cluster in which nobody can change users any more. */
 export const lockedOut = (reason: string): Obstacle =>
   new Obstacle((plan) => {
     plan.add(`${reason} AWS cannot repair that. Keep this cluster, whose keys still work.`);
-    if (!plan.begin('recovery')) return;
     const list = sh`cloudhsmv2 describe-backups
       --filters clusterIds=${plan.clusterId},states=READY`;
     plan.add(
@@ -219,5 +221,5 @@ export const lockedOut = (reason: string): Obstacle =>
       [plan.query(list, 'Backups[].[BackupId,CreateTimestamp]')],
     );
     restoreCluster(plan, variable('EARLIER_BACKUP'));
-    plan.add('Have the owners of later keys copy them to the new cluster, with key replicate.');
+    plan.add(`Have the owners of later keys copy them, with key replicate. ${NEEDS_BOTH}`);
   });

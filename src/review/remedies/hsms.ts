@@ -1,9 +1,9 @@
 // Steps that add and delete HSMs.
-import { listZones } from '../case.js';
+import { backsKeyStore, differs, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
 import type { Plan } from './plan.js';
-import { sh, variable, type Word } from './shell.js';
+import { sh, toIdentifier, variable, type Word } from './shell.js';
 
 /** for each account and region, unless AWS has raised it */
 const DEFAULT_HSM_QUOTA = 6;
@@ -15,13 +15,11 @@ export function freeAddresses(plan: Plan, zone: string): void {
   plan.add(`Look up which network interfaces in ${subnet} nobody needs any more.`, [
     plan.aws(sh`ec2 describe-network-interfaces --filters Name=subnet-id,Values=${subnet}`),
   ]);
+  const forKms = backsKeyStore(plan.given) ? ', and two for KMS' : '';
+  const unused = variable(`UNUSED_INTERFACE_${toIdentifier(zone.slice(-1)).toUpperCase()}`);
   plan.add(
-    'Delete enough of them to free two addresses for KMS, and one for each new HSM.',
-    [
-      plan.aws(
-        sh`ec2 delete-network-interface --network-interface-id ${variable('UNUSED_INTERFACE')}`,
-      ),
-    ],
+    `Delete enough of them to free one address for each new HSM${forKms}.`,
+    [plan.aws(sh`ec2 delete-network-interface --network-interface-id ${unused}`)],
     { irreversible: true },
   );
 }
@@ -44,6 +42,7 @@ export function createHsm(
 
 /** Makes sure that AWS has room for another HSM, as far as the evidence shows. */
 export function makeRoom(plan: Plan, zone: string): void {
+  plan.requireSettled();
   freeAddresses(plan, zone);
   const planned = [...plan.state.hsmsByZone.values()].reduce((sum, count) => sum + count, 0);
   const total = Math.max(planned, plan.given.cluster.Hsms.length);
@@ -87,6 +86,17 @@ export function deleteHsm(plan: Plan, text: string, id?: string): void {
   );
 }
 
+function checkCoverage(plan: Plan): void {
+  const partial = plan.given.evidence
+    .listKnown('keys')
+    .find((key) => differs(key['key-info']?.['cluster-coverage']));
+  const example = partial ? `, as ${partial['key-reference']} was` : '';
+  plan.add(
+    'Have each crypto-user look up the cluster-coverage of their keys, with key list --verbose. ' +
+      `If a key is missing or inconsistent${example}, stop here and ask AWS's support.`,
+  );
+}
+
 export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): void {
   const { HsmId, AvailabilityZone } = hsm;
   const isEmpty = plan.given.cluster.State === 'UNINITIALIZED';
@@ -106,6 +116,7 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
     [plan.describeCluster('Clusters[0].Hsms[].[HsmId,State,StateMessage]')],
   );
   addHsm(plan, AvailabilityZone);
+  checkCoverage(plan);
   deleteHsm(
     plan,
     `Delete ${HsmId}, once no client's configuration has only its address. Keys that no ` +

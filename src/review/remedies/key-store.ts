@@ -1,7 +1,7 @@
 // One procedure repairs all that is wrong with a key store, so that it is disconnected at most
 // once, and only if it must be (KMS guide, "Troubleshooting a custom key store").
 import { differs, listStores, listZones, type User } from '../case.js';
-import { listDeletedSubnets } from '../network.js';
+import { findGroup, listDeletedSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
 import { createUser } from './admins.js';
 import { NEW_CLUSTER, provideBackup, rescueBackup, restoreCluster } from './backups.js';
@@ -15,8 +15,15 @@ import { completeCreation, findPlanned, repairUser, resetPassword } from './user
 type Store = Item<'keyStores'>;
 
 const KMS_USER = 'kmsuser';
-const PASSWORD_ERRORS = ['INVALID_CREDENTIALS', 'USER_LOCKED_OUT', 'USER_NOT_FOUND'];
-const PASSWORD_RULE = 'The password must be 8 to 32 letters and digits.';
+/** KMS rotates the password, so whoever is logged in as kmsuser has probably changed it. */
+const PASSWORD_ERRORS = [
+  'INVALID_CREDENTIALS',
+  'USER_LOCKED_OUT',
+  'USER_LOGGED_IN',
+  'USER_NOT_FOUND',
+];
+const PASSWORD_OPTION = sh` --key-store-password ${variable('PASSWORD_OF_KMSUSER')}`;
+const PASSWORD_RULE = 'Use 8 to 32 letters and digits, and set PASSWORD_OF_KMSUSER to them.';
 
 /** What to do before connecting again, for the errors whose cause no output shows. */
 const PREPARATIONS: ReadonlyMap<string | undefined, string> = new Map([
@@ -39,8 +46,24 @@ const describeState = (plan: Plan, { CustomKeyStoreId }: Store): string =>
     'CustomKeyStores[0].ConnectionState',
   );
 
+/** @throws Obstacle unless the evidence has all that could keep the store from connecting again */
+function requireWayBack(plan: Plan): void {
+  const { evidence, cluster } = plan.given;
+  const lookUp = (command: string): Obstacle =>
+    needsLookup('whether the store could connect again', command);
+  if (!findGroup(plan.given)) throw lookUp(plan.aws('ec2 describe-security-groups'));
+  if (!evidence.find('subnets')) throw lookUp(plan.aws('ec2 describe-subnets'));
+  const mayEnforce = cluster.HsmType !== 'hsm1.medium' && evidence.find('anchors')?.length !== 0;
+  if (cluster.Hsms.length === 0) return;
+  if (!evidence.find('users')) throw lookUp(plan.cli('user list'));
+  if (mayEnforce && !evidence.find('enforcement')) {
+    throw lookUp(plan.cli('cluster mtls get-enforcement'));
+  }
+}
+
 function disconnect(plan: Plan, store: Store): void {
   if (store.ConnectionState === 'DISCONNECTED') return;
+  if (store.ConnectionState === 'CONNECTED') requireWayBack(plan);
   plan.add(
     'Disconnect the store. None of its KMS keys works until it is connected again.',
     [callKms(plan, 'disconnect', store), describeState(plan, store)],
@@ -61,17 +84,23 @@ function connect(plan: Plan, store: Store): void {
 
 /** A cluster's subnets are fixed, so other subnets take a new cluster. */
 export function moveToNewCluster(plan: Plan): void {
-  if (!plan.begin('new cluster')) return;
   plan.add(
     "A cluster's subnets cannot be changed, so its keys must move to a new one. Create no " +
       'keys or users from now on, because it would lack them.',
   );
   const [store] = listStores(plan.given);
+  if (!store) return restoreCluster(plan, provideBackup(plan));
+  // the backup must have the repaired user, which makes the outage longer
+  const renewsPassword = needsPassword(plan, store);
+  if (renewsPassword) {
+    disconnect(plan, store);
+    renewKmsUser(plan);
+  }
   restoreCluster(plan, provideBackup(plan));
-  if (!store) return;
-  disconnect(plan, store);
+  if (!renewsPassword) disconnect(plan, store);
+  const password = renewsPassword ? PASSWORD_OPTION : '';
   plan.add('Point the store to the new cluster.', [
-    callKms(plan, 'update', store, sh` --cloud-hsm-cluster-id ${NEW_CLUSTER}`),
+    callKms(plan, 'update', store, sh` --cloud-hsm-cluster-id ${NEW_CLUSTER}` + password),
   ]);
   connect(plan, store);
 }
@@ -83,7 +112,7 @@ function needsPassword(plan: Plan, { ConnectionState, ConnectionErrorCode = '' }
   return user?.role !== 'crypto-user' || !user.canLogIn || user.hasMfa;
 }
 
-function renewKmsUser(plan: Plan, store: Store): void {
+function renewKmsUser(plan: Plan): void {
   const user = findPlanned(plan, KMS_USER);
   if (user && user.role !== 'crypto-user') {
     throw new Obstacle((instead) =>
@@ -100,11 +129,11 @@ function renewKmsUser(plan: Plan, store: Store): void {
     if (differs(listed?.['cluster-coverage'])) completeCreation(plan, user);
     resetPassword(plan, user, `Give kmsuser a new password. ${PASSWORD_RULE}`);
   } else {
-    createUser(plan, `Create kmsuser. ${PASSWORD_RULE}`, { name: KMS_USER, role: 'crypto-user' });
+    createUser(plan, `Create kmsuser with a new password. ${PASSWORD_RULE}`, {
+      name: KMS_USER,
+      role: 'crypto-user',
+    });
   }
-  plan.add('Tell KMS that password.', [
-    callKms(plan, 'update', store, sh` --key-store-password ${variable('PASSWORD_OF_KMSUSER')}`),
-  ]);
 }
 
 /** KMS needs HSMs in two zones to update a store, and to create a key. */
@@ -119,6 +148,9 @@ export function repairKeyStore(plan: Plan): void {
   const { given } = plan;
   const [store] = listStores(given);
   if (!store || !plan.begin('key store')) return;
+  if (store.ConnectionState === 'DISCONNECTED') {
+    plan.add('Go on only if this disconnected store is meant to connect again.');
+  }
   const error = store.ConnectionState === 'FAILED' ? store.ConnectionErrorCode : undefined;
   if (given.evidence.find('enforcement')?.[0] === 'cluster') liftEnforcement(plan);
   if (error === 'SUBNET_NOT_FOUND' || listDeletedSubnets(given).length > 0) {
@@ -137,9 +169,12 @@ export function repairKeyStore(plan: Plan): void {
     );
   }
   disconnect(plan, store);
-  if (renewsPassword) renewKmsUser(plan, store);
   const preparation = PREPARATIONS.get(error);
   if (preparation) plan.add(preparation);
+  if (renewsPassword) {
+    renewKmsUser(plan);
+    plan.add('Tell KMS that password.', [callKms(plan, 'update', store, PASSWORD_OPTION)]);
+  }
   connect(plan, store);
 }
 

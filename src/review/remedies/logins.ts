@@ -26,14 +26,23 @@ const atPrompt = (plan: Plan, command: string): string =>
   CLI_PROMPT + command + sh` --cluster-id ${plan.clusterId}`;
 
 /** A token is valid only within one login, so its commands need an interactive session. */
-function inSession(plan: Plan, { name, role, hasMfa }: Login, lines: readonly string[]): string[] {
-  const login = atPrompt(plan, sh`login --username ${name} --role ${role}`);
-  const secondFactor = hasMfa ? ' mfa-token-sign --token mfa.json' : '';
-  return ['cloudhsm-cli interactive', login + secondFactor, ...lines, `${CLI_PROMPT}quit`];
+function inSession(plan: Plan, user: Login, lines: readonly string[]): string[] {
+  return ['cloudhsm-cli interactive', ...logIn(plan, user), ...lines, `${CLI_PROMPT}quit`];
+}
+
+function logIn(plan: Plan, user: Login): string[] {
+  const login = atPrompt(plan, sh`login --username ${user.name} --role ${user.role}`);
+  if (!user.hasMfa) return [login];
+  // the login asks for the name of the signed file
+  return [
+    `${login} mfa-token-sign --token mfa.json`,
+    sh`keyspan user sign-token mfa.json --key ${nameKeyFile(user)}`,
+    `${CLI_PROMPT}mfa.json`,
+  ];
 }
 
 export function runAs(plan: Plan, user: Login, { text, command, ...options }: Change): void {
-  plan.state.isChanged = true;
+  plan.changeHsms();
   if (user.hasMfa) return plan.add(text, inSession(plan, user, [atPrompt(plan, command)]), options);
   const password = variable(`PASSWORD_OF_${toIdentifier(user.name).toUpperCase()}`);
   const login = sh`CLOUDHSM_ROLE=${user.role} CLOUDHSM_PIN=${user.name}:${password}`;
@@ -46,7 +55,7 @@ export function runApproved(
   { text, command, ...options }: Change,
   { subject, approvers }: Approval,
 ): void {
-  plan.state.isChanged = true;
+  plan.changeHsms();
   const sign = (approver: Login): string =>
     sh`keyspan user sign-token approval.json --key ${nameKeyFile(approver)}
       --username ${approver.name} --role ${approver.role}`;
@@ -62,6 +71,7 @@ export function runApproved(
 
 /** Registering needs no approval. */
 export function registerApprovalKey(plan: Plan, user: PlannedUser): void {
+  plan.changeHsms();
   const privateKey = nameKeyFile(user);
   const publicKey = nameKeyFile(user, 'pub');
   const generate = sh`[ -e ${privateKey} ] || openssl genrsa -out ${privateKey} 2048`;
@@ -76,12 +86,11 @@ export function registerApprovalKey(plan: Plan, user: PlannedUser): void {
   ];
   const care = user.hasMfa
     ? 'It must be the key of their second factor.'
-    : 'Only they may have it, and they must not lose it.';
+    : 'They run this on their own machine, keep the key there, and must not lose it.';
   plan.add(`Have ${user.name} register an approval key. ${care}`, [
     ...(user.hasMfa ? [] : [generate]),
     sh`openssl rsa -in ${privateKey} -pubout -out ${publicKey}`,
     ...inSession(plan, user, lines),
   ]);
   user.hasApprovalKey = true;
-  plan.state.isChanged = true;
 }

@@ -1,5 +1,5 @@
 // Steps that set up, rotate and lift mutual TLS.
-import { ANCHOR_MARGIN_MS, findExpiry, isAdmin } from '../case.js';
+import { ANCHOR_MARGIN_MS, findExpiry, isAdmin, listCopies } from '../case.js';
 import type { Item } from '../outputs.js';
 import { createUser, runAsAdmin } from './admins.js';
 import { createAuthority } from './certificates.js';
@@ -27,8 +27,8 @@ export function ensureDefaultAdmin(plan: Plan): PlannedUser {
   if (user) {
     throw new Obstacle((instead) =>
       instead.add(
-        "Ask AWS's support. Only the admin named admin can set the enforcement, and another " +
-          'user has that name.',
+        "Ask AWS's support. Only the admin named admin can set the enforcement, and the user " +
+          'of that name has another role.',
       ),
     );
   }
@@ -51,7 +51,8 @@ export function liftEnforcement(plan: Plan): void {
 
 function moveClients(plan: Plan, ca: Record<'certificate' | 'key', Word>): void {
   plan.add(
-    "On each client, get a certificate from that CA. The client's key must have no passphrase.",
+    'Give each client a key without a passphrase, and a certificate. Run the third command ' +
+      "where the CA's key is, and the others on the client.",
     [
       '[ -e hsm-client.key ] || openssl genrsa -out hsm-client.key 2048',
       'openssl req -new -key hsm-client.key -subj /CN=hsm-client -out hsm-client.csr',
@@ -91,6 +92,11 @@ export function addAnchor(plan: Plan): void {
   const command = sh`cluster mtls register-trust-anchor --path ${ca.certificate}`;
   runAsAdmin(plan, 'cluster', { text: 'Register it as a trust anchor.', command });
   moveClients(plan, ca);
+  if (listCopies(plan.given).length === 0) return;
+  plan.add(
+    'The copies in other regions lack this anchor, so keep the keys of earlier CAs. After the ' +
+      'last remedy, review the cluster again for the steps that make a new copy.',
+  );
 }
 
 export function enforceMtls(plan: Plan): void {

@@ -48,6 +48,28 @@ export function closeGroup(plan: Plan, open: readonly Partial<Permission>[]): vo
   );
 }
 
+/** A route may also come from a VPC endpoint or a VPN, so no single command copies it. */
+function copyRoutes(plan: Plan, { RouteTableId, Routes }: Item<'routeTables'>): void {
+  const destinations = Routes.filter(
+    ({ GatewayId = '' }) => !/^(?:local$|igw-)/.test(GatewayId),
+  ).map(
+    (route) =>
+      route.DestinationCidrBlock ??
+      route.DestinationIpv6CidrBlock ??
+      route.DestinationPrefixListId ??
+      'an unknown destination',
+  );
+  if (destinations.length === 0) return;
+  plan.add(
+    `Look up the present routes to ${destinations.join(', ')}. Go on only when the new table has ` +
+      'them too, from create-route, a VPC endpoint or route propagation. Clients may rely on them.',
+    [
+      plan.aws(sh`ec2 describe-route-tables
+        --route-table-ids ${RouteTableId ?? variable('OLD_TABLE')} ${variable('TABLE')}`),
+    ],
+  );
+}
+
 /** The subnet gets a new table, because other subnets may share the present one. */
 export function makePrivate(plan: Plan, subnet: string, table: Item<'routeTables'>): void {
   plan.add(
@@ -61,15 +83,8 @@ export function makePrivate(plan: Plan, subnet: string, table: Item<'routeTables
     ],
   );
   const create = sh`ec2 create-route-table --vpc-id ${plan.given.cluster.VpcId ?? variable('VPC')}`;
-  plan.add(
-    'Create a route table. Add those routes of the present one that clients need, such as ' +
-      'to a peered VPC.',
-    [
-      `TABLE=$(${plan.query(create, 'RouteTable.RouteTableId')})`,
-      plan.aws(sh`ec2 describe-route-tables
-        --route-table-ids ${table.RouteTableId ?? variable('OLD_TABLE')}`),
-    ],
-  );
+  plan.add('Create a route table.', [`TABLE=$(${plan.query(create, 'RouteTable.RouteTableId')})`]);
+  copyRoutes(plan, table);
   const association = table.Associations.find(({ SubnetId }) => SubnetId === subnet);
   const associate = association
     ? sh`replace-route-table-association

@@ -2,6 +2,7 @@
 import type { RemedyStep } from '../../protocol/cloudhsm/review.js';
 import { countByZone, differs, hasStrategy, listZones, type Case, type User } from '../case.js';
 import { sh, variable, type Word } from './shell.js';
+import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
 export type Service = 'user' | 'quorum' | 'cluster';
 
@@ -26,6 +27,8 @@ export interface PlannedState {
   readonly done: Set<string>;
   /** whether a step has changed something that the existing backups lack */
   isChanged: boolean;
+  /** whether the steps have created a cluster that takes this one's place */
+  isReplaced: boolean;
 }
 
 function toPlannedUser(user: User): PlannedUser {
@@ -47,6 +50,7 @@ export function readState({ evidence, cluster }: Case): PlannedState {
     hsmsByZone: countByZone(cluster),
     done: new Set(),
     isChanged: false,
+    isReplaced: false,
   };
 }
 
@@ -71,6 +75,9 @@ export const needsLookup = (what: string, command: string): Obstacle =>
       [command],
     );
   });
+
+export const needsActiveHsm = (): Obstacle =>
+  new Obstacle((plan) => plan.add('Review the cluster again once one of its HSMs is active.'));
 
 export type StepOptions = Partial<Pick<RemedyStep, 'until' | 'irreversible'>>;
 
@@ -98,6 +105,24 @@ export class Plan {
     const isNew = !this.state.done.has(procedure);
     this.state.done.add(procedure);
     return isNew;
+  }
+
+  /** @throws Obstacle while an HSM joins or leaves, or the cluster migrates */
+  requireSettled(): void {
+    const { State, Hsms } = this.given.cluster;
+    const hsm = Hsms.find((listed) => listed.State.endsWith('_IN_PROGRESS'));
+    if (!hsm && !isChangingType(State)) return;
+    const change = hsm ? `${hsm.HsmId} is ${hsm.State}` : `the cluster is ${State}`;
+    throw new Obstacle((plan) =>
+      plan.add(`Change nothing while ${change}. Wait until that has ended, and review it again.`),
+    );
+  }
+
+  /** @throws Obstacle unless a change to users, policies or keys would reach the HSMs */
+  changeHsms(): void {
+    this.requireSettled();
+    if (this.state.hsmsByZone.size === 0) throw needsActiveHsm();
+    this.state.isChanged = true;
   }
 
   /** Completes a command of the AWS CLI. */

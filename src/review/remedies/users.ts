@@ -3,7 +3,7 @@
 import { differs, isAdmin, type User } from '../case.js';
 import { ensureApprovers, needUsers, runAsAdmin } from './admins.js';
 import { registerApprovalKey } from './logins.js';
-import type { Plan, PlannedUser } from './plan.js';
+import { Obstacle, type Plan, type PlannedUser } from './plan.js';
 import { sh } from './shell.js';
 
 export const findPlanned = (plan: Plan, name: string): PlannedUser | undefined =>
@@ -14,12 +14,20 @@ const select = ({ name, role }: Pick<PlannedUser, 'name' | 'role'>): string =>
 
 function recreate(plan: Plan, user: PlannedUser): void {
   const { name } = user;
+  if (name === 'admin') {
+    throw new Obstacle((instead) =>
+      instead.add(
+        "Ask AWS's support. Its guide would have you delete this user, but only admin can " +
+          'change the enforcement of mutual TLS.',
+      ),
+    );
+  }
   plan.add(
     `Look up which role ${name} should have. AWS refuses to delete a user who owns keys; in ` +
       'that case keep the keys, and ask its support.',
   );
   for (const role of ['admin', 'crypto-user']) {
-    const text = `Delete the ${role} ${name}. The HSMs with the other role may report an error.`;
+    const text = `Delete ${name} where the role is ${role}. The other HSMs may report an error.`;
     runAsAdmin(plan, 'user', {
       text,
       command: `user delete ${select({ name, role })}`,
@@ -27,7 +35,7 @@ function recreate(plan: Plan, user: PlannedUser): void {
     });
   }
   runAsAdmin(plan, 'user', {
-    text: 'Create the user again, with that role as ROLE.',
+    text: 'Create the user again. Replace the word ROLE with that role.',
     command: `user create ${select({ name, role: 'ROLE' })}`,
   });
 }
@@ -77,6 +85,8 @@ export function repairUser(plan: Plan, listed: User): void {
     );
   }
   // on the HSMs that lacked it, the user now has neither a second factor nor an approval key
+  const needsKey = differs(listed.quorum) || (isPartial && user.hasApprovalKey);
+  if (needsKey) user.hasApprovalKey = false;
   if (isLocked || differs(listed.mfa) || (isPartial && hadMfa)) {
     resetPassword(
       plan,
@@ -85,7 +95,7 @@ export function repairUser(plan: Plan, listed: User): void {
     );
   }
   user.canLogIn = true;
-  if (differs(listed.quorum) || (isPartial && user.hasApprovalKey)) registerApprovalKey(plan, user);
+  if (needsKey) registerApprovalKey(plan, user);
   if (hadMfa && !user.hasMfa) {
     plan.add(
       `When all else is done, have ${name} register the second factor again, with user ` +

@@ -3,7 +3,7 @@ import { countSurvivors } from '../case.js';
 import { createCluster, NEW_CLUSTER } from './backups.js';
 import { addHsm, createHsm, deleteHsm, listUsableZones } from './hsms.js';
 import { moveToNewCluster } from './key-store.js';
-import { Obstacle, type Plan } from './plan.js';
+import { needsActiveHsm, type Plan } from './plan.js';
 import { sh, variable } from './shell.js';
 
 export function addSecondZone(plan: Plan): void {
@@ -12,11 +12,7 @@ export function addSecondZone(plan: Plan): void {
 }
 
 export function addSpareHsms(plan: Plan): void {
-  if (plan.state.hsmsByZone.size === 0) {
-    throw new Obstacle((instead) =>
-      instead.add('Review the cluster again once one of its HSMs is active.'),
-    );
-  }
+  if (plan.state.hsmsByZone.size === 0) throw needsActiveHsm();
   if (listUsableZones(plan).length < 2) {
     moveToNewCluster(plan);
     return plan.add('Give the new cluster one HSM in each of three zones, or two in each of two.');

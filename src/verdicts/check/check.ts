@@ -59,8 +59,9 @@ async function conclude(
     }
     const report = keepPatterns(toReport(record), demands.baseline);
     const verdict = judgeRecord(record, demands);
-    const { calls, requests, failures = [], gaps, selection, running } = report;
-    if (calls + requests + failures.length + gaps.length + running.length > 0 || selection)
+    const { calls, requests, failures = [], gaps, selection, running, findings, notes } = report;
+    const lists = [failures, gaps, running, findings, notes];
+    if (calls + requests > 0 || lists.some(({ length }) => length > 0) || selection)
       await printReport(verdict, plan);
     await writeReports({ report, verdict, ended }, plan);
     return plan.fails && !isClean(verdict) ? failed : ended;

@@ -96,22 +96,25 @@ case $state in *INITIALIZE* | CREATE_IN* | DELETE* | *[!0-9]0)
   exit 0 ;;
 esac
 anonymous() { (unset CLOUDHSM_ROLE CLOUDHSM_PIN; cloudhsm-cli "$@" --cluster-id "$cluster"); }
+fail() { echo "cloudhsm-cli has failed; see $1." >&2; exit 1; }
+type=$(describe --query 'Clusters[0].HsmType' --output text)
 failed=
 anonymous user list > users.json || failed=users.json
 anonymous quorum token-sign list-quorum-values > quorum-values.json || failed=quorum-values.json
-anonymous cluster mtls list-trust-anchors > trust-anchors.json || true
-[ -z "$failed" ] || { echo "cloudhsm-cli has failed; see $failed." >&2; exit 1; }
+[ "$type" = hsm1.medium ] || anonymous cluster mtls list-trust-anchors > trust-anchors.json || true
+[ -z "$failed" ] || fail "$failed"
 
 # Each command logs in anew, and wrong passwords lock a user, so the first failure ends the script.
-case \${CLOUDHSM_PIN:-} in '' | kmsuser:*) exit 0 ;; esac
-if [ "$(describe --query 'Clusters[0].HsmType' --output text)" != hsm1.medium ]; then
-  cloudhsm-cli cluster mtls get-enforcement --cluster-id "$cluster" > enforcement.json
+case \${CLOUDHSM_PIN:-} in '' | [Kk][Mm][Ss][Uu][Ss][Ee][Rr]:*) exit 0 ;; esac
+if [ "$type" != hsm1.medium ]; then
+  cloudhsm-cli cluster mtls get-enforcement --cluster-id "$cluster" > enforcement.json ||
+    fail enforcement.json
 fi
 [ "\${CLOUDHSM_ROLE:-}" = crypto-user ] || exit 0
 user=\${CLOUDHSM_PIN%%:*} page=1 token=
 while [ "$page" = 1 ] || [ -n "$token" ]; do
   cloudhsm-cli key list --verbose --max-items 100 \${token:+--starting-token "$token"} \\
-    --cluster-id "$cluster" > "keys-$user-$page.json"
+    --cluster-id "$cluster" > "keys-$user-$page.json" || fail "keys-$user-$page.json"
   token=$(sed -n 's/.*"next_token": *"\\([^"]*\\)".*/\\1/p' "keys-$user-$page.json")
   page=$((page + 1))
 done`;

@@ -17,8 +17,9 @@ const UNCHECKED = 'Not checked, or only in part';
 const REMEDIES_SHOWN_MAX = 10;
 
 const HOW_TO_FOLLOW = [
-  'Follow the remedies from the top, in one shell, because each builds on those above it. Stop at',
-  'any unexpected error. "${NAME:?}" is a variable that you set, unless an earlier step has.',
+  'Follow the remedies from the top, because each builds on those above it. "${NAME:?}" is a shell',
+  'variable that you set, unless an earlier step has. Stop and review the cluster again after any',
+  'unexpected error, or if a wait shows DEGRADED or FAILED, or lasts an hour.',
 ];
 const HOW_TO_APPROVE =
   `Type "${CLI_PROMPT.trim()}" lines into cloudhsm-cli, and the lines between them into ` +
@@ -68,6 +69,9 @@ function explainRemedies({ findings }: Review): string[] {
 const listOf = ({ findings }: Review, id: string): ReviewFinding[] =>
   findings.filter(({ rule }) => rule === id);
 
+const UNUSED_INPUT = 'With --strict, the problems with the input fail the review.';
+const failsForInput = ({ strict, problems }: Review): boolean => strict && problems.length > 0;
+
 const describeMissing = ({ missing }: Review): string =>
   line`--production also needs: ${missing.join('; ')}.`;
 
@@ -94,6 +98,7 @@ function formatVerdict(review: Review): string {
     `${tally('not applicable')} not applicable.`,
     unchecked.length > 0 ? ` ${UNCHECKED}: ${unchecked.join(', ')}.` : '',
     unchecked.length > 0 && strict ? '\nWith --strict, that fails the review.' : '',
+    failsForInput(review) ? `\n${UNUSED_INPUT}` : '',
     advice > 0 && !production ? '\nAdvice fails the review only with --production.' : '',
     missing.length > 0 ? `\n${describeMissing(review)}` : '',
   ].join('');
@@ -123,6 +128,9 @@ export function formatJunit(review: Review): string {
   });
   const failure = { message: describeMissing(review), text: '' };
   const inputs = review.missing.length > 0 ? [{ name: 'inputs', failure }] : [];
+  if (failsForInput(review)) {
+    inputs.push({ name: 'files', failure: { message: UNUSED_INPUT, text: '' } });
+  }
   const remarks = listRemarks(review).filter(({ title }) => title !== UNCHECKED);
   return formatJunitSuite('cluster review', [...inputs, ...rules, ...remarks.map(toSkippedCase)]);
 }

@@ -25,6 +25,7 @@ interface Installation {
 
 const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
+const ONLY_CLI = '  - it runs only cloudhsm-cli, which is not enough for a verdict to pass.';
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan.';
 const ONLY_TOOLS = 'Only set-up tools made PKCS #11 calls.';
 const SKIPPED = 'The command may have skipped its tests, or';
@@ -44,6 +45,7 @@ export const listCausesOfSilence = ({ isRedirecting, library }: Installation): s
   [
     CACHED,
     isRedirecting ? listWaysPastKeyspan(library) : NOT_LOADED,
+    ONLY_CLI,
     referToTroubleshooting('No call arrives'),
   ].join('\n');
 

@@ -4,6 +4,7 @@ import type { EphemeralOptions } from '../../installation/ephemeral-installation
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import type { Surroundings } from '../../installation/surroundings.js';
 import { PROJECT_FILE } from '../../installation/project-settings.js';
+import { readVariable } from '../../core/system/environment.js';
 
 /** The command with its arguments. */
 export type Words = readonly string[];
@@ -48,6 +49,8 @@ export function validatePlan(
 
 /** The files that a run is known to read: its program or script, its seed and its settings. */
 export function listRunInputs({ command, settings }: RunPlan): (string | undefined)[] {
-  const files = [...command.slice(0, 2), settings.seed, settings.module, PROJECT_FILE];
+  const seed = settings.seed ?? readVariable('KEYSPAN_SEED');
+  const library = settings.module ?? readVariable('KEYSPAN_MODULE');
+  const files = [...command.slice(0, 2), seed, library, PROJECT_FILE];
   return files.filter((path) => path !== undefined && existsSync(path));
 }

@@ -21,6 +21,11 @@ open_session() {
   rm questions answers
 }
 close_session() { echo quit >&3; exec 3>&- 4<&-; wait; }
+begin_mfa_login() {
+  rm -f mfa.json
+  printf '%s\n' "$@" >&3
+  repeat '[ ! -s mfa.json ] || echo written' written
+}
 enter() {
   local line answer=
   printf '%s\n' "$@" >&3
@@ -39,7 +44,8 @@ function translate(command: string): string {
   if (!command.startsWith(CLI_PROMPT)) return `run ${shellWord(command)}`;
   const typed = command.slice(CLI_PROMPT.length);
   if (typed === 'quit') return 'close_session';
-  return ['enter', shellWord(typed), ...listAnswers(typed)].join(' ');
+  const action = typed.includes(' mfa-token-sign ') ? 'begin_mfa_login' : 'enter';
+  return [action, shellWord(typed), ...listAnswers(typed)].join(' ');
 }
 
 function translateStep({ text, commands, until }: RemedyStep): string[] {

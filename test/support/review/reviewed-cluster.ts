@@ -169,6 +169,16 @@ export class ReviewedCluster {
     copyFileSync(signer.privateKeyFile, join(this.folder, `${username}.key`));
   }
 
+  /** Gives the user admin a second factor. */
+  async addSecondFactor(): Promise<void> {
+    using signer = new TokenSigner();
+    const session = await this.logIn('admin');
+    const tokens = this.hsms.signEach(await this.hsms.tokens(session, 'registration'), signer);
+    const user = { username: 'admin', role: 'admin' };
+    await this.hsms.ask('UserChangeMfa', { session, ...user, publicKey: signer.pem, tokens });
+    copyFileSync(signer.privateKeyFile, join(this.folder, 'admin.key'));
+  }
+
   /** @param days how long the trust anchor lasts */
   async enforceMtls(days?: number): Promise<void> {
     await this.createAuthority('clients', days);
