@@ -85,7 +85,7 @@ export function repairUser(plan: Plan, listed: User): void {
     );
   }
   // on the HSMs that lacked it, the user now has neither a second factor nor an approval key
-  const needsKey = differs(listed.quorum) || (isPartial && user.hasApprovalKey);
+  const needsKey = differs(listed.quorum) ? !user.hasApprovalKey : isPartial && user.hasApprovalKey;
   if (needsKey) user.hasApprovalKey = false;
   if (isLocked || differs(listed.mfa) || (isPartial && hadMfa)) {
     resetPassword(
