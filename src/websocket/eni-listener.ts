@@ -187,7 +187,8 @@ export class EniListener {
     const distrust = untrusted && explainDistrust(untrusted, Date.now());
     if (mtls.isEnforced)
       return { status: 403, code: 'HsmMtlsRequired', message: distrust ?? NEEDS_ANCHOR };
-    if (distrust) return unauthorized(distrust);
+    // programs know a certificate that TLS does not trust by this code
+    if (distrust) return { status: 401, code: 'KeyspanConnection', message: distrust };
     if (!chain && this.#tunnelled.has(socket)) return TUNNEL_NEEDS_CERTIFICATE;
     return undefined;
   }

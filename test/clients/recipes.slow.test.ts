@@ -15,6 +15,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
+import { blocks } from '../support/manual/manual-examples.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
@@ -105,7 +106,6 @@ print('a private key' if key else 'nothing', flush=True)
 
 const PAIRS = `
 import java.security.*;
-import { blocks } from '../support/manual/manual-examples.js';
 public class Pairs {
   public static void main(String[] args) throws Exception {
     Provider provider = Security.getProvider("SunPKCS11").configure(args[0]);

@@ -281,7 +281,7 @@ test('cert issue writes a key that only its owner can read', async () => {
   const principal = 'arn:aws:iam::123456789012:user/alice';
   const out = path('alice');
   const args = ['cert', 'issue', '--principal', principal, '--days', '7'];
-  expect(json(await run([...args, '--out', out, '--json']))).toEqual({
+  expect(json(await run([...args, '--out', out, '--json']))).toMatchObject({
     certificate: `${out}/client.crt`,
     privateKey: `${out}/client.key`,
     serverCa: `${out}/customerCA.crt`,

@@ -17,9 +17,9 @@ import { MANY_STEPS, step } from '../../support/step.js';
 const ADMIN = { username: 'admin', role: 'admin', password: ADMIN_PASSWORD } as const;
 const SECOND = { ...ADMIN, username: 'second' } as const;
 const NOT_MUTUAL = /^Failed to set the mtls enforcement\. Current connection must be mtls/;
-const CLOSED = {
+const REFUSED = {
   code: 'KeyspanConnection',
-  cause: { code: expect.stringMatching(/ECONNRESET|EPIPE/) },
+  message: expect.stringContaining('client certificate'),
 };
 
 const authorities = new OpensslAuthorities();
@@ -111,7 +111,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
   });
 
   await step('accepts the certificates of a CA once it is registered', async () => {
-    await expect(connect(byRoot)).rejects.toMatchObject(CLOSED);
+    await expect(connect(byRoot)).rejects.toMatchObject(REFUSED);
     await register(root);
     await connect(byRoot);
     await connect(issue('by-team', 'team', team + root));
@@ -124,7 +124,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
       issue('for-a-server', 'root', root, server),
       issue('expired', 'root', root, { days: -1 }),
     ];
-    for (const identity of untrusted) await expect(connect(identity)).rejects.toMatchObject(CLOSED);
+    for (const identity of untrusted) await expect(connect(identity)).rejects.toMatchObject(REFUSED);
     await expect(register(root)).rejects.toMatchObject(
       refused('HsmMtlsRefused', 'Invalid Certificate: Trust anchor already exists.'),
     );
@@ -141,7 +141,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
       await scene.account.active(scene.cluster, 2);
       expect(await listCoverage()).toEqual(['0x01 full', '0x02 inconsistent']);
       await connect(byIssuing);
-      await expect(connect(issue('by-other', 'other', other))).rejects.toMatchObject(CLOSED);
+      await expect(connect(issue('by-other', 'other', other))).rejects.toMatchObject(REFUSED);
       await expect(register(issuing + other)).rejects.toThrow('already installed in Hsm');
       expect(await listCoverage()).toEqual(['0x01 full', '0x02 full']);
       await expect(register(team + root)).rejects.toThrow(
@@ -173,7 +173,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
     await connect(byIssuing);
     await scene.operate('SnapshotRestore', { id: enforced.id });
     await expectEnforced();
-    await expect(connect(byIssuing)).rejects.toMatchObject(CLOSED);
+    await expect(connect(byIssuing)).rejects.toMatchObject(REFUSED);
     await scene.operate('SnapshotRestore', { id });
   });
 
@@ -200,7 +200,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
         required,
       );
       await expect.poll(() => plain.endpoint).toBeUndefined();
-      await expect(connect()).rejects.toMatchObject(CLOSED);
+      await expect(connect()).rejects.toMatchObject(REFUSED);
       expect(await mutual.users()).not.toEqual([]);
       await expect(application.code('C_GenerateRandom', [handle, 8])).rejects.toThrow();
       const later = await P11Client.connect(socket);
@@ -266,7 +266,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
     await scene.account.active(scene.cluster, 2);
     const admin = await logIn(byRoot);
     expect(await admin('MtlsGetEnforcement')).toEqual({ level: 'inconsistent' });
-    await expect(connect()).rejects.toMatchObject(CLOSED);
+    await expect(connect()).rejects.toMatchObject(REFUSED);
     // this stores the users again, and the HSM that is added next gets them
     await admin('UserCreate', { ...ADMIN, username: 'third' });
     await scene.account.createHsm(scene.cluster);

@@ -135,14 +135,15 @@ describe('initialization', () => {
     await runCommandOf('Sign the CSR');
     const cluster = shownCluster();
     await run(`openssl verify -CAfile customerCA.crt ${cluster}_CustomerHsmCertificate.crt`);
-    await run(`openssl x509 -req -in ${cluster}_ClusterCsr.csr -days 30 -out short.crt \
-      -CA customerCA.crt -CAkey customerCA.key`);
+    await run(`openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -keyout own.key -out own.crt
+      openssl x509 -in ${cluster}_CustomerHsmCertificate.crt -clrext -days 30 -out short.crt \
+        -CA own.crt -CAkey own.key`);
     const read = (name: string): string => readFileSync(join(scene.folder, name), 'utf8');
     const marks = { 'customerCA.crt': 'Failed', 'short.crt': 'Advice' };
     for (const [file, mark] of Object.entries(marks)) {
       await tab.page.getByText('Paste the two certificates').click();
       await tab.field('Cluster certificate').fill(read(file));
-      await tab.field('Trust anchor (customerCA.crt)').fill(read('customerCA.crt'));
+      await tab.field('Trust anchor (customerCA.crt)').fill(read('own.crt'));
       await tab.button('Use these certificates').click();
       await tab.sees(mark, step('Sign the CSR'));
       expect(await step('Sign the CSR').getByText('Passed').count()).toBe(0);

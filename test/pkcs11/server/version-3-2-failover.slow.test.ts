@@ -25,6 +25,8 @@ test.each([
   'a %s key matches its ciphertext if %i of two HSMs die after %s',
   async (place, count, operation) => {
     needsOneMachine('etcd has no faults in HSMs');
+    // the previous case has crashed them
+    await fixture.daemon.allActive();
     const { home } = fixture.daemon;
     const kem = kemClient(await open());
     const { publicKey, privateKey } = await kem.generate(onToken('open'), onToken('secret'));
