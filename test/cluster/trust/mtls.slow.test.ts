@@ -124,7 +124,8 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
       issue('for-a-server', 'root', root, server),
       issue('expired', 'root', root, { days: -1 }),
     ];
-    for (const identity of untrusted) await expect(connect(identity)).rejects.toMatchObject(REFUSED);
+    for (const identity of untrusted)
+      await expect(connect(identity)).rejects.toMatchObject(REFUSED);
     await expect(register(root)).rejects.toMatchObject(
       refused('HsmMtlsRefused', 'Invalid Certificate: Trust anchor already exists.'),
     );

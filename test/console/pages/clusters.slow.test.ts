@@ -136,7 +136,8 @@ describe('initialization', () => {
     const cluster = shownCluster();
     await run(`openssl verify -CAfile customerCA.crt ${cluster}_CustomerHsmCertificate.crt`);
     await run(`openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -keyout own.key -out own.crt
-      openssl x509 -in ${cluster}_CustomerHsmCertificate.crt -clrext -days 30 -out short.crt \
+      openssl x509 -in ${cluster}_CustomerHsmCertificate.crt -noout -pubkey > hsm.pub
+      openssl x509 -new -subj /CN=HSM:short -force_pubkey hsm.pub -days 30 -out short.crt \
         -CA own.crt -CAkey own.key`);
     const read = (name: string): string => readFileSync(join(scene.folder, name), 'utf8');
     const marks = { 'customerCA.crt': 'Failed', 'short.crt': 'Advice' };
