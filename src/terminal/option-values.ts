@@ -1,6 +1,9 @@
 // Parsers for option values. Each throws an error with a message for the user.
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
 import { InvalidArgumentError } from 'commander';
 import { isRegion } from '../core/arn.js';
+import { tryOr } from '../core/fallback.js';
 
 export const integer =
   (min: number, max: number) =>
@@ -46,8 +49,14 @@ export function severalPairs(
   return { ...before, [name]: [...values, value] };
 }
 
-/** Node.js has replaced each invalid byte of an argument, which makes different texts equal. */
-export const isUtf8Argument = (text: string): boolean => !text.includes('\uFFFD');
+/**
+ * Node.js replaces each invalid byte of an argument with U+FFFD, which makes different texts equal.
+ * Only Linux shows the original bytes, so other systems accept that character.
+ */
+export function isUtf8Argument(text: string): boolean {
+  if (!text.includes('\uFFFD')) return true;
+  return tryOr(() => isUtf8(readFileSync('/proc/self/cmdline')), true);
+}
 
 function pair(text: string): [string, string] {
   if (!isUtf8Argument(text)) throw new InvalidArgumentError('It must be UTF-8.');

@@ -66,3 +66,8 @@ test.each([
 ])('so does keyspan %s', async (line) => {
   expect((await inShell(`keyspan ${line} --home ${daemon.home.root}`)).stderr).toContain('UTF-8');
 });
+
+test('an argument may contain the replacement character itself', async () => {
+  const line = `call CreateKey '{"Description": "M\uFFFDller"}' --home ${daemon.home.root}`;
+  expect((await inShell(`keyspan ${line}`)).stdout).toContain('M\uFFFDller');
+});

@@ -31,14 +31,18 @@ const UMASK = 0o177;
  * this is reported and the connection is retried for each application.
  * @param ready called with the socket's path once applications can connect
  * @throws KeyspanError KeyspanUsage, KeyspanConfig, or KeyspanRefused if the path is in use;
- * KeyspanConnection if either side refuses the other's certificate
+ * KeyspanConnection if a certificate is refused with a client folder
  */
 export async function forwardApplications(
   options: ForwardOptions,
   ready: (socket: string) => void,
 ): Promise<void> {
-  const cluster = (await findFolderCluster(options)) ?? readNamedCluster(options);
-  await testConnection(cluster);
+  const folderCluster = await findFolderCluster(options);
+  const cluster = folderCluster ?? readNamedCluster(options);
+  const failure = await testConnection(cluster);
+  // a certificate from the options may become valid when its trust anchor is registered
+  if (failure && folderCluster && isFatal(failure)) throw failure;
+  if (failure) printError(failure);
   const path = resolve(options.listen);
   await removeStaleSocket(path);
   // a client folder is read again for each application, because it may have been renewed
@@ -70,14 +74,16 @@ function readNamedCluster(options: RemoteOptions): Pkcs11StreamOptions {
 
 /**
  * Tests the connection, so that a wrong certificate or address is reported now and not when the
- * first application connects. It throws unless a later attempt may succeed.
+ * first application connects.
+ * @returns why the connection failed
  */
-async function testConnection(cluster: Pkcs11StreamOptions): Promise<void> {
+async function testConnection(cluster: Pkcs11StreamOptions): Promise<KeyspanError | undefined> {
   try {
     (await openPkcs11Stream(cluster)).destroy();
+    return undefined;
   } catch (error) {
-    if (!isKeyspanError(error) || error.code !== 'KeyspanConnection' || isFatal(error)) throw error;
-    printError(error);
+    if (!isKeyspanError(error) || error.code !== 'KeyspanConnection') throw error;
+    return error;
   }
 }
 

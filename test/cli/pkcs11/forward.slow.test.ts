@@ -46,12 +46,19 @@ class Program {
   }
 }
 
-const forward = (socket: string): Program =>
-  new Program(
-    [packageFile('dist/cli/keyspan.cjs'), 'pkcs11', 'forward', '--listen', socket].concat(remote),
-  );
+function forward(socket: string, ...options: string[]): Program {
+  const words = ['pkcs11', 'forward', '--listen', socket, ...remote, ...options];
+  return new Program([packageFile('dist/cli/keyspan.cjs'), ...words]);
+}
 
 describe('keyspan pkcs11 forward', () => {
+  test('keeps running although a certificate from its options is refused', async () => {
+    const socket = join(temporaryDirectory(), 'p11.sock');
+    const forwarder = forward(socket, '--ca', fixture.daemon.home.awsRoot);
+    onTestFinished(() => void forwarder.child.kill());
+    expect(await forwarder.line()).toContain(socket);
+  });
+
   test('keeps an application signing while the HSM of each ENI is killed', async () => {
     const socket = join(temporaryDirectory(), 'p11.sock');
     const forwarder = forward(socket);
