@@ -27,7 +27,7 @@ const FindingNotice = ({ kind, rule, text, harm, steps }: ReviewFinding) => (
     </Notice>
     <details>
       <summary>Remedy, after those above</summary>
-      <ol>
+      <ol class="numbered">
         {steps.map((step, at) => (
           <Step key={at} {...step} />
         ))}
