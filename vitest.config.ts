@@ -29,6 +29,8 @@ function isChosen(mode: string, test: string): boolean {
   return ['default', 'slow', 'containers'].includes(mode) ? tier === mode : tier !== 'containers';
 }
 
+const canMountImages = (): boolean => process.getuid?.() === 0 && existsSync('/dev/loop-control');
+
 /** All tags (CONTRIBUTING.md, "Tags"). A test is skipped if the machine does not meet its need. */
 function listTags(aws: string | undefined, chrome: string | undefined) {
   const needs = [
@@ -37,6 +39,7 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     ['chrome', chrome, 'neither Chromium nor Chrome is on the PATH'],
     ['linux', process.platform === 'linux', 'it needs Linux'],
     ['debian', existsSync('/usr/bin/apt-get'), 'it needs Debian or Ubuntu'],
+    ['loop-disk', canMountImages(), 'it needs root and loop devices'],
     ['libsql', !hasBuiltInSqlite(), 'it compares libsql, which only Node.js 20 uses'],
   ] as const;
   const names = [

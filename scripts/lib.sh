@@ -84,6 +84,7 @@ package_of() {
     dnf:ip) printf iproute ;;
     *:ip) printf iproute2 ;;
     *:nft) printf nftables ;;
+    *:mkfs.ext4) printf e2fsprogs ;;
     dnf:ps) printf procps-ng ;;
     *:ps) printf procps ;;
     dnf:faketime | apk:faketime | brew:faketime) printf libfaketime ;;
@@ -146,7 +147,7 @@ missing_tools() {
       ld-linux.so.2) [[ -f /lib32/libc.so.6 ]] || printf '%s ' "$tool" ;;
       pkcs11-provider) have_library 'ossl-modules/pkcs11.so' || printf '%s ' "$tool" ;;
       pkcs11-engine) have_library 'engines*/pkcs11.so' || printf '%s ' "$tool" ;;
-      sshd | nginx | ip | nft | haproxy | apache2 | pkcsslotd)
+      sshd | nginx | ip | nft | haproxy | apache2 | pkcsslotd | mkfs.ext4)
         have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool"
         ;;
       jdk) have_jdk || printf '%s ' "$tool" ;;
@@ -165,7 +166,7 @@ is_used_here() {
     pkcsslotd) have apt-get ;;
     ld-linux.so.2) have apt-get && [[ $HOSTTYPE == x86_64 ]] ;;
     musl-gcc) [[ $OSTYPE == linux-gnu* ]] ;;
-    bwrap | ip | nft | haproxy | apache2 | valgrind) [[ $OSTYPE == linux* ]] ;;
+    bwrap | ip | nft | haproxy | apache2 | valgrind | strace | mkfs.ext4) [[ $OSTYPE == linux* ]] ;;
   esac
 }
 

@@ -17,6 +17,7 @@ import { cold } from './cold.mjs';
 import { clusters } from './clusters.mjs';
 import { busyConsole, openConsole } from './console.mjs';
 import { failover } from './failover.mjs';
+import { flush } from './flush.mjs';
 import { install } from './install.mjs';
 import { jce } from './jce.mjs';
 import { http, https, manyKeys, policies } from './kms.mjs';
@@ -246,6 +247,7 @@ const LONG = {
   's3-list': () => s3Listing({ root, cli: cliAt }),
   's3-memory': () => s3Memory({ root, cli: cliAt }),
   keys: () => manyKeys({ root, cli: cliAt }),
+  flush: () => flush({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   scale: () => scale({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>

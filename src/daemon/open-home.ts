@@ -60,10 +60,11 @@ export async function prepareSeed(config: DaemonConfig): Promise<Seed | undefine
   return seed;
 }
 
-export const loadKey = ({ home }: DaemonConfig): Promise<InstallationKey> =>
+export const loadKey = ({ home, ephemeral }: DaemonConfig): Promise<InstallationKey> =>
   loadInstallationKey({
     path: home.installationKey,
     passphrase: readVariable('KEYSPAN_PASSPHRASE'),
+    isTemporary: ephemeral,
   });
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */

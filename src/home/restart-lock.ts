@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { lstatSync, rmSync } from 'node:fs';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
-import { createExclusively } from '../core/system/exclusive-file.js';
+import { createExclusively } from '../core/files/exclusive-file.js';
 import type { Home } from '../core/system/home.js';
 import { findRunning, ownIdentity, readIdentity } from '../core/system/process-identity.js';
 import { withFile } from '../core/text/input-file.js';

@@ -9,6 +9,7 @@ import { readPasswordCost } from '../core/system/password-cost.js';
 import { reportRefusedConnections } from '../core/system/refused-connections.js';
 import { startThread } from '../core/system/thread.js';
 import { loadCryptoki } from '../token/cryptoki.js';
+import { Flusher } from '../token/flusher.js';
 import { computeFingerprint, hasTornFiles } from '../token/keys/files-fingerprint.js';
 import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from '../token/softhsm.js';
 import { HsmAuditLog } from './state/audit-log.js';
@@ -199,6 +200,8 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   if (!manifest) sweep(directory, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
+  if (settings.flushes) token.flusher = new Flusher(directory);
+  await token.flusher?.flushAtStart({ wasStoppedCleanly: manifest !== undefined });
   const installer = new Installer({ directory, cluster }, () => hsm.masking);
   const identity = { hsm: id, cluster, boot, soPin, userPin };
   const faults = createFaultRules(settings);
@@ -228,6 +231,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const stop = (): void => {
     void service
       .drain()
+      .then(() => token.flusher?.flush())
       .then(() => saveManifest(hsm, place, start))
       .catch((error: unknown) => log.warn({ err: error }, 'the manifest could not be written'))
       .finally(() => {

@@ -8,6 +8,7 @@ import {
   type HsmOperation,
   type HsmResults,
 } from '../protocol/hsm/frames.js';
+import type { Flusher } from '../token/flusher.js';
 import { audited, auditRefusal, type Handler } from './state/command-audit.js';
 import { admit, type Session } from './authority/authority.js';
 import * as data from './operations/cryptography/data-operations.js';
@@ -210,7 +211,7 @@ const HANDLERS = Object.fromEntries(
 
 /**
  * Runs an operation: checks that it is allowed, validates its fields, then calls the handler.
- * Returns the result or a promise of it.
+ * Returns the result or a promise of it. A change is flushed to the disk first.
  * @throws KeyspanError with a code that begins with `Hsm`
  */
 export function perform(hsm: Hsm, request: OperationRequest): unknown {
@@ -225,8 +226,17 @@ export function perform(hsm: Hsm, request: OperationRequest): unknown {
     throw new KeyspanError(refusal.refuse, refusal.message);
   }
   const fields = readFields(operation, request.fields);
-  if (HSM_OPERATIONS[operation].mutating) hsm.raiseEpoch(request.epoch);
-  return HANDLERS[operation](hsm, session, fields, timeoutMs);
+  const { mutating } = HSM_OPERATIONS[operation];
+  if (mutating) hsm.raiseEpoch(request.epoch);
+  const result = HANDLERS[operation](hsm, session, fields, timeoutMs);
+  const { flusher } = hsm.token;
+  return mutating && flusher ? flushAfter(result, flusher) : result;
+}
+
+async function flushAfter(change: unknown, flusher: Flusher): Promise<unknown> {
+  const result = await change;
+  await flusher.flush();
+  return result;
 }
 
 function readFields(operation: HsmOperation, fields: unknown): unknown {

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Events } from '../audit/events.js';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { createExclusively } from '../core/system/exclusive-file.js';
+import { createExclusively } from '../core/files/exclusive-file.js';
 import type { Home } from '../core/system/home.js';
 import type { CallFaults } from '../faults/call-faults.js';
 import type { CloudHsmCheck } from '../pkcs11/check/cloudhsm-check.js';
@@ -157,7 +157,8 @@ export class Recording {
     const { faults, hsms } = injection;
     // all installations of a run wait for the same call, and the first one to get it fails it
     const claim = (): boolean =>
-      folder === undefined || tryOr(() => createExclusively(join(folder, 'struck'), ''), false);
+      folder === undefined ||
+      tryOr(() => createExclusively(join(folder, 'struck'), '', { flush: false }), false);
     const drill = new code.DrillRun(request.failure, {
       hsms,
       events,

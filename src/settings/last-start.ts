@@ -58,7 +58,7 @@ export function listLastPorts(home: Home): number[] {
 /** Ignores errors, because a daemon must start even on a full disk. */
 export function saveLastStart(home: Home, start: LastStart): void {
   const content = JSON.stringify({ v: VERSION, ...start });
-  tryOr(() => writeFileSync(home.lastStart, content, { mode: 0o600 }), undefined);
+  tryOr(() => writeFileSync(home.lastStart, content, { mode: 0o600, flush: true }), undefined);
 }
 
 /** @returns undefined if the file is missing, damaged or from a newer release */

@@ -10,7 +10,7 @@ import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { wipe } from '../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
-import { createExclusively } from '../core/system/exclusive-file.js';
+import { createExclusively } from '../core/files/exclusive-file.js';
 
 const KEY_BYTES = 32;
 const IV_BYTES = 12;
@@ -152,11 +152,17 @@ async function openFile(file: Uint8Array, path: string, passphrase: string): Pro
   }
 }
 
+interface KeyFile {
+  readonly path: string;
+  readonly passphrase?: string | undefined;
+  /** whether a new file need not survive a power failure */
+  readonly isTemporary?: boolean;
+}
+
 /** Creates the key file atomically. An existing file is left unchanged. */
 export async function saveInstallationKey(
-  path: string,
   key: Uint8Array,
-  passphrase: string | undefined,
+  { path, passphrase, isTemporary }: KeyFile,
 ): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const content =
@@ -164,7 +170,7 @@ export async function saveInstallationKey(
       ? Buffer.concat([Buffer.of(FILE_CLEAR), key])
       : await sealFile(key, passphrase);
   try {
-    createExclusively(path, content);
+    createExclusively(path, content, { flush: !isTemporary });
   } finally {
     wipe(content);
   }
@@ -217,14 +223,11 @@ async function unlock(file: Buffer, path: string, passphrase?: string): Promise<
  * 0700, encrypted with an scrypt-derived key if there is a passphrase.
  * @throws KeyspanConfig if the file is unusable, or the passphrase is wrong, missing or unexpected
  */
-export async function loadInstallationKey(options: {
-  path: string;
-  passphrase?: string | undefined;
-}): Promise<InstallationKey> {
+export async function loadInstallationKey(options: KeyFile): Promise<InstallationKey> {
   // an empty variable counts as unset
   const { path, passphrase = '' } = options;
   const given = passphrase === '' ? undefined : passphrase;
-  const file = await readOrCreate(path, given).catch((cause: unknown) => {
+  const file = await readOrCreate(options).catch((cause: unknown) => {
     if (isKeyspanError(cause)) throw cause;
     const message = `The installation key in ${path} cannot be read or created.`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
@@ -236,11 +239,12 @@ export async function loadInstallationKey(options: {
   }
 }
 
-async function readOrCreate(path: string, passphrase: string | undefined): Promise<Buffer> {
+async function readOrCreate(file: KeyFile): Promise<Buffer> {
+  const { path } = file;
   const found = await readKeyFile(path);
   if (found) return found;
   const key = randomBytes(KEY_BYTES);
-  await saveInstallationKey(path, key, passphrase).finally(() => wipe(key));
+  await saveInstallationKey(key, file).finally(() => wipe(key));
   const createdFile = await readKeyFile(path);
   if (createdFile) return createdFile;
   throw new KeyspanError('KeyspanConfig', `The installation key in ${path} disappeared.`);

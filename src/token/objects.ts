@@ -1,6 +1,6 @@
 import { asBuffer } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { recoverFrom } from '../core/fallback.js';
+import { recoverFrom, tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { CKA, CKO } from '../core/pkcs11.js';
 import { attempt } from './ckr.js';
@@ -159,6 +159,16 @@ export function moveToToken(token: Token, handle: Handle): Handle {
   } finally {
     token.destroy(handle);
   }
+}
+
+/**
+ * Destroys an object once its replacement is on the disk. If the deletion reached the disk first, a
+ * power failure would lose both.
+ */
+export function destroyReplaced(token: Token, handle: Handle): void {
+  if (!token.flusher) return token.destroy(handle);
+  // if this fails, the object is destroyed when the token is loaded again
+  token.flusher.deleteAfterFlush(() => tryOr(() => token.destroy(handle), undefined));
 }
 
 /** Destroys a token object or a session object. */

@@ -13,6 +13,7 @@ import {
   type Mechanism,
   type NativeTemplate,
 } from './cryptoki.js';
+import type { Flusher } from './flusher.js';
 import { GCM_IV_BYTES } from './mechanism.js';
 import { SessionPool } from './session-pool.js';
 import { countTokens, hasFreeSpace, type ModuleProfile } from './softhsm.js';
@@ -59,6 +60,8 @@ export class Token implements Disposable {
   readonly directory: string;
   /** called after this thread has written an object */
   afterWrite: (() => void) | undefined;
+  /** undefined in a temporary installation, and in all threads but the main one */
+  flusher: Flusher | undefined;
   /** whether this Token initialised the module, and must finalise it */
   readonly #owner: boolean;
   #slot: Handle | undefined;

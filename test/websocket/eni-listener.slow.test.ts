@@ -11,7 +11,8 @@ import {
 } from '../../src/cluster/trust/certificates.js';
 import { Secrets } from '../../src/cluster/records/secrets.js';
 import { readConfig } from '../../src/daemon/config.js';
-import { ensureAuthorities, prepareHome } from '../../src/daemon/home/installation.js';
+import { ensureAuthorities } from '../../src/daemon/home/authorities.js';
+import { prepareHome } from '../../src/daemon/home/installation.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import { openStore } from '../../src/store/open.js';
 import { Sealer, loadInstallationKey } from '../../src/store/sealed.js';

@@ -5,7 +5,7 @@ import { formatBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { createExclusively } from '../../core/system/exclusive-file.js';
+import { createExclusively } from '../../core/files/exclusive-file.js';
 import { findHome } from '../../core/system/home.js';
 import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';

@@ -143,11 +143,11 @@ export class BackupWriter implements AsyncDisposable {
     while (this.#waiting.length >= KEYS_PER_PIECE) await this.#flush();
   }
 
-  /** The file is synced to the disk when this returns. */
-  async finish(): Promise<void> {
+  /** @param options `flush`: flush the file before it replaces an older one */
+  async finish({ flush = false } = {}): Promise<void> {
     while (this.#waiting.length > 0) await this.#flush();
     await this.#append({ piece: 'end', keys: this.#keys });
-    await this.#file.sync();
+    if (flush) await this.#file.sync();
     await this.#file.close();
     await rename(`${this.#path}.new`, this.#path);
     this.#isDone = true;

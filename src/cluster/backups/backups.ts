@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { toFileError } from '../../core/text/input-file.js';
-import type { Home } from '../../core/system/home.js';
+import { isEphemeral, type Home } from '../../core/system/home.js';
 import { isBackupId, newBackupId, type BackupId } from '../../core/ids.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -33,6 +33,7 @@ import {
 import { BackupKey } from './backup-key.js';
 import { OpenedBackup } from './restoring.js';
 import type { Secrets } from '../records/secrets.js';
+import { flushPath } from '../../core/files/flush.js';
 
 export interface BackupsOptions extends SimulatedTime {
   readonly home: Home;
@@ -117,11 +118,18 @@ export class Backups implements AsyncDisposable {
     });
     try {
       await write(id);
+      await this.#flushFile(id);
     } catch (error) {
       await this.remove(id);
       throw error;
     }
     return await this.change(id, (now) => ({ ...now, readyMs: Math.floor(readyMs) }));
+  }
+
+  async #flushFile(id: BackupId): Promise<void> {
+    const { home } = this.#options;
+    if (isEphemeral(home)) return;
+    await Promise.all([flushPath(this.getPath(id)), flushPath(home.backups)]);
   }
 
   /** @throws KeyspanError CloudHsmResourceNotFoundException if the backup no longer exists */
@@ -176,7 +184,9 @@ export class Backups implements AsyncDisposable {
       const opened = { ...content, head: { ...content.head, wrapped } };
       try {
         await requireFile(path);
-        await writeContent(path, sealing, opened, salt);
+        await writeContent(path, sealing, opened, { salt, flush: true });
+        // the user may be allowed to write to the folder, but not to open it
+        await flushPath(dirname(path)).catch(() => undefined);
       } catch (error) {
         throw writeError(path, error);
       }
@@ -281,9 +291,9 @@ export async function writeContent(
   path: string,
   sealing: Sealing,
   { head, keys }: BackupContent,
-  salt?: Uint8Array,
+  { salt, flush = false }: { readonly salt?: Uint8Array; readonly flush?: boolean } = {},
 ): Promise<void> {
   await using writer = await BackupWriter.open(path, sealing, head, salt);
   await writer.add([...keys.values()]);
-  await writer.finish();
+  await writer.finish({ flush });
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { hsmAuditPath, type Home } from '../../core/system/home.js';
+import { hsmAuditPath, isEphemeral, type Home } from '../../core/system/home.js';
 import { newBootId, type HsmId } from '../../core/ids.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
 import type { FaultInjector } from '../fault-injector.js';
@@ -33,6 +33,7 @@ export async function prepareLaunch(
     log: join(home.logs, `${member.id}.log`),
     audit: hsmAuditPath(home, member.id),
     serial: member.record.serial,
+    flushes: !isEphemeral(home),
     ...(makesCsr && { makesCsr }),
     ...(cluster.record.mode === 'FIPS' && { fips: true }),
     ...(cluster.faults && { faults: cluster.faults.takeNext() }),

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { accessSync, constants, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { tryOr } from '../fallback.js';
@@ -212,6 +212,9 @@ function layOut(root: string, runtime: string): Home {
     pkcs11Socket: join(runtime, 'pkcs11.sock'),
   };
 }
+
+/** Whether the installation is deleted when it stops, so that none of its files needs flushing. */
+export const isEphemeral = (home: Home): boolean => existsSync(home.ephemeralMark);
 
 /** The audit log of an HSM, which the operator may read. */
 export const hsmAuditPath = (home: Home, hsm: HsmId): string => join(home.audit, `${hsm}.jsonl`);

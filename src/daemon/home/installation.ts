@@ -7,17 +7,15 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import {
   findAwsPartition,
   getAwsPartition,
   AWS_PARTITIONS,
-  rootArn,
   type AwsPartition,
 } from '../../core/arn.js';
-import { joinParts } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
-import { createExclusively } from '../../core/system/exclusive-file.js';
+import { createExclusively } from '../../core/files/exclusive-file.js';
 import { ownUserId, type Home } from '../../core/system/home.js';
 import { isPermanent, removeState } from '../../home/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-identity.js';
@@ -28,24 +26,16 @@ import {
   type Block,
 } from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';
-import type { Secrets } from '../../cluster/records/secrets.js';
-import {
-  certifyClient,
-  makeAuthority,
-  privateKeyPem,
-  type KeyAndCertificate,
-} from '../../cluster/trust/certificates.js';
 import { killLeftover } from '../../supervision/process.js';
 import { accept, int, object, oneOf, orElse, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { DaemonConfig } from '../config.js';
+import { tryOr } from '../../core/fallback.js';
+import { flushPathSync } from '../../core/files/flush.js';
 
-/**
- * The permanent properties of an installation: its addresses, certificate authorities and
- * directories.
- */
+/** The permanent properties of an installation: its addresses and its AWS partition. */
 const VERSION = 1;
 /** The record version for installations outside the partition `aws`. */
 const PARTITION_VERSION = 2;
@@ -60,9 +50,6 @@ const schema = object({
   partition: orElse(oneOf(...AWS_PARTITIONS), 'aws'),
   block: (value: unknown): Block => accept(addresses, value) ?? ports(value),
 });
-
-const YEARS_10_DAYS = 3652;
-const AWS_ROOT = 'Emulated AWS CloudHSM root';
 
 /**
  * Creates the home's directories. An ephemeral home is emptied first.
@@ -86,7 +73,14 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
   const directories = [home.secrets, home.store, home.hsms, home.logs, home.audit, home.backups];
   for (const path of directories) mkdirSync(path, { recursive: true, mode: 0o700 });
   mkdirSync(home.public, { recursive: true, mode: 0o755 });
+  if (!ephemeral) flushFolders(home);
   prepareRuntime(home);
+}
+
+function flushFolders({ root }: Home): void {
+  flushPathSync(root);
+  // this user may not be allowed to open the folder around the home
+  tryOr(() => flushPathSync(dirname(root)), undefined);
 }
 
 /**
@@ -94,7 +88,8 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
  * cannot be locked.
  */
 function markEphemeral(home: Home): void {
-  if (!createExclusively(home.ephemeralMark, JSON.stringify(ownIdentity()))) throw inUse(home);
+  const daemon = JSON.stringify(ownIdentity());
+  if (!createExclusively(home.ephemeralMark, daemon, { flush: false })) throw inUse(home);
 }
 
 /**
@@ -219,91 +214,4 @@ async function saveAddressBlock(
     writes: [{ op: 'put', key: KEYSPACE.installation, value }],
   });
   return block;
-}
-
-/**
- * Creates whichever of these are missing: the emulated AWS and manufacturer roots, the hardware CA
- * under the manufacturer root, the operator's CA (`customerCA.crt`), the client CA, and the root
- * principal's client certificate. Publishes both roots.
- */
-export async function ensureAuthorities(
-  store: Store,
-  secrets: Secrets,
-  config: DaemonConfig,
-): Promise<void> {
-  const [clients, aws] = await Promise.all(
-    ['clients', 'aws'].map((name) => store.get(KEYSPACE.authority(name))),
-  );
-  if (!clients) await makeAuthorities(store, secrets, config);
-  else if (!aws) await makeAwsRoot(store, secrets);
-  await publishRoots(secrets, config.home, { overwrite: !clients || !aws });
-}
-
-async function makeAuthorities(
-  store: Store,
-  secrets: Secrets,
-  config: DaemonConfig,
-): Promise<void> {
-  const aws = makeAuthority(AWS_ROOT);
-  const manufacturer = makeAuthority('Emulated manufacturer root');
-  const operator = makeAuthority('Operator of this installation');
-  const clients = makeAuthority('Clients of this installation');
-  const hardware = makeAuthority('Emulated hardware', manufacturer);
-  writeClientFiles(config.home, { operator, clients }, config.account);
-  const authorities = { aws, manufacturer, hardware, operator, clients };
-  const parts = Object.entries(authorities).map(([name, made]) => secrets.newAuthority(name, made));
-  await store.commit(joinParts(...parts));
-}
-
-/** Writes what clients need: the operator's CA, and a certificate for the account's root. */
-function writeClientFiles(
-  home: Home,
-  { operator, clients }: Record<'operator' | 'clients', KeyAndCertificate>,
-  account: string,
-): void {
-  const root = certifyClient({
-    authority: clients,
-    principal: rootArn(account),
-    days: YEARS_10_DAYS,
-  });
-  writeFileSync(home.customerCa, operator.certificate, { mode: 0o644 });
-  writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
-  writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
-}
-
-/** Gives the home of a machine that has joined the certificates that the first one created. */
-export async function publishCertificates(
-  secrets: Secrets,
-  home: Home,
-  account: string,
-): Promise<void> {
-  await publishRoots(secrets, home, { overwrite: false });
-  if (existsSync(home.clientKey)) return;
-  const [operator, clients] = [
-    await secrets.authority('operator'),
-    await secrets.authority('clients'),
-  ];
-  writeClientFiles(home, { operator, clients }, account);
-}
-
-/** Adds the emulated AWS root to an installation created before that root existed. */
-async function makeAwsRoot(store: Store, secrets: Secrets): Promise<void> {
-  const aws = makeAuthority(AWS_ROOT);
-  await store.commit(secrets.newAuthority('aws', aws));
-}
-
-/** Publishes the roots under the file names used in CloudHSM's documentation. */
-async function publishRoots(
-  secrets: Secrets,
-  home: Home,
-  options: { readonly overwrite: boolean },
-): Promise<void> {
-  const roots = { aws: home.awsRoot, manufacturer: home.manufacturerRoot };
-  for (const [name, path] of Object.entries(roots)) {
-    if (!options.overwrite && existsSync(path)) continue;
-    const { certificate } = await secrets.authority(name);
-    // write atomically, because an existing file is never rewritten
-    writeFileSync(`${path}.new`, certificate, { mode: 0o644 });
-    renameSync(`${path}.new`, path);
-  }
 }

@@ -60,7 +60,8 @@ async function join(
   try {
     // an earlier start without --join may have created a key of its own
     rmSync(home.installationKey, { force: true });
-    await saveInstallationKey(home.installationKey, key, readVariable('KEYSPAN_PASSPHRASE'));
+    const passphrase = readVariable('KEYSPAN_PASSPHRASE');
+    await saveInstallationKey(key, { path: home.installationKey, passphrase });
   } finally {
     wipe(key);
   }

@@ -1,6 +1,7 @@
 import {
   createData,
   destroyObject,
+  destroyReplaced,
   listAllData,
   type DataByApplication,
   type ListedData,
@@ -71,7 +72,7 @@ export class DataObjectStore {
     const other = this.#items.get(item.id);
     const older = other && other.revision < item.revision ? other : item;
     if (!other || older === other) this.#items.set(item.id, item);
-    if (other) destroyObject(this.#token, older.handle);
+    if (other) destroyReplaced(this.#token, older.handle);
   }
 
   get(id: string): Uint8Array | undefined {
@@ -86,7 +87,7 @@ export class DataObjectStore {
     return [...(this.#fromManifest ?? this.#items).values()];
   }
 
-  /** Writes a value. When this returns, the value is as durable as the token's files. */
+  /** Writes a value. It survives a power failure after the token's next flush. */
   put(id: string, body: Uint8Array): void {
     if (this.#fromManifest) this.#read();
     const old = this.#items.get(id);
@@ -97,7 +98,7 @@ export class DataObjectStore {
       value: packDataObject(object),
     });
     this.#items.set(id, { ...object, handle });
-    if (old) destroyObject(this.#token, old.handle);
+    if (old) destroyReplaced(this.#token, old.handle);
   }
 
   delete(id: string): void {

@@ -166,7 +166,8 @@ export class Hsm {
     this.passwords = new Passwords(options.passwordCost);
     this.install = (masked, deadline) => {
       const write = (): Promise<Installed> => options.install(masked, deadline);
-      return this.#files?.whileWriting(write) ?? write();
+      const written = this.#files?.whileWriting(write) ?? write();
+      return this.token.flusher?.trackWrite(written) ?? written;
     };
     this.generateRsa = options.generateRsa;
     this.fips = options.fips === true;

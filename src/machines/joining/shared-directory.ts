@@ -3,7 +3,8 @@ import * as fs from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import { createExclusively } from '../../core/system/exclusive-file.js';
+import { createExclusively } from '../../core/files/exclusive-file.js';
+import { copyAndFlush } from '../../core/files/flush.js';
 
 /** names the installation, so that a missing mount is not taken for an empty directory */
 const MARKER = 'installation';
@@ -41,7 +42,7 @@ export class SharedDirectory {
       const found = fs.lstatSync(folder, { throwIfNoEntry: false });
       if (found?.isSymbolicLink() && fs.readlinkSync(folder) === target) return;
       const hasFiles = fs.existsSync(folder) && fs.realpathSync(folder) !== fs.realpathSync(target);
-      if (hasFiles) fs.cpSync(`${folder}/`, target, { recursive: true, dereference: true });
+      if (hasFiles) copyAndFlush(folder, target);
       fs.rmSync(folder, { recursive: true, force: true });
       fs.symlinkSync(target, folder);
     });
@@ -56,7 +57,7 @@ export class SharedDirectory {
     this.#attempt(() => {
       const copy = `${folder}.new`;
       fs.rmSync(copy, { recursive: true, force: true });
-      fs.cpSync(resolve(this.path, name), copy, { recursive: true });
+      copyAndFlush(resolve(this.path, name), copy);
       fs.unlinkSync(folder);
       fs.renameSync(copy, folder);
     });

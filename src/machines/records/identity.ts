@@ -3,6 +3,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { object, oneOf, optional, text, type Infer } from '../../protocol/schema.js';
+import { flushPathSync } from '../../core/files/flush.js';
 
 const schema = object({
   v: oneOf(1),
@@ -27,9 +28,10 @@ export function loadIdentity(
   return { v: 1, id: before?.id ?? randomBytes(16).toString('hex'), advertise, shared };
 }
 
-export function saveIdentity({ machine: path }: Home, identity: MachineIdentity): void {
+export function saveIdentity({ machine: path, root }: Home, identity: MachineIdentity): void {
   writeFileSync(`${path}.new`, `${JSON.stringify(identity)}\n`, { mode: 0o600, flush: true });
   renameSync(`${path}.new`, path);
+  flushPathSync(root);
 }
 
 function readIdentity(path: string): MachineIdentity | undefined {

@@ -1,9 +1,10 @@
-import { randomBytes, X509Certificate } from 'node:crypto';
+import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { readConfig, type DaemonConfig } from '../../../src/daemon/config.js';
-import { ensureAuthorities, prepareHome } from '../../../src/daemon/home/installation.js';
+import { ensureAuthorities } from '../../../src/daemon/home/authorities.js';
+import { prepareHome } from '../../../src/daemon/home/installation.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
@@ -73,6 +74,40 @@ test('a later start changes nothing', async () => {
   await start();
   expect({ files: paths.map(read), certificates: await certificates() }).toEqual(before);
   expect((await store.range('')).revision).toBe(revision);
+});
+
+const flipNearEnd = (text: string): string =>
+  text.replace(/[A-Za-z](?=[^-]{12,24}-----END)/, (letter) => (letter === 'A' ? 'B' : 'A'));
+
+test.each([
+  ['empty', () => ''],
+  ['cut off', (text: string) => text.slice(0, 100)],
+  ['full of zeros', (text: string) => '\0'.repeat(text.length)],
+  ['changed', flipNearEnd],
+])('a start writes each certificate or key again that is %s', async (_, damage) => {
+  const { config, secrets, start, read } = await newScene();
+  await start();
+  const { awsRoot, manufacturerRoot, customerCa, clientCertificate, clientKey } = config.home;
+  const authorities = [awsRoot, manufacturerRoot, customerCa];
+  const before = authorities.map(read);
+  const issuer = new X509Certificate((await secrets.authority('clients')).certificate);
+  for (const path of [...authorities, clientCertificate, clientKey]) {
+    writeFileSync(path, damage(read(path)));
+    await start();
+    expect(authorities.map(read)).toEqual(before);
+    const certificate = new X509Certificate(read(clientCertificate));
+    expect(certificate.verify(issuer.publicKey)).toBe(true);
+    expect(certificate.checkPrivateKey(createPrivateKey(read(clientKey)))).toBe(true);
+  }
+});
+
+test('a start keeps the certificates that a user has added to the CA file', async () => {
+  const { config, start, read } = await newScene();
+  await start();
+  const bundle = read(config.home.awsRoot) + read(config.home.customerCa);
+  writeFileSync(config.home.customerCa, bundle);
+  await start();
+  expect(read(config.home.customerCa)).toBe(bundle);
 });
 
 test('an older installation gets the missing root, and keeps the others', async () => {

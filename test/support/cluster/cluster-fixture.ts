@@ -13,11 +13,8 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 import type { Home } from '../../../src/core/system/home.js';
 import { readConfig } from '../../../src/daemon/config.js';
-import {
-  loadAddressBlock,
-  ensureAuthorities,
-  prepareHome,
-} from '../../../src/daemon/home/installation.js';
+import { ensureAuthorities } from '../../../src/daemon/home/authorities.js';
+import { loadAddressBlock, prepareHome } from '../../../src/daemon/home/installation.js';
 import type { ClusterCheck } from '../../../src/protocol/keyspan/repair-actions.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';

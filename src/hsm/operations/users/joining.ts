@@ -47,6 +47,7 @@ function storeMembership(hsm: Hsm, root: string, certificates: readonly string[]
   metadata.put('masking', witnessMasking(hsm.masking));
   metadata.put('root', Buffer.from(root));
   metadata.put('certificates', encodeCbor(certificates));
+  hsm.token.flusher?.flushBeforeNextWrite();
   metadata.put('member', encodeCbor(hsm.identity.hsm));
   hsm.watchFiles();
 }

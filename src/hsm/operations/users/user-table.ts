@@ -93,6 +93,7 @@ export function replaceUsers(hsm: Hsm, table: UserTable, by?: Session): UserChan
     changes.push({ username, role, what: known ? 'changed' : 'created' });
   }
   replacePolicies(hsm, table.quorum);
+  hsm.token.flusher?.flushBeforeNextWrite();
   storeWatermark(hsm, table.stamp);
   return changes;
 }

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createExclusively } from '../../../src/core/system/exclusive-file.js';
+import { createExclusively } from '../../../src/core/files/exclusive-file.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('the first content stays, in a private file, and no draft is left', () => {

@@ -1,0 +1,89 @@
+// The installation's certificate authorities, and the files of the home that are derived from them.
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import type { Secrets } from '../../cluster/records/secrets.js';
+import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust/certificates.js';
+import { rootArn } from '../../core/arn.js';
+import { joinParts } from '../../core/commit.js';
+import { tryOr } from '../../core/fallback.js';
+import type { Home } from '../../core/system/home.js';
+import { KEYSPACE } from '../../store/keyspace.js';
+import type { Store } from '../../store/store.js';
+import type { DaemonConfig } from '../config.js';
+
+const YEARS_10_DAYS = 3652;
+const AWS_ROOT = 'Emulated AWS CloudHSM root';
+
+/**
+ * Creates whichever of these are missing: the emulated AWS and manufacturer roots, the hardware CA
+ * under the manufacturer root, the operator's CA (`customerCA.crt`) and the client CA. Then
+ * publishes their certificates.
+ */
+export async function ensureAuthorities(
+  store: Store,
+  secrets: Secrets,
+  config: DaemonConfig,
+): Promise<void> {
+  const [clients, aws] = await Promise.all(
+    ['clients', 'aws'].map((name) => store.get(KEYSPACE.authority(name))),
+  );
+  if (!clients) await makeAuthorities(store, secrets);
+  else if (!aws) await makeAwsRoot(store, secrets);
+  await publishCertificates(secrets, config.home, config.account);
+}
+
+async function makeAuthorities(store: Store, secrets: Secrets): Promise<void> {
+  const aws = makeAuthority(AWS_ROOT);
+  const manufacturer = makeAuthority('Emulated manufacturer root');
+  const operator = makeAuthority('Operator of this installation');
+  const clients = makeAuthority('Clients of this installation');
+  const hardware = makeAuthority('Emulated hardware', manufacturer);
+  const authorities = { aws, manufacturer, hardware, operator, clients };
+  const parts = Object.entries(authorities).map(([name, made]) => secrets.newAuthority(name, made));
+  await store.commit(joinParts(...parts));
+}
+
+/** Adds the emulated AWS root to an installation created before that root existed. */
+async function makeAwsRoot(store: Store, secrets: Secrets): Promise<void> {
+  const aws = makeAuthority(AWS_ROOT);
+  await store.commit(secrets.newAuthority('aws', aws));
+}
+
+/**
+ * Writes the files that clients need, if they are missing or damaged: the two roots, the operator's
+ * CA, and a client certificate for the account's root. Every start does this, so nothing is
+ * flushed.
+ */
+export async function publishCertificates(
+  secrets: Secrets,
+  home: Home,
+  account: string,
+): Promise<void> {
+  const paths = {
+    aws: home.awsRoot,
+    manufacturer: home.manufacturerRoot,
+    operator: home.customerCa,
+  };
+  for (const [name, path] of Object.entries(paths)) {
+    const { certificate } = await secrets.authority(name);
+    // a user may have added other certificates to the file
+    const isIntact = tryOr(() => readFileSync(path, 'utf8').includes(certificate), false);
+    if (!isIntact) writeFileSync(path, certificate, { mode: 0o644 });
+  }
+
+  const authority = await secrets.authority('clients');
+  if (tryOr(() => hasClientCertificate(home, authority.certificate), false)) return;
+  const root = certifyClient({ authority, principal: rootArn(account), days: YEARS_10_DAYS });
+  writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
+  writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
+}
+
+/** @throws if one of the two files cannot be read */
+function hasClientCertificate(home: Home, authorityPem: string): boolean {
+  const certificate = new X509Certificate(readFileSync(home.clientCertificate));
+  if (!certificate.checkPrivateKey(createPrivateKey(readFileSync(home.clientKey)))) return false;
+  const authority = new X509Certificate(authorityPem);
+  // the key of a certificate that the user put there could not be issued again
+  const isUsersOwn = certificate.issuer !== authority.subject;
+  return isUsersOwn || certificate.verify(authority.publicKey);
+}
