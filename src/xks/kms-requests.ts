@@ -64,7 +64,11 @@ export function buildDecrypt(
 /** @throws XksFailure */
 export function requireAvailable({ ekmFleetDetails }: XksResponses['GetHealthStatus']): void {
   if (ekmFleetDetails.some(({ healthStatus }) => healthStatus !== 'UNAVAILABLE')) return;
-  throw new XksFailure('Unreachable', 'the proxy reports that all key managers are unavailable');
+  throw new XksFailure('Unreachable', 'the proxy reports that all key managers are unavailable', {
+    awsMessage:
+      'The external key store proxy is in an unhealthy state. If you see this message ' +
+      'repeatedly, notify your external key store proxy administrator.',
+  });
 }
 
 /** @throws XksFailure */
@@ -73,17 +77,29 @@ export function requireUsable({
   keyUsage,
   keyStatus,
 }: XksResponses['GetKeyMetadata']): void {
-  if (keyStatus !== 'ENABLED')
-    throw new XksFailure('InvalidStateException', `keyStatus is ${keyStatus}`);
+  if (keyStatus !== 'ENABLED') {
+    const awsMessage =
+      'The status of the external key must be ENABLED. ' +
+      `The status of specified external key is ${keyStatus}.`;
+    throw new XksFailure('InvalidStateException', `keyStatus is ${keyStatus}`, { awsMessage });
+  }
   if (keySpec !== 'AES_256') {
+    const awsMessage =
+      'The key spec of the external key must be AES_256. ' +
+      `The key spec of specified external key is ${keySpec}.`;
     throw new XksFailure(
       'InvalidKeyUsageException',
       `keySpec is ${keySpec}, and KMS needs AES_256`,
+      { awsMessage },
     );
   }
   const missing = ['ENCRYPT', 'DECRYPT'].filter((usage) => !keyUsage.includes(usage));
   if (missing.length === 0) return;
-  throw new XksFailure('InvalidKeyUsageException', `keyUsage lacks ${missing.join(' and ')}`);
+  throw new XksFailure('InvalidKeyUsageException', `keyUsage lacks ${missing.join(' and ')}`, {
+    awsMessage:
+      'The key usage of the external key must include ENCRYPT and DECRYPT. ' +
+      `The key use of specified external key is ${keyUsage.join(', ')}.`,
+  });
 }
 
 /** @throws XksFailure */

@@ -50,6 +50,11 @@ export class ProxyClient implements Disposable {
   readonly #connection: HttpsConnection;
   readonly #answerMs: number;
   readonly #observe: ((exchange: Exchange) => void) | undefined;
+  /**
+   * Whether a request for a key has succeeded since the last failure. Successful health checks do
+   * not count, or looking at a key store's status would change its next error.
+   */
+  #isReliable = false;
 
   constructor(
     access: ProxyAccess,
@@ -71,17 +76,39 @@ export class ProxyClient implements Disposable {
     await this.ask('GetHealthStatus', undefined, request, { accept: requireAvailable });
   }
 
-  /**
-   * Like KMS, it repeats a request once if the time runs out.
-   * @throws XksFailure
-   */
+  /** @throws XksFailure */
   async ask<O extends XksOperation, T = XksResponses[O]>(
     operation: O,
     keyId: string | undefined,
     request: XksRequests[O],
     demands: Demands<O, T> = {},
   ): Promise<T> {
-    const attempt = (): Promise<T> => this.#attempt({ operation, keyId, request }, demands);
+    try {
+      const result = await this.#repeatIfLate({ operation, keyId, request }, demands);
+      if (operation !== 'GetHealthStatus') this.#isReliable = true;
+      return result;
+    } catch (error) {
+      if (error instanceof XksFailure) this.#noteFailure(error);
+      throw error;
+    }
+  }
+
+  /**
+   * AWS lets callers retry a 500, a 503 or a timeout of a reliable proxy, but does not publish its
+   * threshold (KMS guide, "Troubleshooting external key stores").
+   */
+  #noteFailure(failure: XksFailure): void {
+    const isRetryable = failure.isLate || failure.status === 500 || failure.status === 503;
+    failure.isTransient = isRetryable && this.#isReliable;
+    this.#isReliable = false;
+  }
+
+  /** Like KMS, it repeats a request once if the time runs out. */
+  async #repeatIfLate<O extends XksOperation, T>(
+    asked: Pick<Exchange<O>, 'operation' | 'keyId' | 'request'>,
+    demands: Demands<O, T>,
+  ): Promise<T> {
+    const attempt = (): Promise<T> => this.#attempt(asked, demands);
     return await attempt().catch((error: unknown) => {
       const isLate = error instanceof XksFailure && error.isLate;
       if (!isLate || hasPassed(demands.deadline ?? Infinity)) throw error;
@@ -137,11 +164,12 @@ export function parseResponse<O extends XksOperation>(
     return validate(XKS_RESPONSES[operation] as Schema<XksResponses[O]>, value, toError);
   }
   const named = status >= 400 ? readXksError(value) : undefined;
-  if (!named) throw new XksFailure('Malformed', findErrorFault(status, value) ?? '');
+  if (!named) throw new XksFailure('Malformed', findErrorFault(status, value) ?? '', { status });
   const { errorName, errorMessage } = named;
   throw new XksFailure(
     errorName,
     `the proxy answered ${errorName}${errorMessage ? `: ${errorMessage}` : ''}`,
+    { status },
   );
 }
 

@@ -114,6 +114,19 @@ describe('a proxy that', () => {
     expect(await countRequests(internal, 'InternalException')).toBe(1);
   });
 
+  test('is late directly after a success has a transient failure', async () => {
+    const askLate = (): Promise<unknown> => {
+      proxy.fault = () => undefined;
+      return client.ask('Encrypt', 'external-1', encrypt, { deadline: deadlineIn(50) });
+    };
+    await client.ask('Encrypt', 'external-1', encrypt);
+    await expect(askLate()).rejects.toMatchObject({ isTransient: true });
+    // a health check does not count as a success
+    proxy.fault = undefined;
+    await client.health({ requestMetadata });
+    await expect(askLate()).rejects.toMatchObject({ isTransient: false });
+  });
+
   test('answers none of many requests leaves no connection behind', async () => {
     using hasty = new ProxyClient(proxy.access, settings({ answerMs: 300 }));
     client[Symbol.dispose]();

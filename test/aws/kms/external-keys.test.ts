@@ -114,7 +114,7 @@ describe('a KMS key in an external key manager', () => {
 
   test('is refused with the reason when the external key is unusable', async () => {
     expect(await at.refused('CreateKey', scene.keyParams('absent'))).toMatch(
-      /^XksKeyNotFoundException: The external key .* was not found/,
+      /^XksKeyNotFoundException: .* could not find the external key/,
     );
     const params = { KeyId, Plaintext: Buffer.from(Plaintext) };
     scene.proxy.fault = (response) =>

@@ -3,11 +3,11 @@ import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { ConnectionErrorCode } from '../../../core/key-stores/connection-failure.js';
 import { XksFailure, type XksFault } from '../../../xks/failure.js';
 
-/** What KMS returns when a proxy fails. */
+/** What KMS returns when a proxy fails, unless the failure is transient. */
 interface Consequence {
   /** the error of CreateCustomKeyStore and UpdateCustomKeyStore */
   readonly store: ErrorCode;
-  /** the error of CreateKey. Cryptographic operations always get KMSInvalidStateException */
+  /** the error of CreateKey. Cryptographic operations get KMSInvalidStateException */
   readonly key: ErrorCode;
   /** the error code of a key store that could not be connected */
   readonly connection: ConnectionErrorCode;
@@ -21,7 +21,7 @@ const UNREADABLE = {
   connection: 'XKS_PROXY_INVALID_RESPONSE',
   message:
     'AWS KMS cannot interpret the response from the external key store proxy. If you see this ' +
-    'error repeatedly, report it to your external key store proxy administrator.',
+    'error repeatedly, consult your external key store proxy administrator.',
 } as const satisfies Consequence;
 
 const UNREACHABLE = {
@@ -30,43 +30,43 @@ const UNREACHABLE = {
   connection: 'XKS_PROXY_NOT_REACHABLE',
 } as const;
 
-/** AWS's table, "External Key Store Proxy API Specification", "Error codes". */
+/**
+ * From the KMS guide's "Monitor external key stores" and "Troubleshooting external key stores".
+ * Where they are silent, from "Error codes" in the older specification of the proxy API.
+ */
 const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
   ValidationException: UNREADABLE,
   InvalidStateException: {
     ...UNREADABLE,
     key: 'XksKeyInvalidConfigurationException',
     message:
-      'The external key associated with this KMS key in an external key store is not enabled ' +
-      'in the external key manager. Enable the external key in the external key manager and ' +
-      'retry the request.',
+      'The external key store proxy rejected the request because the external key is not ' +
+      'enabled in the external key manager.',
   },
   InvalidCiphertextException: {
     ...UNREADABLE,
     message:
       'The external key store proxy rejected the request because the specified ciphertext or ' +
-      'encryption context is corrupted, missing, or otherwise invalid.',
+      'additional authenticated data is corrupted, missing, or otherwise invalid.',
   },
   InvalidKeyUsageException: {
     ...UNREADABLE,
     key: 'XksKeyInvalidConfigurationException',
     message:
-      'The external key associated with this KMS key in an external key store does not ' +
-      'support the requested operation. Enable the operation on the key in your external key ' +
-      'manager, and try the request again.',
+      'The external key store proxy rejected the request because the external key does not ' +
+      'support the requested operation.',
   },
   AuthenticationFailedException: {
     store: 'XksProxyIncorrectAuthenticationCredentialException',
     key: 'CustomKeyStoreInvalidStateException',
     connection: 'INVALID_CREDENTIALS',
     message:
-      'The external key store proxy rejected the request because it could not authenticate ' +
-      'AWS KMS. Verify the XKS proxy authentication credentials for your external key store ' +
-      'and update if necessary.',
+      'The external key store proxy rejected the request because it could not authenticate AWS ' +
+      'KMS. Verify the credentials for your external key store and update if necessary.',
   },
   AccessDeniedException: {
     store: 'XksProxyInvalidConfigurationException',
-    key: 'KMSInvalidStateException',
+    key: 'CustomKeyStoreInvalidStateException',
     connection: 'XKS_PROXY_ACCESS_DENIED',
     message:
       'The external key store proxy denied access to the operation. Verify that the user and ' +
@@ -76,9 +76,8 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
     ...UNREADABLE,
     key: 'XksKeyNotFoundException',
     message:
-      'The external key associated with this KMS key in an external key store was not found ' +
-      'in its external key manager. If the external key ID associated with this KMS key is ' +
-      'incorrect, create a new KMS key with the correct external key ID.',
+      'The external key store proxy rejected the request because it could not find the external ' +
+      'key.',
   },
   InvalidUriPathException: {
     store: 'XksProxyInvalidConfigurationException',
@@ -88,13 +87,13 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
       'The external key store proxy rejected the request because of an invalid URI path. ' +
       'Verify the URI path for your external key store and update if necessary.',
   },
+  // as in the troubleshooting page; the other page gives CreateKey an exception that the API lacks
   UnsupportedOperationException: {
     ...UNREADABLE,
-    key: 'XksKeyInvalidConfigurationException',
+    store: 'UnsupportedOperationException',
     message:
       'The external key store proxy rejected the request because it does not support the ' +
-      'requested operation. If you see this error repeatedly, report it to your external key ' +
-      'store proxy administrator.',
+      'requested cryptographic operation.',
   },
   DependencyTimeoutException: {
     ...UNREACHABLE,
@@ -132,7 +131,8 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
       'is correct in your external key store.',
   },
   TlsRefused: {
-    ...UNREACHABLE,
+    store: 'XksProxyInvalidConfigurationException',
+    key: 'CustomKeyStoreInvalidStateException',
     connection: 'XKS_PROXY_INVALID_TLS_CONFIGURATION',
     message:
       'AWS KMS cannot establish a TLS connection to the external key store proxy. Verify the ' +
@@ -161,9 +161,14 @@ export type NeededBy = 'store' | 'key' | 'cryptography';
 /** Converts an XksFailure to AWS's exception. Other errors pass through unchanged. */
 export function toException(error: unknown, by: NeededBy): unknown {
   if (!(error instanceof XksFailure)) return error;
-  const { message, ...codes } = CONSEQUENCES[error.fault];
-  const code = by === 'cryptography' ? 'KMSInvalidStateException' : codes[by];
-  return new ExplainedError(code, error.message, message);
+  const message = error.awsMessage ?? CONSEQUENCES[error.fault].message;
+  return new ExplainedError(chooseCode(error, by), error.message, message);
+}
+
+function chooseCode({ fault, isTransient }: XksFailure, by: NeededBy): ErrorCode {
+  if (isTransient) return 'KMSInternalException';
+  if (by === 'cryptography') return 'KMSInvalidStateException';
+  return CONSEQUENCES[fault][by];
 }
 
 export const connectionError = ({ fault }: XksFailure): ConnectionErrorCode =>

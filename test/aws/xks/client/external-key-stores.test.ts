@@ -77,6 +77,7 @@ describe('a store can be created', () => {
   test('but not while no key manager is available, or twice for one proxy', async () => {
     proxy.health = ['UNAVAILABLE', 'UNAVAILABLE'];
     await expectCode(check(), 'XksProxyUriUnreachableException');
+    await expect(check()).rejects.toThrow('is in an unhealthy state');
     proxy.health = ['UNAVAILABLE', 'DEGRADED'];
     await check();
     const others = [keyStoreAt(proxy, 'cks-00000000000000001')];

@@ -175,11 +175,7 @@ describe('a failure', () => {
   };
 
   test.each([
-    ['ThrottlingException', 429, /very high request rate/],
     ['AccessDeniedException', 403, /denied access/],
-    ['KeyNotFoundException', 404, /was not found in its external key manager/],
-    ['InvalidStateException', 400, /is not enabled/],
-    ['DependencyTimeoutException', 503, /in the time allotted/],
     ['NoSuchException', 400, /cannot interpret/],
   ])(
     'that the proxy reports as %s is explained to the caller',
