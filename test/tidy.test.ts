@@ -226,7 +226,7 @@ describe('the project', () => {
   test('contains no banned words or constructs', () => {
     const own = (path: string): boolean => /tidy(?:\.test)?\.ts$/.test(path);
     // the bytes of a picture may spell any word
-    const isText = (path: string): boolean => !path.endsWith('.png');
+    const isText = (path: string): boolean => !/\.(?:png|gz)$/.test(path);
     const written = [...everything, ...pages].filter(({ path }) => isText(path) && !own(path));
     expect(wordViolations(written, { banned: REMINDERS, inComments: true })).toEqual([]);
     expect(wordViolations(written, { banned: PLACES, inComments: true })).toEqual([]);

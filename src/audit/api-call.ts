@@ -81,6 +81,7 @@ export interface ApiCallEvent {
   /** the enclave for which the response is encrypted */
   readonly recipient?: Fields | undefined;
   readonly keyStore?: UsedKeyStore | undefined;
+  readonly newBackingKeyId?: string | undefined;
   /** the HSM that served the request */
   readonly hsm?: string | undefined;
   /** the HSM whose ENI received the request */
@@ -261,7 +262,7 @@ function listCertainBreaches(breaches: readonly RuleBreach[]): object[] | undefi
 }
 
 function formatAdditionalData(event: ApiCallEvent): string {
-  const { reason, answer } = event;
+  const { reason, answer, newBackingKeyId } = event;
   const from = answer?.['SourceKeyMaterialId'];
   const to = answer?.['DestinationKeyMaterialId'];
   return JSON.stringify({
@@ -272,6 +273,8 @@ function formatAdditionalData(event: ApiCallEvent): string {
     recipient: event.recipient,
     customKeyStoreId: event.keyStore?.customKeyStoreId,
     xksKeyId: event.keyStore?.xksKeyId,
+    backingKeyId: event.keyStore?.backingKeyId,
+    backingKey: newBackingKeyId && JSON.stringify({ backingKeyId: newBackingKeyId }),
     keyMaterialId: answer?.['KeyMaterialId'],
     // both or neither
     sourceKeyMaterialId: to && from,

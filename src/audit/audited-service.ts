@@ -205,6 +205,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       key: request?.key,
       recipient: request?.recipient,
       keyStore: call.keyStore,
+      newBackingKeyId: call.newBackingKeyId,
       code: code && (steps.nameError?.(code) ?? code),
       message: isKeyspanError(error) ? error.message : undefined,
       reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,

@@ -49,6 +49,7 @@ export const SEED_ACTION = 'seed';
 export interface UsedKeyStore {
   readonly customKeyStoreId: string;
   readonly xksKeyId: string | undefined;
+  readonly backingKeyId: string | undefined;
 }
 
 /** The context of one request while the daemon handles it. */
@@ -66,6 +67,8 @@ export interface Call {
   readonly proxyCa?: string | undefined;
   /** set by KMS for cryptography with a key in a custom key store */
   keyStore?: UsedKeyStore;
+  /** set by KMS when it has created a key in a CloudHSM key store */
+  newBackingKeyId?: string | undefined;
   /** the HSM that served the request; set by the vault */
   servedBy?: HsmId;
   /** the HSM that last refused or failed it; set by a cluster session */

@@ -25,8 +25,10 @@ function kmsObject(record: KeyRecord): KeyObject {
   for (const name of ['sign', 'verify'] as const) flags = withFlag(flags, name, false);
   // from a reserved range that is never assigned to other keys
   const reference = `0xf${record.id.slice(0, 15)}`;
-  const none = { id: new Uint8Array(0), manage: 0, use: 0 };
-  return { class: 'secret-key', type: 'aes', reference, flags, length: 32, ...none };
+  // the characters of CloudTrail's backingKeyId (KMS guide, "Find the KMS key for an AWS CloudHSM
+  // key")
+  const id = Buffer.from(record.id, 'ascii');
+  return { class: 'secret-key', type: 'aes', reference, flags, length: 32, id, manage: 0, use: 0 };
 }
 
 /** Returns a key's object, or undefined for the cluster's own key, which is hidden from users. */

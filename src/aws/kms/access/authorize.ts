@@ -29,6 +29,7 @@ import type { ObservedAuthorization } from '../../../auth/policies/permission-ob
 import type { KmsAction } from '../../../protocol/aws/kms.js';
 import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
+import { findBackingKeyId } from '../key-stores/key-store-lookup.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
 import type { StoredKey } from '../records/records.js';
@@ -83,7 +84,11 @@ export function authorizeKey<A extends KmsAction>(
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
   kms.visibility.require(request, key, details.alias);
   if (key.keyStore && request.rules.quota === 'symmetric') {
-    request.call.keyStore = { customKeyStoreId: key.keyStore, xksKeyId: key.xksKey };
+    request.call.keyStore = {
+      customKeyStoreId: key.keyStore,
+      xksKeyId: key.xksKey,
+      backingKeyId: findBackingKeyId(kms.records, key),
+    };
     kms.requestQuotas?.takeForKeyStore(key.keyStore, request.action);
   }
   const tokens = readTokens(kms, request);

@@ -25,6 +25,7 @@ import type { RecordCache } from '../cache/record-cache.js';
 import { ID_TAG, readCustomId, readCustomMaterial } from '../formats/custom-tags.js';
 import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import {
+  findBackingKeyId,
   findKeyStore,
   requireConnection,
   unknownKeyStore,
@@ -101,7 +102,18 @@ async function commitKey(
     return { part: joinParts(creation, completionPart(request.call, kept)) };
   };
   await addMaterial(kms, { call: request.call, given }, key, complete, keyQuota(kms.records, key));
-  return { KeyMetadata: created && withKeyStore(kms, created, toKeyMetadata(created)) };
+  assert(created, 'the commit has included the key');
+  return reportCreation(kms, request, created);
+}
+
+/** Returns the response for a new key that has material, and completes its audit record. */
+function reportCreation(
+  kms: KmsContext,
+  { call }: KmsRequest<'CreateKey'>,
+  key: KeyRecord,
+): KmsResponse {
+  call.newBackingKeyId = findBackingKeyId(kms.records, key);
+  return { KeyMetadata: withKeyStore(kms, key, toKeyMetadata(key)) };
 }
 
 /** With the origin EXTERNAL, the material of LocalStack's tag counts as imported for good. */
@@ -270,7 +282,5 @@ export function createdKey(
   request.resource = keyArn(record.region, record.account, key);
   // a key that is pending import has no material
   if (!isMaterialId(currentMaterial)) return { KeyMetadata: toKeyMetadata(record) };
-  return {
-    KeyMetadata: withKeyStore(kms, record, toKeyMetadata(withMaterial(record, currentMaterial))),
-  };
+  return reportCreation(kms, request, withMaterial(record, currentMaterial));
 }

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
-import { isKeyStoreId } from '../../../core/ids.js';
+import { isKeyStoreId, type HsmKeyId } from '../../../core/ids.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import {
   connectionState,
@@ -56,6 +56,13 @@ function findNextCall(state: ConnectionState, allowed: readonly ConnectionState[
     default:
       return 'Wait until DescribeCustomKeyStores shows another state.';
   }
+}
+
+/** CloudTrail's name for the only material of a key in a CloudHSM key store. */
+export function findBackingKeyId(records: RecordCache, key: KeyRecord): HsmKeyId | undefined {
+  if (key.origin !== 'AWS_CLOUDHSM' || !key.currentMaterial) return undefined;
+  const stored = records.storedKey(key.account, key.region, key.id);
+  return stored && records.material(stored, key.currentMaterial)?.hsmKey;
 }
 
 /** The KeyMetadata fields that only keys in custom key stores have. */

@@ -32,7 +32,8 @@ export function readFilter(words: readonly string[]): KeyFilter {
   let reference: string | undefined;
   for (const word of separate(words, /\s+(?=(?:attr\.[a-z-]+|key-reference)=)/)) {
     const [name, value] = readPair(word);
-    if (name === 'key-reference') {
+    // the KMS guide's "Find the KMS key for an AWS CloudHSM key" uses the second spelling
+    if (name === 'key-reference' || name === 'attr.key-reference') {
       reference = readReference(value);
       if (reference === undefined) throw usageError(`'${value}' is not a key reference`);
       continue;
