@@ -23,6 +23,14 @@ export const CLI_EXTENSIONS = {
     advice: 'Use --deregister.',
   },
   'default-data-type': { subject: 'ed25519ph without --data-type', advice: 'Add --data-type raw.' },
+  'mixed-hashes': {
+    subject: 'cloudhsm-cli with different hashes in --hash-function and --mgf',
+    advice: 'Use the same hash in both.',
+  },
+  'reference-attribute': {
+    subject: 'cloudhsm-cli with the filter attr.key-reference',
+    advice: 'Use key-reference, as the CloudHSM guide does.',
+  },
 } as const;
 
 export type CliExtension = keyof typeof CLI_EXTENSIONS;

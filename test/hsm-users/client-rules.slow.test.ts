@@ -71,6 +71,13 @@ test("options that AWS lacks, and a logged-in user's new password, get notes", a
     as_admin user change-mfa token-sign $bob --disable --change-password password-2
     cloudhsm-cli crypto sign ed25519ph --key-filter attr.label=private \\
       --hash-function sha512 --data aGk=
+    cloudhsm-cli key generate-asymmetric-pair rsa --modulus-size-bits 2048 \\
+      --public-exponent 65537 --public-label wrap --private-label rsa --public-attributes wrap=true
+    for hash in sha256 sha1; do
+      cloudhsm-cli key wrap rsa-aes --payload-filter attr.label=rsa \\
+        --wrapping-filter attr.label=wrap --hash-function sha256 --mgf mgf1-$hash
+    done
+    cloudhsm-cli key list --filter attr.key-reference=0x1
 
     # only the last change meets another login of Bob
     as_admin user change-password $bob --password password-3

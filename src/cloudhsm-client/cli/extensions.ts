@@ -2,6 +2,7 @@
 // see that in the command's requests, which other clients send too.
 import type { Command } from 'commander';
 import { CLI_EXTENSION_NAMES, type CliExtension } from '../../protocol/cli-extensions.js';
+import type { MechanismOptions } from './commands/crypto-handlers.js';
 import { isUncheckedByVariable } from './commands/key-handlers.js';
 import type { CliSession } from './session.js';
 
@@ -11,6 +12,18 @@ const isGiven = (command: Command, option: string): boolean =>
 const checksAvailability = ({ options }: Command): boolean =>
   options.some(({ long }) => long === '--disable-key-availability-check');
 
+function mixesHashes(command: Command): boolean {
+  const { hashFunction, mgf } = command.opts<MechanismOptions>();
+  return mgf !== undefined && mgf !== `mgf1-${hashFunction}`;
+}
+
+function filtersByReferenceAttribute(command: Command): boolean {
+  const options = command.opts<Partial<Record<string, string[]>>>();
+  return ['filter', 'keyFilter', 'payloadFilter', 'wrappingFilter']
+    .flatMap((name) => options[name] ?? [])
+    .some((filter) => /(?:^|\s)attr\.key-reference=/.test(filter));
+}
+
 const DETECTORS: Readonly<Record<CliExtension, (command: Command) => boolean>> = {
   'availability-option': (command) => isGiven(command, 'disableKeyAvailabilityCheck'),
   'availability-variable': (command) => checksAvailability(command) && isUncheckedByVariable(),
@@ -18,6 +31,8 @@ const DETECTORS: Readonly<Record<CliExtension, (command: Command) => boolean>> =
   'import-share': (command) => command.name() === 'pem' && isGiven(command, 'shareCryptoUsers'),
   'mfa-disable': (command) => isGiven(command, 'disable'),
   'default-data-type': (command) => command.name() === 'ed25519ph' && !isGiven(command, 'dataType'),
+  'mixed-hashes': mixesHashes,
+  'reference-attribute': filtersByReferenceAttribute,
 };
 
 /** Reports the extensions that a successful command has used. Each of them needs a login. */
