@@ -170,7 +170,7 @@ export function restoreApprovers(plan: Plan): void {
     );
   }
   registerAdmins(plan, wanted);
-  if (canApprove(plan, 'user')) return ensureApprovers(plan, wanted);
+  if (canApprove(plan, 'user')) return ensureSpareApprover(plan);
   const reachable = Math.max(1, listAllApprovers(plan).length);
   const doubt =
     reachable > 1
@@ -182,7 +182,7 @@ export function restoreApprovers(plan: Plan): void {
       `admins.${doubt}`,
   });
   raiseQuorums(plan, ['user'], user);
-  ensureApprovers(plan, wanted);
+  ensureSpareApprover(plan);
 }
 
 export function repeatQuorumValue(plan: Plan, service: string): void {
