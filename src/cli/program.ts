@@ -59,12 +59,22 @@ export async function runProgram(args: readonly string[]): Promise<number> {
       return EXIT.usage;
     }
     errorStyle.home = findHomeOption();
-    if (!errorStyle.isRemote && error instanceof Error && error.message.includes('external key')) {
-      const { explainProxyError } = await import('./key-stores/proxy-hint.js');
-      await explainProxyError(error, errorStyle.home);
-    }
+    if (!errorStyle.isRemote && error instanceof Error) await addDiagnosis(error, errorStyle.home);
     printError(error);
     return getExitCode(error);
+  }
+}
+
+const KEY_FAILURE = /arn:\S+ is unavailable|No HSM is active\. Try|with your CloudHSM cluster/;
+
+/** Asks the daemon for the reason behind one of KMS's vague errors, which becomes the hint. */
+async function addDiagnosis(error: Error, home: string | undefined): Promise<void> {
+  if (error.message.includes('external key')) {
+    const { explainProxyError } = await import('./key-stores/proxy-hint.js');
+    await explainProxyError(error, home);
+  } else if (KEY_FAILURE.test(error.message)) {
+    const { explainKeyError } = await import('./kms/trouble-hint.js');
+    await explainKeyError(error, home);
   }
 }
 

@@ -11,6 +11,7 @@ import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
 import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 import { warnOfFipsMode } from '../installation/softhsm/fips-warning.js';
+import { formatTroubles } from './kms/trouble-text.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
 export function hsmTable(hsms: readonly (HsmStatus & { readonly cluster?: string })[]): string {
@@ -123,7 +124,8 @@ export function statusText(status: InstallationStatus): string {
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
     ...(tokens ? ['', tokenTable(tokens)] : []),
     ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
-    ...(keyStores ?? []).flatMap((store) => describeTrouble(store, clusters)),
+    ...(keyStores ?? []).flatMap((store) => describeTrouble(store)),
+    ...formatTroubles(status.keyTroubles?.filter(({ keyStore }) => keyStore === undefined)),
   ];
   if (cluster && !cluster.keyAvailabilityCheck) {
     lines.push(

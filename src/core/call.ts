@@ -2,7 +2,7 @@ import type { Completion, RequestIdentity } from './completion.js';
 import { deadlineIn, type Deadline } from './deadline.js';
 import { monotonic } from './clock.js';
 import { isKeyspanError } from './errors.js';
-import { newRequestId, type HsmId } from './ids.js';
+import { newRequestId, type HsmId, type HsmKeyId } from './ids.js';
 import { LIMITS } from './limits.js';
 
 /** One attempt to run a request on an HSM. Its times are monotonic. */
@@ -73,6 +73,8 @@ export interface Call {
   servedBy?: HsmId;
   /** the HSM that last refused or failed it; set by a cluster session */
   refusedBy?: HsmId;
+  /** the vault that has failed the request, and the keys that it needed; set by that vault */
+  vaultFailure?: { readonly vault: string; readonly hsmKeys: readonly HsmKeyId[] };
   /**
    * monotonic time of the first request to the vault, set by the vault; everything before it was
    * parsing and authorization

@@ -33,6 +33,7 @@ import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../recorder/roles.js';
 import { CertificateRecords } from '../auth/callers/client-certificates.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
+import type { NameLost } from '../operator/diagnosis/key-troubles.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
@@ -50,23 +51,24 @@ interface OperatorParts {
   readonly xks: XksEndpoint;
   readonly tracing: Tracing;
   readonly recorder: Recorder;
+  readonly nameLost: NameLost;
   readonly status: () => Promise<InstallationStatus>;
 }
 
 /** Opens the operator socket and the metrics port early, so that they can report on startup. */
 export async function openOperatorSocket(
   context: DaemonContext,
-  { hsms, dataPlane, xks, tracing, recorder, status }: OperatorParts,
+  { hsms, dataPlane, xks, tracing, recorder, status, nameLost }: OperatorParts,
 ): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
   const { clusters } = hsms;
   const handlers: Omit<OperatorHandlers, ServiceAction | LaterAction> = {
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),
-    ...clusterHandlers(clusters, events, status, context.locateEni),
+    ...clusterHandlers(clusters, events, status, nameLost, context.locateEni),
     ...faultHandlers(context.faults, clusters),
     ...recorder.handlers(),
-    ...backupHandlers({ ...context, ...hsms, region: config.region }),
+    ...backupHandlers({ ...context, ...hsms, region: config.region, nameLost }),
     ...certificateHandlers(config.home, secrets, events, new CertificateRecords(context.store)),
     ...csrHandlers(hsms.control, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
@@ -157,8 +159,8 @@ export function serviceHandlers(
   context: DaemonContext,
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget; recorder: Recorder },
 ) {
-  const { config, store, clock, simulated, events, cleanup } = context;
-  const { clusters, control, account, region } = parts.hsms;
+  const { config, store, clock, simulated, steady, events, cleanup } = context;
+  const { clusters, control, backups, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };
   const roles = new Roles({ callers, account, events, simulated, isEphemeral: config.ephemeral });
@@ -166,7 +168,7 @@ export function serviceHandlers(
   let snapshots: InstallationSnapshots | undefined;
   return {
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
-    ...keyHandlers({ kms, callers, clusters, account, region }),
+    ...keyHandlers({ kms, callers, clusters, control, backups, steady, account, region }),
     ...credentialHandlers({ callers, account, events }),
     ...revocationHandlers({
       ...context,

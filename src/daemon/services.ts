@@ -29,6 +29,7 @@ import { Recorder } from '../recorder/recorder.js';
 import { XksEndpoint } from './xks/endpoint.js';
 import { listClusterNames, renewCertificate } from './enis/cluster-certificate.js';
 import { getTimeScale } from '../core/tasks/required-waits.js';
+import { nameLostKeys, type NameLost } from '../operator/diagnosis/key-troubles.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */
 export interface Services {
@@ -68,7 +69,8 @@ export async function startServices(
   const recorder = createRecorder(context, hsms, tracing);
   if (!context.isUnlisted) await cleanup.use(recorder).begin();
 
-  const early = { hsms, dataPlane, xks, tracing, recorder, status };
+  const nameLost: NameLost = (lost) => nameLostKeys(opened.kms, lost);
+  const early = { hsms, dataPlane, xks, tracing, recorder, status, nameLost };
   const operator = await openOperatorSocket(context, early);
   cleanup.use(tracing.tracer);
   const pkcs11 = await openPkcs11(context, hsms, tracing.tracer);

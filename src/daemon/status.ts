@@ -1,4 +1,3 @@
-import type { Kms } from '../aws/kms/kms.js';
 import { connectionState } from '../aws/kms/records/key-store-records.js';
 import type { ServedClusters } from '../cluster/clusters.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
@@ -11,8 +10,11 @@ import { ALL_SETTINGS } from '../settings/settings.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 import { listRemoteListeners } from './remote-listeners.js';
+import { tryOr } from '../core/fallback.js';
+import { listKeyTroubles, type DiagnosedKms } from '../operator/diagnosis/key-troubles.js';
+import type { KeyTrouble } from '../protocol/keyspan/key-actions.js';
 
-export type KeyStoreSource = Pick<Kms, 'listKeyStores'>;
+export type KeyStoreSource = DiagnosedKms;
 
 /**
  * Collects the data that `keyspan status` shows.
@@ -38,7 +40,9 @@ export async function collectStatus(
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
-  const keyStores = kms ? summarizeKeyStores(kms, hsms, context) : [];
+  // HSMs are expected to be down while the daemon starts or stops
+  const keyTroubles = kms && state === 'READY' ? findKeyTroubles(kms, hsms) : [];
+  const keyStores = kms ? summarizeKeyStores(kms, hsms, context, keyTroubles) : [];
   const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,
@@ -50,6 +54,7 @@ export async function collectStatus(
     ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
     ...(keyStores.length > 0 && { keyStores }),
+    ...(keyTroubles.length > 0 && { keyTroubles }),
     ...(activeFaults > 0 && { activeFaults }),
     ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms.clusters.all) }),
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
@@ -96,10 +101,17 @@ async function clusterStatus(
   return { ...status, ...(nextStep && { nextStep }) };
 }
 
+/** The status must also work on a machine that is cut off, or with a record that is unreadable. */
+const findKeyTroubles = (
+  kms: KeyStoreSource,
+  { control }: Pick<ServedClusters, 'control'>,
+): KeyTrouble[] => tryOr(() => listKeyTroubles({ kms, control }), []);
+
 export function summarizeKeyStores(
   kms: KeyStoreSource,
   hsms: Pick<ServedClusters, 'control'>,
   { steady, proxies }: Pick<DaemonContext, 'steady' | 'proxies'>,
+  keyTroubles = findKeyTroubles(kms, hsms),
 ): KeyStoreSummary[] {
   const nowMs = steady();
   const present = new Set<string>(hsms.control.present().map(({ record }) => record.id));
@@ -115,7 +127,13 @@ export function summarizeKeyStores(
       };
     }
     const { cluster } = place;
-    return { ...summary, cluster, ...(!present.has(cluster) && { clusterDeleted: true }) };
+    const troubles = keyTroubles.filter(({ keyStore }) => keyStore === id);
+    return {
+      ...summary,
+      cluster,
+      ...(troubles.length > 0 && { troubles }),
+      ...(!present.has(cluster) && { clusterDeleted: true }),
+    };
   });
 }
 

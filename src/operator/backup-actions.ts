@@ -4,15 +4,19 @@ import { shownBackupState, takenAt, type BackupRecord } from '../cluster/backups
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
+import { describeLost } from '../cluster/repair/lost-keys.js';
 import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
 import type { OperatorHandlers } from './server.js';
+import type { NameLost } from './diagnosis/key-troubles.js';
 
 export interface BackupActionsOptions {
   readonly backups: BackupRequests;
   readonly jobs: Pick<BackupJobs, 'create'>;
   readonly control: Pick<ControlPlane, 'find'>;
   readonly events: Events;
+  readonly nameLost: NameLost;
   /** see `SimulatedTime` */
   readonly steady: () => number;
   /** the default account and region of an imported backup */
@@ -33,10 +37,20 @@ export function backupHandlers(options: BackupActionsOptions) {
     created: new Date(record.createdMs).toISOString(),
   });
   return {
-    BackupCreate: async ({ cluster }) => {
-      const record = await jobs.create(control.find(cluster));
+    BackupCreate: async ({ cluster: id, skipLost = false }) => {
+      const cluster = control.find(id);
+      const { record, omitted } = await jobs.create(cluster, { skipLost });
       events.operatorEvent({ action: 'backup create', target: record.id });
-      return toBackupStatus(record);
+      if (omitted.length === 0) return toBackupStatus(record);
+      const listed = describeLost(
+        omitted.slice(0, LIMITS.check_keys_listed_max),
+        cluster.ledger.all(),
+      );
+      return {
+        ...toBackupStatus(record),
+        lost: omitted.length,
+        lostKeys: options.nameLost(listed),
+      };
     },
     BackupList: async () => {
       const records = backups.present().toSorted((a, b) => takenAt(a) - takenAt(b));

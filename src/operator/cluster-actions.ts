@@ -7,6 +7,7 @@ import { formatAddress, toLocalHost } from '../core/system/server.js';
 import type { CertificateStatus } from '../protocol/keyspan/credential-actions.js';
 import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
+import type { NameLost } from './diagnosis/key-troubles.js';
 
 /**
  * The cluster that backs KMS.
@@ -65,13 +66,17 @@ export function clusterHandlers(
   clusters: Clusters,
   events: Events,
   status: () => Promise<InstallationStatus>,
+  nameLost: NameLost,
   locate?: Locate,
 ) {
   return {
     ClusterCertificates: async ({ cluster }) => ({
       certificates: listCertificates(selectCluster(clusters, cluster)),
     }),
-    ClusterCheck: ({ cluster, repair }) => selectCluster(clusters, cluster).check(repair),
+    ClusterCheck: async ({ cluster, repair }) => {
+      const check = await selectCluster(clusters, cluster).check(repair);
+      return check.lostKeys ? { ...check, lostKeys: nameLost(check.lostKeys) } : check;
+    },
     ClusterEndpoints: async ({ cluster }) =>
       describeEndpoints(selectCluster(clusters, cluster), locate),
     ClusterDiscardUnknown: async ({ cluster: id, keys }) => {

@@ -9,8 +9,10 @@ import { DIRECT_USER_AGENT } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import type { OperatorHandlers } from './server.js';
 import { findCaller, requirePrincipal, type CallerParts } from './operator-caller.js';
+import { diagnoseKmsKey } from './diagnosis/key-troubles.js';
+import { StoreComparer, type ComparisonParts } from './diagnosis/store-comparison.js';
 
-interface KeyParts extends CallerParts {
+interface KeyParts extends CallerParts, ComparisonParts {
   readonly kms: Kms;
   readonly clusters: Pick<Clusters, 'get' | 'all'>;
   /** the installation's region */
@@ -26,14 +28,17 @@ const DIRECT_ORIGIN = { ...ORIGIN, userAgent: DIRECT_USER_AGENT };
 /** The actions of `keyspan key`. */
 export function keyHandlers(parts: KeyParts) {
   const { kms, clusters } = parts;
+  const comparer = new StoreComparer(parts);
   return {
     KeyList: async (query) => kms.inventory.list(query),
     KeyShow: async ({ key, ...place }) => {
       const found = kms.inventory.find(kms.inventory.toReference(key), place, parts);
-      return kms.inventory.describe(found, (vault, id) =>
+      const details = kms.inventory.describe(found, (vault, id) =>
         listHolders(clusters, vault, id as HsmKeyId),
       );
+      return { ...details, trouble: diagnoseKmsKey(parts, found) };
     },
+    KeyStoreCompare: ({ id }) => comparer.compare(id),
     KeyStoreCheck: async ({ id, cluster }) => {
       await kms.checkKeyStore(id, cluster);
       return {};

@@ -49,6 +49,7 @@ import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 import { getDeclaration, parseKmsRequest } from './action-table.js';
 import type { KmsForwarder } from './following.js';
 import { toBlockableRequest } from './key-stores/key-store-waits.js';
+import { FailureExplainer, type FailureExplainerOptions } from './keys/failure-explainer.js';
 
 export interface KmsDependencies extends Pick<KmsContext, 'waits' | 'listClusterSteps'> {
   readonly store: Store;
@@ -79,6 +80,7 @@ export interface KmsDependencies extends Pick<KmsContext, 'waits' | 'listCluster
   readonly faults?: KmsContext['faults'];
   /** present if another daemon makes the changes and connects the key stores */
   readonly forward?: KmsForwarder | undefined;
+  readonly diagnose?: FailureExplainerOptions['diagnose'];
   /** see `KeyUsageOptions.collect` */
   readonly collectUsage?: (() => Promise<void>) | undefined;
 }
@@ -120,6 +122,7 @@ export class Kms implements AsyncDisposable {
     this.jobs = jobs;
     this.#forward = dependencies.forward;
     this.inventory = new KeyInventory(parts.records);
+    const explainer = new FailureExplainer(dependencies, this.inventory);
     const steps = {
       service: 'kms',
       isKnown: isKmsAction,
@@ -137,7 +140,8 @@ export class Kms implements AsyncDisposable {
       // each operation does its own authorization, after finding the key and its policy
       authorize: undefined,
       run: (request: KmsRequest) => this.#attempt(request),
-      publicError,
+      publicError: (error: unknown, arrival: KmsArrival) =>
+        explainer.explain(publicError(error, arrival), arrival.request),
       reason: (error: KeyspanError, request: KmsRequest) =>
         ciphertextFault(error.code, request, parts.records),
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {

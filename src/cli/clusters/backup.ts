@@ -15,8 +15,9 @@ import type { ClusterOptions, SharedOptions } from '../../terminal/global-option
 import { writeOutput } from '../../terminal/file-stream.js';
 import { clusterOption } from '../shared-options.js';
 import { checked } from '../../terminal/option-values.js';
-import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
+import { EXIT, note, print, printJson, table, printResult } from '../../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../../terminal/passphrase.js';
+import { nameLostKey } from './check-advice.js';
 
 export interface FileOptions extends SharedOptions {
   /** file whose first line is the passphrase; without it, the command prompts */
@@ -36,6 +37,7 @@ export function define(program: Command): void {
   backup
     .add('create', 'back up a cluster now, which AWS has no action for')
     .addOption(clusterOption())
+    .option('--skip-lost', 'leave out the keys that no HSM has any more, and name them')
     .handle(createBackup);
   backup
     .add('export', 'write a backup to a file, encrypted with a passphrase')
@@ -96,9 +98,16 @@ async function showBackup(options: SharedOptions & { readonly id: string }): Pro
   return printResult(options, backup, text.join('\n'));
 }
 
-async function createBackup(options: ClusterOptions): Promise<number> {
-  const params = { cluster: options.cluster };
+async function createBackup(
+  options: ClusterOptions & { readonly skipLost?: boolean },
+): Promise<number> {
+  const params = { cluster: options.cluster, skipLost: options.skipLost };
   const backup = await callLongRunning(findHome(options.home), 'BackupCreate', params);
+  const { lost = 0, lostKeys = [] } = backup;
+  if (!options.json) {
+    for (const key of lostKeys) note(`left out: ${nameLostKey(key)}`);
+    if (lost > lostKeys.length) note(`left out: ${lost - lostKeys.length} more`);
+  }
   const text = line`Created ${backup.id} of ${backup.cluster}; it is ${backup.state}.`;
   return printResult(options, backup, process.stdout.isTTY ? text : line`${backup.id}`);
 }

@@ -1,5 +1,6 @@
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, HsmCheck, LostKey } from '../../protocol/keyspan/repair-actions.js';
+import { nameKmsKey } from '../../protocol/keyspan/key-actions.js';
 
 /** Names the lost keys of a check that is not clean, and says what to do about each finding. */
 export function advise(check: ClusterCheck, cluster: string | undefined): string[] {
@@ -22,14 +23,17 @@ export function advise(check: ClusterCheck, cluster: string | undefined): string
   return lines;
 }
 
-export function nameLostKey({ key, kind, token }: LostKey): string {
+export function nameLostKey({ key, kind, token, kmsKeys = [] }: LostKey): string {
+  if (kmsKeys.length > 0) {
+    return line`${key}, material of the KMS key ${kmsKeys.map(nameKmsKey).join(' and ')}`;
+  }
   if (!token) return line`${key}` + (kind === 'key' ? '' : ', the material of a KMS key');
   const part = kind === 'token' ? 'the label and PINs' : 'an object';
   return line`${key}, ${part} of the token ${token.label}`;
 }
 
 function giveUp({ kind, token }: LostKey, discard: string): string {
-  if (kind === 'kms-material') return 'schedule the deletion of the KMS keys that no longer work.';
+  if (kind === 'kms-material') return 'see what to do about each KMS key: keyspan key show KEY';
   if (kind !== 'token') return `give up the lost keys and objects: ${discard}`;
   return line`delete the token ${token?.label ?? ''} with all its objects: ` + discard;
 }

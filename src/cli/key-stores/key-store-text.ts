@@ -4,9 +4,9 @@ import {
   findRepair,
   type KeyStoreSummary,
 } from '../../protocol/keyspan/key-stores.js';
-import { findRevival } from '../../steps/next-step.js';
-import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
+import { listKeyNames, type StoreComparison } from '../../protocol/keyspan/key-actions.js';
 import { table } from '../../terminal/output.js';
+import { formatRemedy, formatTroubles, indent } from '../kms/trouble-text.js';
 
 export const keyStoreTable = (stores: readonly KeyStoreSummary[]): string =>
   table(
@@ -25,10 +25,7 @@ export const keyStoreTable = (stores: readonly KeyStoreSummary[]): string =>
  * Explains why the keys of a store cannot be used although it was told to connect.
  * @returns a paragraph with the repair, or nothing
  */
-export function describeTrouble(
-  store: KeyStoreSummary,
-  clusters: readonly ClusterStatus[],
-): string[] {
+export function describeTrouble(store: KeyStoreSummary): string[] {
   const { name, state, error = '' } = store;
   const repair = findRepair(store);
   const ofProxy = [describeProxyTrouble(store) ?? []].flat().map(printable);
@@ -41,31 +38,19 @@ export function describeTrouble(
     const trace = indent([`keyspan key-store trace ${store.id}`]);
     return ['', line`The key store ${name} is ${state}. ${ofProxy.join()}`, ...trace];
   }
-  if (state !== 'CONNECTED' || store.cluster === undefined) return [];
-  const cluster = clusters.find(({ id }) => id === store.cluster);
-  const [cause, ...advice] = findObstacle(store, cluster);
-  if (cause === undefined) return [];
-  const reason = `${store.cluster} ${cause}`;
-  return ['', line`The keys of the key store ${name} cannot be used: ${reason}.`, ...advice];
+  return formatTroubles(store.troubles);
 }
 
-const indent = (commands: readonly string[]): string[] => commands.map((one) => line`  ${one}`);
-
-/** @returns what is wrong with the cluster and the lines of its repair, or nothing */
-function findObstacle(store: KeyStoreSummary, cluster: ClusterStatus | undefined): string[] {
-  if (!cluster || cluster.state === 'DELETED') {
-    const { commands = [] } = findRepair({ ...store, error: 'CLUSTER_NOT_FOUND' }) ?? {};
-    return ['was deleted', ...indent(commands)];
+export function describeComparison({ withoutMaterial, orphaned }: StoreComparison): string[] {
+  const lines: string[] = [];
+  if (withoutMaterial) {
+    lines.push('', `KMS keys without material on the cluster: ${withoutMaterial.keyCount}`);
+    lines.push(...indent(listKeyNames(withoutMaterial)), ...formatRemedy(withoutMaterial));
   }
-  const { id, hsms, mtlsEnforced } = cluster;
-  if (!hsms.some(({ state }) => state === 'ACTIVE' || state === 'DEGRADED')) {
-    const otherwise = `keyspan hsm ${hsms.length === 0 ? 'add' : 'list'} --cluster ${id}`;
-    return ['has no active HSM', ...indent([findRevival(hsms) ?? otherwise])];
+  if (orphaned) {
+    const references = orphaned.keys.map(({ reference }) => `key-reference=${reference}`);
+    lines.push('', `Orphaned keys on the cluster: ${orphaned.keyCount}`);
+    lines.push(...indent(references), ...formatRemedy(orphaned));
   }
-  if (!mtlsEnforced) return [];
-  return [
-    'enforces mutual TLS',
-    'KMS has no client certificate. As the admin, turn the enforcement off:',
-    '  cloudhsm-cli cluster mtls set-enforcement --level none',
-  ];
+  return lines;
 }

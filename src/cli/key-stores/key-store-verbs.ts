@@ -1,12 +1,14 @@
+import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
+import type { StoreComparison } from '../../protocol/keyspan/key-actions.js';
 import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
 import { AwsSteps } from '../clusters/aws-steps.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { formatKeyTable } from '../kms/key-text.js';
 import { fetchKeys } from '../kms/key-verbs.js';
-import { callOperator } from '../../installation/operator-client.js';
+import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
@@ -19,7 +21,7 @@ import {
   waitUntilSettled,
   refreshHealth,
 } from './connection.js';
-import { describeTrouble, keyStoreTable } from './key-store-text.js';
+import { describeComparison, describeTrouble, keyStoreTable } from './key-store-text.js';
 import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
 
 interface StoreOptions extends SharedOptions {
@@ -34,15 +36,12 @@ interface ConnectOptions extends StoreOptions, KmsUserOptions {
 
 export async function listKeyStores(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
-  const { keyStores = [], clusters } = await refreshHealth(
-    home,
-    await callOperator(home, 'Status'),
-  );
+  const { keyStores = [] } = await refreshHealth(home, await callOperator(home, 'Status'));
   if (keyStores.length === 0 && !options.json) {
     note('There are no key stores yet. Create one with: keyspan key-store create NAME');
     return EXIT.ok;
   }
-  const troubles = keyStores.flatMap((store) => describeTrouble(store, clusters));
+  const troubles = keyStores.flatMap((store) => describeTrouble(store));
   return printResult(options, keyStores, [keyStoreTable(keyStores), ...troubles].join('\n'));
 }
 
@@ -53,6 +52,9 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
   const { id, name, state, health, cluster, proxy = '', region, account } = store;
   const all = await fetchKeys({ ...options, region, account });
   const keys = all.filter(({ keyStore }) => keyStore === id);
+  const comparison = cluster === undefined ? {} : await compareWithCluster(home, id);
+  // the comparison says more about lost material
+  const troubles = store.troubles?.filter(({ cause }) => cause !== 'material-lost');
   const lines = [
     line`key store  ${id}`,
     line`name       ${name}`,
@@ -62,9 +64,20 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
     line`region     ${region}, account ${account}`,
     '',
     keys.length > 0 ? formatKeyTable(keys, undefined) : 'It has no keys.',
-    ...describeTrouble(store, status.clusters),
+    ...describeTrouble({ ...store, troubles }),
+    ...describeComparison(comparison),
   ];
-  return printResult(options, { ...store, keys }, lines.join('\n'));
+  return printResult(options, { ...store, keys, ...comparison }, lines.join('\n'));
+}
+
+async function compareWithCluster(home: Home, id: string): Promise<StoreComparison> {
+  try {
+    return await callLongRunning(home, 'KeyStoreCompare', { id });
+  } catch (error) {
+    // a daemon of 0.8.0 or earlier may still be running
+    if (error instanceof ServiceError && error.code === 'UnknownOperationException') return {};
+    throw error;
+  }
 }
 
 async function begin(options: StoreOptions): Promise<[AwsSteps, KeyStoreSummary]> {
@@ -103,7 +116,11 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
     const KeyStorePassword = hidePassword(password);
     await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });
   }
-  return report(steps, await connect(steps, store.id));
+  const connected = await connect(steps, store.id);
+  const code = report(steps, connected);
+  const warning = describeTrouble(connected).join('\n').trim();
+  if (warning !== '' && !options.json) note(`Warning: ${warning}`);
+  return code;
 }
 
 /** KMS would refuse only after the store has been disconnected and kmsuser has been changed. */

@@ -27,7 +27,7 @@ export function define(program: Command): void {
     .handleLazily(async () => (await loadVerbs()).listKeyStores);
   addVerb(
     'show',
-    'show a key store with its keys, and how to repair it if it has failed',
+    'show a key store with its keys, and how to repair what does not work',
   ).handleLazily(async () => (await loadVerbs()).showKeyStore);
   addVerb('trace', "follow KMS's requests to an external store's proxy, after the latest ones")
     .option('--errors', 'only those that failed')

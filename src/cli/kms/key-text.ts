@@ -3,6 +3,7 @@ import { formatConstraints } from '../../protocol/aws/grant-constraints.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
 import { table } from '../../terminal/output.js';
 import { formatUsage } from './key-kinds.js';
+import { formatTrouble } from './trouble-text.js';
 
 type Column = readonly [head: string, cell: (key: KeySummary) => string];
 
@@ -80,7 +81,8 @@ export function formatKey(key: KeyDetails): string {
     value ? [name.padEnd(13) + printable(value)] : [],
   );
   const policy = `policy\n${JSON.stringify(JSON.parse(key.policy), null, 2)}`;
-  const parts = [lines.join('\n'), formatMaterials(key), formatGrants(key), policy];
+  const trouble = key.trouble ? formatTrouble(key.trouble) : '';
+  const parts = [lines.join('\n'), trouble, formatMaterials(key), formatGrants(key), policy];
   return parts.filter((part) => part !== '').join('\n\n');
 }
 

@@ -1,6 +1,6 @@
 import { deadlineIn, hasPassed, remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { BackupId, ClusterId } from '../../core/ids.js';
+import type { BackupId, ClusterId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { BackgroundJob } from '../../core/tasks/background-job.js';
@@ -23,11 +23,18 @@ import type { Secrets } from '../records/secrets.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
 import { takeBackup, unlessStalled } from './take-backup.js';
+import { doubtLoss, objectToOmissions } from './backup-omissions.js';
 
 export interface BackupJobsOptions extends BackupRequestsOptions {
   readonly store: Store;
   readonly secrets: Secrets;
   readonly log: Logger;
+}
+
+interface TakenBackup {
+  readonly record: BackupRecord;
+  /** the live keys that no HSM could provide */
+  readonly omitted: readonly HsmKeyId[];
 }
 
 const retryMs = backoff({
@@ -76,18 +83,31 @@ export class BackupJobs implements AsyncDisposable {
 
   /**
    * Takes a backup now, for the operator or before a change of the HSM type.
-   * @throws KeyspanError KeyspanRefused unless the backup would contain all live keys
+   * @throws KeyspanError KeyspanRefused unless the backup would contain all live keys. With
+   * `skipLost`, it may lack those that are lost
    */
-  async create(cluster: RunningCluster): Promise<BackupRecord> {
-    const refusal = (why: string): KeyspanError =>
-      new KeyspanError('KeyspanRefused', `${cluster.id} cannot be backed up: ${why}.`);
+  async create(cluster: RunningCluster, options = { skipLost: false }): Promise<TakenBackup> {
     const obstacle = findObstacle(cluster);
-    if (obstacle) throw refusal(obstacle);
-    const { record, lost } = await this.#take(cluster);
-    if (lost === 0) return record;
-    await this.#options.backups.remove(record.id);
-    const check = `keyspan cluster check --cluster ${cluster.id}`;
-    throw refusal(`no HSM in service has ${lost} of its keys. Find them with ${check}`);
+    if (obstacle) throw refusal(cluster, obstacle);
+    return await this.#takeUnless(cluster, (omitted) =>
+      objectToOmissions(cluster, omitted, options),
+    );
+  }
+
+  /** Takes a backup, and removes it again if there is an objection to what it lacks. */
+  async #takeUnless(
+    cluster: RunningCluster,
+    findObjection: (omitted: readonly HsmKeyId[]) => Promise<string | undefined>,
+  ): Promise<TakenBackup> {
+    const taken = await this.#take(cluster);
+    try {
+      const objection = await findObjection(taken.omitted);
+      if (objection) throw refusal(cluster, objection);
+      return taken;
+    } catch (error) {
+      await this.#options.backups.remove(taken.record.id);
+      throw error;
+    }
   }
 
   /**
@@ -97,14 +117,14 @@ export class BackupJobs implements AsyncDisposable {
    */
   async takeComplete(cluster: RunningCluster): Promise<BackupId> {
     const { backups, log } = this.#options;
-    const take = async (): Promise<{ record: BackupRecord; lost: number }> => {
+    const take = async (): Promise<TakenBackup> => {
       await waitForAnyHsm(() => cluster.members, deadlineIn(LIMITS.create_wait_ms));
       return await this.#take(cluster);
     };
     try {
       // an HSM that crashes once is not broken
-      const { record, lost } = await take().catch(take);
-      if (lost === 0) return record.id;
+      const { record, omitted } = await take().catch(take);
+      if (omitted.length === 0) return record.id;
       // remove the incomplete backup; the caller retries, so these would accumulate
       await backups.remove(record.id);
     } catch (error) {
@@ -146,7 +166,7 @@ export class BackupJobs implements AsyncDisposable {
       if (!isActivated(cluster.record)) this.#requested.delete(id);
       if (!this.#isDue(cluster) || !(await cluster.leads())) return;
       this.#requested.delete(id);
-      await this.#take(cluster);
+      await this.#takeUnless(cluster, (omitted) => doubtLoss(cluster, omitted));
       this.#retries.delete(id);
     } catch (error) {
       if (this.#job.signal.aborted) return;
@@ -171,11 +191,11 @@ export class BackupJobs implements AsyncDisposable {
     return !latest || steady() >= takenAt(latest) + BACKUP_INTERVAL_MS;
   }
 
-  #take(cluster: RunningCluster): Promise<{ record: BackupRecord; lost: number }> {
+  #take(cluster: RunningCluster): Promise<TakenBackup> {
     return this.#turns.run(cluster.id, () => this.#takeNow(cluster));
   }
 
-  async #takeNow(cluster: RunningCluster): Promise<{ record: BackupRecord; lost: number }> {
+  async #takeNow(cluster: RunningCluster): Promise<TakenBackup> {
     const { backups, store, secrets, simulated, steady, rewound, timeScale, log } = this.#options;
     await this.#freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
@@ -193,7 +213,7 @@ export class BackupJobs implements AsyncDisposable {
       createdMs: nowMs,
       rewoundMs: rewound(),
     };
-    let lost = 0;
+    let omitted: HsmKeyId[] = [];
     const record = await backups.add(
       of,
       (id) =>
@@ -203,13 +223,13 @@ export class BackupJobs implements AsyncDisposable {
           const { backupKey } = backups;
           const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, log, ...watch };
           await cluster.faults?.step('backup.begun');
-          lost = (await takeBackup(what)).length;
+          omitted = await takeBackup(what);
           await cluster.faults?.step('backup.written');
         }),
       dueAt('backup', steady(), timeScale),
     );
     log.info({ cluster: cluster.id, backup: record.id }, 'a backup was taken');
-    return { record, lost };
+    return { record, omitted };
   }
 
   /** Removes the oldest backups so that a new one fits within the limit. */
@@ -250,6 +270,9 @@ export class BackupJobs implements AsyncDisposable {
     await this.#job[Symbol.asyncDispose]();
   }
 }
+
+const refusal = ({ id }: RunningCluster, why: string): KeyspanError =>
+  new KeyspanError('KeyspanRefused', `${id} cannot be backed up: ${why}.`);
 
 /** Says why a cluster cannot be backed up now, if it cannot. */
 function findObstacle({ record, members }: RunningCluster): string | undefined {

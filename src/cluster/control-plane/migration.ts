@@ -96,7 +96,7 @@ async function backUp(
   if (cluster.members.length === 0) return cluster.record.restoreFrom ?? undefined;
   requireHsm(cluster);
   try {
-    return (await jobs.create(cluster)).id;
+    return (await jobs.create(cluster)).record.id;
   } catch (error) {
     throw isKeyspanError(error) ? notChanged(cluster, error) : error;
   }

@@ -51,6 +51,11 @@ export class Logins {
     );
   }
 
+  /** Whether an HSM has refused or ended the login of KMS's session. */
+  refusesKms(member: Member): boolean {
+    return this.#sessions.findLast(({ isKms }) => isKms)?.isRefusedBy(member) ?? false;
+  }
+
   /** Opens a session for KMS, which logs in on every HSM that starts until `logout`. */
   open(username: string, password: string): ClusterSession {
     return this.#open({ username, password, isKms: true });

@@ -40,6 +40,7 @@ export interface LoginReference {
 /** A user's logins, one on each HSM of a cluster. `ClusterSession` runs operations on them. */
 export class SessionLogins {
   readonly username: string;
+  readonly isKms: boolean;
   readonly sessionKeys = new SessionKeys();
   protected readonly logins = new Map<HsmId, MemberLogin>();
   /** the same logins as an array, from which each request selects one */
@@ -47,7 +48,6 @@ export class SessionLogins {
   readonly #users: SessionLoginsOptions['users'];
   /** once an HSM has accepted the password, no refusal of it counts toward the lockout */
   #isRepeated: boolean;
-  readonly #isKms: boolean;
   /** the boot of each HSM that rejected the password, which is not retried there */
   readonly #refused = new Map<HsmId, BootId | undefined>();
   /** logins that are being renewed */
@@ -62,7 +62,7 @@ export class SessionLogins {
     this.username = options.username;
     this.#users = options.users;
     this.#isRepeated = options.isRepeated ?? false;
-    this.#isKms = options.isKms ?? false;
+    this.isKms = options.isKms ?? false;
     this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
     this.#password = options.password;
   }
@@ -101,6 +101,14 @@ export class SessionLogins {
   /** Whether the user is logged in on the HSM process behind this channel. */
   isOn = (channel: Channel): boolean => this.order.some((login) => login.channel === channel);
 
+  /** Whether this HSM is known to refuse the user. It is not asked. */
+  isRefusedBy({ id, channel }: Member): boolean {
+    if (this.#isLoggedOut) return true;
+    if (!channel) return false;
+    if (this.#refused.has(id) && this.#refused.get(id) === channel.peer.boot) return true;
+    return !this.isOn(channel) && this.#users?.missedBy(this.username).includes(id) === true;
+  }
+
   /**
    * Logs in on one HSM.
    * @throws KeyspanError the HSM's refusal, for example if the user does not exist there
@@ -114,7 +122,7 @@ export class SessionLogins {
       throw new KeyspanError('HsmCredentialsRefused');
     }
     const mfa = this.#factors.get(member.id);
-    const user = { ...this.credentials, mfa, isRepeated: this.#isRepeated, isKms: this.#isKms };
+    const user = { ...this.credentials, mfa, isRepeated: this.#isRepeated, isKms: this.isKms };
     this.#factors.delete(member.id);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     this.attaching += 1;

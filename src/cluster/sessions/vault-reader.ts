@@ -192,7 +192,8 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
     return (await this.#run('random', { length }, call)).data;
   }
 
-  protected toVaultError(error: unknown, call: Call, key?: HsmKeyId): unknown {
+  protected toVaultError(error: unknown, call: Call, key?: HsmKeyId, second?: HsmKeyId): unknown {
+    call.vaultFailure = { vault: this.id, hsmKeys: [key, second].filter((id) => id !== undefined) };
     if (this.isDeleted(error, key)) return new KeyspanError('VaultKeyMissing');
     const failure = this.#mayBeElsewhere(error, call, key)
       ? new KeyspanError('VaultUnavailable', undefined, { cause: error })
@@ -230,7 +231,7 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
     try {
       return await this.options.session.run(operation, fields, call, key, second);
     } catch (error) {
-      throw this.toVaultError(error, call, key);
+      throw this.toVaultError(error, call, key, second);
     }
   }
 }

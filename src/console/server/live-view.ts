@@ -64,6 +64,7 @@ export class LiveView {
       offsetMs: this.#sources.simulated() - atMs,
       clusters: all.flatMap((one) => this.#describe({ ...one, isOwn: one === own }, reading)),
       failedKeyStores: failed.slice(0, LIMITS.console_recent_max),
+      keyTroubles: this.#status.keyTroubles?.slice(0, LIMITS.console_recent_max),
       xksProxy: endpoints.xks,
       changes: this.#changes,
       load: this.#sources.load(),

@@ -17,6 +17,7 @@ import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 import { watchRevocations, type Revocations } from '../../auth/callers/client-certificates.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
+import { diagnoseRequest } from '../../operator/diagnosis/key-troubles.js';
 
 /** The services offered on a cluster's ENIs and on the AWS endpoint. */
 export interface ClientServices {
@@ -46,7 +47,7 @@ interface RoleOptions extends Pick<KmsDependencies, 'forward' | 'listClusterStep
  */
 export async function openKms(
   context: DaemonContext,
-  { clusters, account, region }: ServedClusters,
+  { clusters, control, account, region }: ServedClusters,
   cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
   { forward, findService, listClusterSteps }: RoleOptions,
 ): Promise<ClientServices> {
@@ -66,7 +67,8 @@ export async function openKms(
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
   const callers = cleanup.use(await Callers.open({ ...callerOptions, deriveSecret }));
   callers.directory.observeAlways(context.permissions);
-  const kms = await Kms.open({
+  const kms: Kms = await Kms.open({
+    diagnose: (call, keys) => diagnoseRequest({ kms, control }, call, keys),
     forward,
     waits: context.waits,
     listClusterSteps,

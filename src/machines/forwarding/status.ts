@@ -95,9 +95,19 @@ export async function completeStatus(
   const asked = leader === undefined ? undefined : peers.call(leader, OPERATOR, request, deadline);
   const seen = (await asked?.catch(() => undefined)) as InstallationStatus | undefined;
   if (!seen) return describeMachines(own, machine);
-  const { cluster, clusters } = seen;
+  const { cluster, clusters, keyTroubles } = seen;
+  // a proxy's health stays as this machine sees it
+  const keyStores = own.keyStores?.map((store) => ({
+    ...store,
+    troubles: seen.keyStores?.find(({ id }) => id === store.id)?.troubles,
+  }));
   const state = own.state === 'READY' ? seen.state : own.state;
-  const shared = { clusters, ...(cluster && { cluster }) };
+  const shared = {
+    clusters,
+    keyTroubles,
+    ...(cluster && { cluster }),
+    ...(keyStores && { keyStores }),
+  };
   return describeMachines({ ...own, ...shared, state }, machine, seen.warnings);
 }
 

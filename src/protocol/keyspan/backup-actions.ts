@@ -2,7 +2,8 @@
 import { REGION } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { object, optional, text } from '../schema.js';
+import { flag, object, optional, text } from '../schema.js';
+import type { LostKey } from './repair-actions.js';
 
 export interface BackupStatus {
   readonly id: string;
@@ -15,6 +16,12 @@ export interface BackupStatus {
   readonly mode?: 'FIPS' | 'NON_FIPS';
   /** ISO 8601, UTC */
   readonly created: string;
+}
+
+export interface CreatedBackup extends BackupStatus {
+  /** the number of lost keys that were left out, and the first of them; absent if there are none */
+  readonly lost?: number;
+  readonly lostKeys?: readonly LostKey[];
 }
 
 /** What a backup's cluster has now, and the backup lacks. */
@@ -76,9 +83,13 @@ const passphrase = text({
 
 export const BACKUP_ACTIONS = {
   /** takes a backup now; without `cluster`, of the default cluster or else the only one */
-  BackupCreate: action(object({ cluster: optional(text({ max: 64 })) }), returns<BackupStatus>(), {
-    console: 'button',
-  }),
+  BackupCreate: action(
+    object({ cluster: optional(text({ max: 64 })), skipLost: optional(flag) }),
+    returns<CreatedBackup>(),
+    {
+      console: 'button',
+    },
+  ),
   BackupList: action(object({}), returns<{ readonly backups: readonly BackupStatus[] }>(), {
     console: 'read',
   }),

@@ -1,6 +1,7 @@
 import type { ClusterStatus, HsmStatus, InstallationStatus } from './operator.js';
 import type { LoadStatus } from './console-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
+import type { KeyTrouble } from './key-actions.js';
 
 /**
  * What the console's pages receive from `GET /api/live`: one JSON object per line. Each frame is
@@ -18,6 +19,7 @@ export interface LiveFrame extends Pick<
   readonly clusters: readonly LiveCluster[];
   /** at most `console_recent_max` of them */
   readonly failedKeyStores: readonly KeyStoreSummary[];
+  readonly keyTroubles?: readonly KeyTrouble[] | undefined;
   /** the URL of this machine's XKS proxy, if it has one */
   readonly xksProxy?: string | undefined;
   /** newest first */

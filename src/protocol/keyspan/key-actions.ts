@@ -1,4 +1,4 @@
-import { isAccount, REGION } from '../../core/arn.js';
+import { isAccount, lastPart, REGION } from '../../core/arn.js';
 import { isKmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { GrantConstraints } from '../aws/grant-constraints.js';
@@ -50,6 +50,10 @@ export const KEY_ACTIONS = {
     returns<object>(),
     { console: 'read' },
   ),
+  /** compares a CloudHSM key store with its cluster, and looks in backups for what that lacks */
+  KeyStoreCompare: action(object({ id: text({ max: 64 }) }), returns<StoreComparison>(), {
+    console: 'read',
+  }),
   /** finds the ARN of a user name or of `role/NAME` */
   PrincipalShow: action(
     object({ name: text({ max: 2_048 }), account }),
@@ -135,6 +139,67 @@ export interface KeyDetails extends KeySummary {
   /** at most `shown_grants_max`; ListGrants has all */
   readonly grants: readonly GrantSummary[];
   readonly hasMoreGrants: boolean;
+  /** present if the key, or one of its materials, is known not to work */
+  readonly trouble?: KeyTrouble | undefined;
+}
+
+export type NamedKey = Pick<KeySummary, 'arn' | 'aliases'>;
+
+export interface NamedKeys<Key = NamedKey> {
+  /** at most `check_keys_listed_max` */
+  readonly keys: readonly Key[];
+  readonly keyCount: number;
+}
+
+export interface Remedy {
+  readonly advice?: string;
+  /** shell commands; words in capitals are for the user to fill in */
+  readonly commands: readonly string[];
+}
+
+/** Why KMS keys do not work. Without `keys`, it affects all keys of the cluster or key store. */
+export interface KeyTrouble extends Remedy, Partial<NamedKeys> {
+  readonly cause:
+    | 'no-hsm'
+    | 'login-refused'
+    | 'holder-down'
+    | 'material-lost'
+    | 'mtls-enforced'
+    | 'cluster-deleted'
+    | 'not-connected';
+  readonly cluster?: string;
+  readonly keyStore?: string | undefined;
+  /** a sentence that can be read alone */
+  readonly reason: string;
+}
+
+/** Each field is absent if there are no such keys, or if the store has no cluster. */
+export interface StoreComparison {
+  /** `source` is the backup or cluster from which material can be recovered */
+  readonly withoutMaterial?: (NamedKeys & Remedy & { readonly source?: string }) | undefined;
+  /** the HSM keys that KMS has created, and that no KMS key uses any more */
+  readonly orphaned?:
+    | (NamedKeys<Readonly<Record<'id' | 'reference', string>>> & Remedy)
+    | undefined;
+}
+
+/** Related multi-Region keys have the same id, so their names include the region. */
+export function nameKmsKey({ arn, aliases }: NamedKey): string {
+  const id = lastPart(arn);
+  const name = id.startsWith('mrk-') ? `${id} in ${arn.split(':')[3]}` : id;
+  const shown = aliases.length > 2 ? [...aliases.slice(0, 2), '…'] : aliases;
+  return shown.length > 0 ? `${name} (${shown.join(', ')})` : name;
+}
+
+export function listKeyNames({ keys, keyCount }: NamedKeys): string[] {
+  const names = keys.map(nameKmsKey);
+  return keyCount > keys.length ? [...names, `and ${keyCount - keys.length} more`] : names;
+}
+
+/** The reason and the way out in one line, for hints, the log and audit records. */
+export function summarizeTrouble({ reason, advice, commands }: KeyTrouble): string {
+  const steps = commands.map((command) => `\`${command}\``).join(', then ');
+  return [reason, advice, steps && `Run ${steps}.`].filter(Boolean).join(' ');
 }
 
 export interface KeyPage {

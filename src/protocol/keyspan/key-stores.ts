@@ -1,4 +1,5 @@
 // Custom key stores as the operator sees them, in the status and in the console.
+import type { KeyTrouble } from './key-actions.js';
 
 export interface KeyStoreSummary {
   readonly id: string;
@@ -14,6 +15,8 @@ export interface KeyStoreSummary {
   readonly clusterDeleted?: true;
   /** of the proxy, as this machine last saw it */
   readonly health?: ProxyHealth | undefined;
+  /** why keys of a connected CloudHSM key store do not work; absent if they do */
+  readonly troubles?: readonly KeyTrouble[] | undefined;
 }
 
 export interface ProxyHealth {
@@ -158,9 +161,15 @@ export function findRepair(store: KeyStoreSummary): KeyStoreRepair | undefined {
   }
   if (findKmsUserChange(error)) return { text, commands: [`${connect} --reset-password`] };
   if (!needsNewCluster(error)) return { text, commands: [connect] };
-  const restore = ['keyspan backup list', 'keyspan cluster create --from-backup BACKUP'];
-  return { text, commands: [...restore, `${connect} --cluster CLUSTER`] };
+  return { text, commands: listRestoreCommands(id) };
 }
+
+/** The commands that give a key store a new cluster. */
+export const listRestoreCommands = (store: string): string[] => [
+  'keyspan backup list',
+  'keyspan cluster create --from-backup BACKUP',
+  `keyspan key-store connect ${store} --cluster CLUSTER`,
+];
 
 /** The HSM user that KMS logs in as. */
 export const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;

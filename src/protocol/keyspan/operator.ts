@@ -11,7 +11,7 @@ import { REVIEW_ACTIONS } from '../cloudhsm/review.js';
 import { REPAIR_ACTIONS } from './repair-actions.js';
 import { CREDENTIAL_ACTIONS } from './credential-actions.js';
 import { PROXY_ACTIONS, XKS_ACTIONS } from './xks-actions.js';
-import { KEY_ACTIONS } from './key-actions.js';
+import { KEY_ACTIONS, type KeyTrouble } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { CONSOLE_ACTIONS } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
@@ -159,6 +159,8 @@ export interface StatusDocument {
   readonly clusters: readonly ClusterStatus[];
   /** the custom key stores of all accounts and regions; absent if there are none */
   readonly keyStores?: readonly KeyStoreSummary[];
+  /** why KMS keys do not work, in key stores too; absent if no reason is known */
+  readonly keyTroubles?: readonly KeyTrouble[] | undefined;
   /** the name of this machine, and all machines; only with etcd */
   readonly machine?: string;
   readonly machines?: readonly MachineStatus[];

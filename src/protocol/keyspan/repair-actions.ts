@@ -3,6 +3,7 @@ import { isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
 import { flag, id, list, object, optional, orElse, text } from '../schema.js';
+import type { NamedKey } from './key-actions.js';
 
 /** The keys of one HSM, compared with the ledger. All numbers except `held` count discrepancies. */
 export interface HsmCheck {
@@ -39,6 +40,8 @@ export interface LostKey {
   /** `token` is the file with a token's label and PINs, and `key` any other key or object */
   readonly kind: 'kms-material' | 'token' | 'token-object' | 'key';
   readonly token?: { readonly serial: string; readonly label: string };
+  /** the KMS keys whose material it is */
+  readonly kmsKeys?: readonly NamedKey[];
 }
 
 export interface ClusterCheck {

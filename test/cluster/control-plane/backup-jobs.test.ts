@@ -160,5 +160,5 @@ test('a backup that hangs is given up, and the next one succeeds', async () => {
   await expect(parts.jobs.create(own)).rejects.toThrow('no progress');
   Object.assign(LIMITS, { backup_stall_ms: usual });
   expect(all().filter(({ readyMs }) => readyMs === null)).toEqual([]);
-  expect((await parts.jobs.create(own)).readyMs).not.toBeNull();
+  expect((await parts.jobs.create(own)).record.readyMs).not.toBeNull();
 });

@@ -163,6 +163,26 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   });
 
+  await job('is told why the keys of a connected store fail', async () => {
+    const user = { username: 'kmsuser', role: 'crypto-user', password: 'changed-by-someone' };
+    await scene.asAdmin('UserChangePassword', user);
+    for (const route of ['', 'keys', 'keys?key=alias/letters', 'key-stores']) {
+      await tab.go(route);
+      await tab.sees("refuses KMS's login as kmsuser");
+    }
+    await tab.expectAccessible();
+    await follow('Open the key store');
+    await tab.sees(/key-store connect cks-\w+ --reset-password/);
+    await tab.press('Disconnect <b>ours</b>');
+    await tab.press('Connect <b>ours</b>');
+    await fill({
+      'Password of the admin': ADMIN_PASSWORD,
+      'New password of kmsuser': PASSWORDS.KMSUSER_PASSWORD,
+    });
+    await tab.press('Repair and reconnect');
+    await tab.sees(/^CONNECTED$/, heading());
+  });
+
   await job('does the same with an external key manager', async () => {
     const { cryptoUser } = await scene.operate('Credentials');
     const login = { ...cryptoUser, role: 'crypto-user' };

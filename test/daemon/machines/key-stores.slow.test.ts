@@ -6,12 +6,12 @@ import { createStoreKey, PASSWORD } from '../../support/machines/machine-key-sto
 import { Machines } from '../../support/machines/machines.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 
-test('a key store does not connect while an application is logged in as kmsuser', async () => {
+test('a key store reports a changed kmsuser, and does not connect while it is logged in', async () => {
   await using machines = await Machines.open();
   // even the leader's machine serves its applications through a follower
   const machine = machines.add('a');
   await machine.up(...machines.options(machine));
-  await createStoreKey(machine);
+  const KeyId = await createStoreKey(machine);
   const [{ id: CustomKeyStoreId, cluster } = {}] =
     (await machine.operate('Status')).keyStores ?? [];
   const store = { CustomKeyStoreId };
@@ -23,11 +23,14 @@ test('a key store does not connect while an application is logged in as kmsuser'
       return found?.state === 'CONNECTING' ? undefined : (found?.error ?? found?.state);
     }, 'the attempt has ended');
   };
-  await disconnect();
   const admin = { cluster, username: 'admin', role: 'admin', password: PASSWORD };
   const { session } = await machine.operate('UserLogin', admin);
   const user = { username: 'kmsuser', role: 'crypto-user', password: PASSWORD };
   await machine.operate('UserChangePassword', { session, ...user });
+  const encrypt = new kms.EncryptCommand({ KeyId, Plaintext: Buffer.from('dear bob') });
+  await expect(machine.kms.send(encrypt)).rejects.toThrow('cannot communicate');
+  expect((await machine.operate('Status')).keyTroubles).toMatchObject([{ cause: 'login-refused' }]);
+  await disconnect();
   await machine.kms.send(
     new kms.UpdateCustomKeyStoreCommand({ ...store, KeyStorePassword: PASSWORD }),
   );

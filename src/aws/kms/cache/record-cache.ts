@@ -210,6 +210,14 @@ export class RecordCache implements AsyncDisposable {
       .flatMap(({ value }) => (value.kind === 'key' && this.#present(value)) || []);
   }
 
+  /** The materials of all keys. */
+  allMaterials(): StoredMaterial[] {
+    return this.#cache
+      .entries(`${KEYSPACE.kms}material/`)
+      .map(({ value }) => value)
+      .filter((record) => record.kind === 'material');
+  }
+
   aliases(account: string, region: string, page: PageRequest): StoredAlias[] {
     return this.#page(KEYSPACE.kmsAliases(account, region), page).flatMap((record) =>
       record.kind === 'alias' ? [record] : [],

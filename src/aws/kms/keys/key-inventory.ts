@@ -10,6 +10,7 @@ import {
   type KeyPage,
   type KeySummary,
   type MaterialSummary,
+  type NamedKey,
 } from '../../../protocol/keyspan/key-actions.js';
 import type { Infer } from '../../../protocol/schema.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -17,6 +18,7 @@ import { algorithmFields } from '../formats/key-spec.js';
 import { describeConstraints } from '../grants/grant-constraints.js';
 import { simulatedMs, type StoredKey } from '../records/records.js';
 import { findKey } from './key-lookup.js';
+import { isHeld, type HeldMaterial } from './materials.js';
 
 interface Place {
   readonly account: string;
@@ -28,6 +30,15 @@ type KeyQuery = Infer<typeof KEY_ACTIONS.KeyList.request>;
 
 /** Lists a cluster's active HSMs that hold a key. */
 export type FindHolders = (cluster: string, hsmKey: string) => string[];
+
+/** A key with those of its materials that were asked about. */
+export interface AffectedKey {
+  readonly key: StoredKey;
+  readonly name: NamedKey;
+  readonly materials: readonly HeldMaterial[];
+  /** whether it has further materials */
+  readonly hasOthers: boolean;
+}
 
 const formatDate = (seconds: number): string => new Date(simulatedMs(seconds)).toISOString();
 
@@ -70,9 +81,43 @@ export class KeyInventory {
 
   /** The names of a key's aliases; none if the ARN is not that of an existing key. */
   listAliases(arn: string): string[] {
+    const key = this.findByArn(arn);
+    return key ? this.#records.findAliases(key).map(({ name }) => name) : [];
+  }
+
+  findByArn(arn: string): StoredKey | undefined {
     const [id, region = ''] = [lastPart(arn) as KmsKeyId, arn.split(':')[3]];
     const key = this.#records.key(this.#records.findKeyAccount(id) ?? '', region, id);
-    return key?.arn === arn ? this.#records.findAliases(key).map(({ name }) => name) : [];
+    return key?.arn === arn ? key : undefined;
+  }
+
+  /** Omits imported material that was deleted or has expired, as does `findMaterials`. */
+  listHeldMaterials(key: StoredKey): HeldMaterial[] {
+    return this.#records.materials(key).filter(isHeld);
+  }
+
+  findMaterials(isWanted: (material: HeldMaterial) => boolean): HeldMaterial[] {
+    return this.#records.allMaterials().filter(isHeld).filter(isWanted);
+  }
+
+  /** @param among by default all keys */
+  findOwners(wanted: readonly HeldMaterial[], among?: readonly StoredKey[]): AffectedKey[] {
+    if (wanted.length === 0) return [];
+    const ids = new Set(wanted.map(({ key }) => key));
+    const hsmKeys = new Set(wanted.map(({ hsmKey }) => hsmKey));
+    const candidates = (among ?? this.#records.allKeys()).filter(({ id }) => ids.has(id));
+    return candidates.flatMap((key) => {
+      const all = this.#records.materials(key);
+      const materials = all.filter(isHeld).filter(({ hsmKey }) => hsmKeys.has(hsmKey));
+      if (materials.length === 0) return [];
+      const aliases = this.#records.findAliases(key).map(({ name }) => name);
+      return {
+        key,
+        name: { arn: key.arn, aliases },
+        materials,
+        hasOthers: all.length > materials.length,
+      };
+    });
   }
 
   #matches(key: StoredKey, wanted: string): boolean {

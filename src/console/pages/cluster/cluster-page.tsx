@@ -15,6 +15,7 @@ import { DeleteCluster, explainMigration } from './removal.js';
 import { ClusterReview } from './review.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
+import { KeyTroubles } from '../components/key-troubles.js';
 
 export function ClusterPage() {
   const latest = frame.value as LiveFrame;
@@ -54,6 +55,7 @@ export function ClusterPage() {
       actions={actions}
     >
       <FailedStores stores={failedKeyStores} />
+      <KeyTroubles troubles={latest.keyTroubles} />
       {clusters.length > 1 && (
         <Tabs
           label="Clusters"

@@ -14,6 +14,7 @@ import { link, params } from '../state/route.js';
 import { CreateStore } from './create-store.js';
 import { FailedStores } from '../components/failed-stores.js';
 import { Connection, describeKind, StorePage } from './store-page.js';
+import { KeyTroubles } from '../components/key-troubles.js';
 
 const COLUMNS: readonly Column<KeyStoreSummary>[] = [
   {
@@ -37,13 +38,14 @@ const COLUMNS: readonly Column<KeyStoreSummary>[] = [
   },
 ];
 
-/** KMS goes on reporting CONNECTED when mutual TLS is enforced under a store. */
-function State({ store: { state, cluster } }: { store: KeyStoreSummary }) {
+/** KMS goes on reporting CONNECTED whatever happens to a store's cluster. */
+function State({ store: { state, cluster, troubles } }: { store: KeyStoreSummary }) {
   const isShutOut = clusters.value.some(({ id, mtlsEnforced }) => id === cluster && mtlsEnforced);
   return (
     <span class="row">
       <Status state={state} />
       {isShutOut && <Mark tone="warn">Shut out by mutual TLS</Mark>}
+      {troubles && !isShutOut && <Mark tone="bad">Needs repair</Mark>}
     </span>
   );
 }
@@ -83,6 +85,7 @@ function AllStores() {
       {data && (
         <>
           <FailedStores stores={data.stores} />
+          <KeyTroubles troubles={data.stores.flatMap(({ troubles = [] }) => troubles)} />
           {isCreating && <CreateStore stores={data.stores} onDone={show} />}
           <List
             title="Custom key stores"

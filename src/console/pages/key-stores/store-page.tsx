@@ -13,6 +13,7 @@ import { link } from '../state/route.js';
 import { Proxy } from './proxy.js';
 import { Repair } from './repair.js';
 import { connect, deleteStore, disconnect } from './store-actions.js';
+import { Findings } from './findings.js';
 
 export const describeKind = ({ proxy }: KeyStoreSummary): string =>
   proxy ? 'External' : 'CloudHSM';
@@ -62,6 +63,7 @@ export function StorePage({ store }: { store: KeyStoreSummary }) {
       actions={actions}
     >
       {store.error && <Repair key={store.error} store={store} error={store.error} />}
+      {store.cluster && <Findings store={store} />}
       {isCreating && <CreateKey store={store} />}
       <Overview store={store} />
       {store.proxy && <Proxy store={store} />}

@@ -11,10 +11,11 @@ import { Status } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, plural } from '../state/format.js';
 import { readOrder } from '../state/list-view.js';
-import { installation } from '../state/live.js';
+import { frame, installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { CreateKey } from './create-key.js';
+import { KeyTroubles } from '../components/key-troubles.js';
 
 type Field = NonNullable<ConsoleRequest<'KeyList'>['order']>['by'];
 
@@ -68,6 +69,9 @@ const KeyStoreName = ({ keyStore, keyStoreName }: KeySummary) =>
     <>–</>
   );
 
+/** A component of its own, because it is drawn for every frame. */
+const LiveTroubles = () => <KeyTroubles troubles={frame.value?.keyTroubles} />;
+
 export function KeyList({ tabs }: { tabs: ComponentChildren }) {
   const [isCreating, setCreating] = useState(false);
   const create = (
@@ -87,6 +91,7 @@ export function KeyList({ tabs }: { tabs: ComponentChildren }) {
       actions={create}
     >
       {tabs}
+      <LiveTroubles />
       {isCreating && <CreateKey />}
       <KmsKeys title="KMS keys">
         <Empty title="No keys yet">

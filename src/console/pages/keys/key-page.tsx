@@ -17,6 +17,7 @@ import { sh } from '../state/shell-words.js';
 import { EditKey } from './edit-key.js';
 import { Materials } from './materials.js';
 import { TryKey } from './try-key.js';
+import { Finding } from '../components/key-troubles.js';
 
 export function KeyPage({ reference }: { reference: string }) {
   const { data: key, error } = useQuery('KeyShow', { key: reference });
@@ -30,6 +31,7 @@ export function KeyPage({ reference }: { reference: string }) {
       actions={key && <KeyButtons details={key} />}
     >
       <ErrorNotice error={error} />
+      {key?.trouble && <Finding tone="bad" title={key.trouble.reason} remedy={key.trouble} />}
       {key && (
         <>
           <div class="columns">

@@ -1,0 +1,46 @@
+// Decides whether a backup may lack the keys that no HSM could provide.
+import type { HsmKeyId } from '../../core/ids.js';
+import { diagnoseMaterial, isInService } from '../keys/key-diagnosis.js';
+import { describeLost } from '../repair/lost-keys.js';
+import type { RunningCluster } from '../running-cluster.js';
+
+/** @returns why the omitted keys may still exist; undefined if all of them are lost */
+export async function doubtLoss(
+  cluster: RunningCluster,
+  omitted: readonly HsmKeyId[],
+): Promise<string | undefined> {
+  const areLost = (): boolean =>
+    omitted.every((key) => diagnoseMaterial(cluster, key) === 'material-lost');
+  // the loss may be newer than the last round of repairs
+  if (!areLost() && cluster.members.every(isInService)) await cluster.check(true);
+  if (areLost()) return undefined;
+  const absent = cluster.members.find((member) => !isInService(member));
+  if (!absent) return `its HSMs did not provide ${omitted.length} of its keys. Try again`;
+  return (
+    `no HSM in service has ${omitted.length} of its keys, but ${absent.id} is down and may have ` +
+    `them. Start it with \`keyspan hsm start ${absent.id}\``
+  );
+}
+
+/** @returns why a backup that someone has asked for is refused; undefined if it is not */
+export async function objectToOmissions(
+  cluster: RunningCluster,
+  omitted: readonly HsmKeyId[],
+  { skipLost }: { readonly skipLost: boolean },
+): Promise<string | undefined> {
+  if (omitted.length === 0) return undefined;
+  const doubt = await doubtLoss(cluster, omitted);
+  if (doubt) return doubt;
+  if (omitted.some((key) => key === cluster.record.clusterKey)) {
+    return 'no HSM has the key of its certificate, which a restored cluster needs';
+  }
+  const check = `\`keyspan cluster check --cluster ${cluster.id}\``;
+  if (describeLost(omitted, cluster.ledger.all()).some(({ kind }) => kind === 'token')) {
+    return `no HSM has the label and PINs of one of its tokens. ${check} shows what to do`;
+  }
+  if (skipLost) return undefined;
+  return (
+    `no HSM has ${omitted.length} of its keys. Find them with ${check}, or back up the others ` +
+    `with \`keyspan backup create --cluster ${cluster.id} --skip-lost\``
+  );
+}

@@ -1,0 +1,193 @@
+// The reason and the way out for each cause, in the words that every command and page shows.
+import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
+import { isReplica } from '../../aws/kms/records/records.js';
+import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
+import { isInService, type ClusterCause } from '../../cluster/keys/key-diagnosis.js';
+import type { Member } from '../../cluster/records/member.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
+import { rootArn } from '../../core/arn.js';
+import { LIMITS } from '../../core/limits.js';
+import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
+import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
+
+interface NamedStore {
+  readonly id: string;
+  readonly name: string;
+}
+
+/** Where KMS keeps some of its keys. */
+export interface Backing {
+  readonly cluster: ServedCluster;
+  /** absent for KMS's own clusters */
+  readonly store?: NamedStore | undefined;
+}
+
+type Explanation = Remedy & Pick<KeyTrouble, 'reason'>;
+
+/** @param keys empty if the cause affects all keys */
+export function describeCause(
+  cause: ClusterCause,
+  backing: Backing,
+  keys: readonly AffectedKey[] = [],
+): KeyTrouble {
+  const listed = keys.slice(0, LIMITS.check_keys_listed_max).map(({ name }) => name);
+  return {
+    cause,
+    cluster: backing.cluster.id,
+    keyStore: backing.store?.id,
+    ...explain(cause, backing, keys),
+    ...(keys.length > 0 && { keys: listed, keyCount: keys.length }),
+  };
+}
+
+function explain(cause: ClusterCause, backing: Backing, keys: readonly AffectedKey[]): Explanation {
+  const { cluster, store } = backing;
+  const unusable = `${nameSubject(store, keys)} cannot be used`;
+  switch (cause) {
+    case 'no-hsm':
+      return {
+        reason: `${unusable}: ${cluster.id} has no active HSM.`,
+        commands: listRevivals(cluster, 1),
+      };
+    case 'mtls-enforced':
+      return {
+        reason: `${unusable}: ${cluster.id} enforces mutual TLS.`,
+        advice: 'KMS has no client certificate. As the admin, turn the enforcement off.',
+        commands: ['cloudhsm-cli cluster mtls set-enforcement --level none'],
+      };
+    case 'login-refused':
+      return {
+        reason: `${unusable}: ${cluster.id} refuses KMS's login as kmsuser.`,
+        ...adviseOnLogin(backing),
+      };
+    case 'holder-down':
+      return {
+        reason: `${unusable}: no active HSM of ${cluster.id} has the material.`,
+        advice: `An HSM that is down may have it: ${describeAbsent(cluster)}.`,
+        commands: listRevivals(cluster, 1),
+      };
+    case 'material-lost':
+      return {
+        reason: `${unusable}: no HSM of ${cluster.id} has a usable copy of the material.`,
+        ...adviseOnLoss(backing, keys),
+      };
+  }
+}
+
+function nameSubject(store: NamedStore | undefined, keys: readonly AffectedKey[]): string {
+  const ofStore = store ? ` of the key store ${store.name}` : '';
+  const [first] = keys;
+  if (!first) return store ? `The keys${ofStore}` : 'KMS keys';
+  if (keys.length > 1) {
+    const inPart = keys.some(({ hasOthers }) => hasOthers) ? ', or versions of them,' : '';
+    return `${keys.length} KMS keys${ofStore}${inPart}`;
+  }
+  const key = `KMS key ${nameKmsKey(first.name)}${ofStore}`;
+  if (!first.hasOthers) return `The ${key}`;
+  const count = first.materials.length;
+  return `${count === 1 ? 'One version' : `${count} versions`} of the ${key}`;
+}
+
+const listAbsent = ({ members }: ServedCluster): Member[] =>
+  members.filter((member) => !isInService(member));
+
+const describeAbsent = (cluster: ServedCluster): string =>
+  listAbsent(cluster)
+    .map(({ id, supervisor }) => `${id} is ${supervisor.state}`)
+    .join(', ');
+
+/** The commands that bring all HSMs of a cluster into service, in at least this many zones. */
+export function listRevivals(cluster: ServedCluster, zones: number): string[] {
+  const revive = ({ id, supervisor: { intent } }: Member): string => {
+    // the daemon is already trying to start it, and the list says what is in the way
+    if (intent === 'run') return `keyspan hsm list --cluster ${cluster.id}`;
+    return `keyspan hsm ${intent === 'pause' ? 'resume' : 'start'} ${id}`;
+  };
+  const usedZones = new Set(cluster.members.map(({ record }) => record.az));
+  const length = Math.max(0, zones - usedZones.size);
+  const additions = Array.from({ length }, () => `keyspan hsm add --cluster ${cluster.id}`);
+  return [...new Set(listAbsent(cluster).map(revive)), ...additions];
+}
+
+function adviseOnLogin({ cluster, store }: Backing): Remedy {
+  const causes = 'This happens after the user was given another password, locked or deleted.';
+  if (!store) return { advice: causes, commands: [`keyspan user list --cluster ${cluster.id}`] };
+  const revivals = listRevivals(cluster, ZONES_MIN);
+  const when = revivals.length > 0 ? ', once HSMs in two zones are ACTIVE' : '';
+  return {
+    advice: `${causes} Set it up again${when}.`,
+    commands: [...revivals, `keyspan key-store connect ${store.id} --reset-password`],
+  };
+}
+
+function adviseOnLoss({ cluster, store }: Backing, keys: readonly AffectedKey[]): Remedy {
+  if (cluster.isStoreBehind) {
+    return {
+      advice:
+        "The daemon's database is an old copy, so nothing is repaired. Put the current one back, " +
+        'or else adopt this one.',
+      commands: [`keyspan store adopt --cluster ${cluster.id}`],
+    };
+  }
+  if (store) {
+    return {
+      advice: 'Look for a backup or a related cluster that has it.',
+      commands: [`keyspan key-store show ${store.id}`],
+    };
+  }
+  const [first] = keys;
+  if (first && keys.length === 1) return adviseOnOrdinaryKey(first);
+  return { advice: 'The way out depends on the key.', commands: ['keyspan key show KEY'] };
+}
+
+/** KMS's own clusters cannot be exchanged for one from a backup. */
+function adviseOnOrdinaryKey(affected: AffectedKey): Remedy {
+  const { key, materials, hasOthers } = affected;
+  if (key.origin === 'EXTERNAL') return adviseReimport(affected);
+  const restore = 'Only an earlier copy of the installation can bring it back.';
+  if (key.manager === 'AWS' || key.state.endsWith('Deletion')) {
+    return { advice: restore, commands: [] };
+  }
+  if (!hasOthers) {
+    return {
+      advice: `${restore} If you have none, delete the key.`,
+      commands: [`keyspan key delete ${key.arn}`],
+    };
+  }
+  if (!materials.some(({ id }) => id === key.currentMaterial)) {
+    return { advice: `${restore} The current version is not affected.`, commands: [] };
+  }
+  const primary = isReplica(key) ? `${key.id} --region ${key.primaryRegion}` : key.arn;
+  return {
+    advice: `${restore} To encrypt again, rotate the key.`,
+    commands: [`keyspan key rotate ${primary}`],
+  };
+}
+
+/** An import changes nothing as long as KMS's records list the material as present. */
+function adviseReimport({ key, materials, hasOthers }: AffectedKey): Remedy {
+  const isOnlyMaterial = !hasOthers && materials.length === 1;
+  const place = `--region ${key.region} --as ${rootArn(key.account)}`;
+  return {
+    advice: 'Delete the imported material in KMS too, and then import it again.',
+    commands: materials.map(({ id }) => {
+      const params = { KeyId: key.id, ...(!isOnlyMaterial && { KeyMaterialId: id }) };
+      return `keyspan call DeleteImportedKeyMaterial '${JSON.stringify(params)}' ${place}`;
+    }),
+  };
+}
+
+export const describeDeletedCluster = (store: NamedStore, cluster: string): KeyTrouble => ({
+  cause: 'cluster-deleted',
+  cluster,
+  keyStore: store.id,
+  reason: `${nameSubject(store, [])} cannot be used: ${cluster} was deleted.`,
+  commands: listRestoreCommands(store.id),
+});
+
+export const describeDisconnected = (store: NamedStore): KeyTrouble => ({
+  cause: 'not-connected',
+  keyStore: store.id,
+  reason: `${nameSubject(store, [])} cannot be used: the store is not connected.`,
+  commands: [`keyspan key-store connect ${store.id}`],
+});
