@@ -88,13 +88,16 @@ async function readPems(
     const [ca = '', certificate = '', privateKey = ''] = await Promise.all(
       paths.map((path) => readFile(path, 'utf8')),
     );
+    if (![ca, certificate, privateKey].every((text) => text.includes('-----END'))) {
+      throw new Error('a file is empty or cut off');
+    }
     return { ca, certificate, privateKey };
   } catch (cause) {
     // if no daemon is running, report that instead
     await callOperator(home, 'Status');
-    throw new KeyspanError('KeyspanConfig', `${home.root}: the certificates cannot be read`, {
-      cause,
-    });
+    const message =
+      `${home.root}: the certificates cannot be read. A restart writes them again.`;
+    throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }
 

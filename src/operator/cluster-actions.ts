@@ -90,7 +90,8 @@ export function clusterHandlers(
       return outcome;
     },
     ClusterDiscardLost: async ({ cluster }) => {
-      const discarded = await selectCluster(clusters, cluster).membership.discardLost();
+      const selected = selectCluster(clusters, cluster);
+      const discarded = nameLost(await selected.membership.discardLost(selected));
       for (const { key } of discarded) {
         events.operatorEvent({ action: 'cluster discard-lost', target: key });
       }

@@ -46,8 +46,9 @@ export class Roles {
   constructor(parts: RoleParts) {
     this.#parts = parts;
     parts.events.watchFailures((record) => {
-      // a command's hint has the reason of a proxy's failure, in any installation
-      if (parts.isEphemeral || record.includes('external key')) this.#noteFailure(record);
+      // a command's hint has the reason why a proxy or a key has failed, in any installation
+      if (parts.isEphemeral || /external key| is unavailable/.test(record))
+        this.#noteFailure(record);
     });
   }
 

@@ -195,7 +195,9 @@ async function readKeyFile(path: string): Promise<Buffer | undefined> {
 function assertFormat(file: Uint8Array, path: string): void {
   const size = FILE_SIZE[file[0] as keyof typeof FILE_SIZE];
   if (size === undefined || size !== file.length) {
-    const message = `The installation key in ${path} is damaged, or from a newer Keyspan.`;
+    const message =
+      `The installation key in ${path} is damaged, or from a newer Keyspan. ` +
+      'No key of this home works without it, so put a copy of the file back.';
     throw new KeyspanError('KeyspanConfig', message);
   }
 }

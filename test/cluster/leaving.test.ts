@@ -37,7 +37,7 @@ test('incomplete backups are removed, even after many attempts', async () => {
   await store.commit({ compares: [], writes: [put] });
   for (let time = 0; time < 2; time += 1) {
     await expect(parts.jobs.takeComplete(own)).rejects.toMatchObject({
-      message: 'No backup holds every key of the cluster.',
+      message: expect.stringContaining('No backup holds every key of the cluster.'),
     });
   }
   expect(parts.backups.present()).toEqual([]);

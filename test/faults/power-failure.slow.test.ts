@@ -80,10 +80,10 @@ async function prepareRenaming({ user }: Installation): Promise<Write> {
 /** Repeats each write until it is stopped, and collects the checks of the acknowledged ones. */
 function startWriters(original: Installation, writes: readonly Write[]) {
   const checks = writes.map((): Check[] => []);
-  let isStopped = false;
+  const stopping = new AbortController();
   const running = Promise.all(
     writes.map(async (write, index) => {
-      while (!isStopped)
+      while (!stopping.signal.aborted)
         checks[index].push(await write(original, `w${index}_${checks[index].length}`));
     }),
   );
@@ -96,7 +96,7 @@ function startWriters(original: Installation, writes: readonly Write[]) {
       return checks.flat();
     },
     async stop(): Promise<void> {
-      isStopped = true;
+      stopping.abort();
       await running;
     },
   };
@@ -129,7 +129,7 @@ test.each([
       for (const check of checks) await check(copy);
       // this also proves every file of every token
       const checked = await keyspan(['cluster', 'check', '--repair'], { home: copy.home.root });
-      expect(checked.code, `${checked.stdout}${checked.stderr}`).toBe(0);
+      expect(checked.code, String(checked.stdout) + checked.stderr).toBe(0);
       await copy.daemon[Symbol.asyncDispose]();
     }
   },

@@ -10,7 +10,7 @@ export function advise(check: ClusterCheck, cluster: string | undefined): string
   const lines = lostKeys.map((one) => `lost: ${nameLostKey(one)}`);
   if (lostKeys.length > 0) {
     lines.push(
-      'No repair brings these back. If the store is an old copy, restore the current one.',
+      "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
       ...new Set(lostKeys.map((one) => `Otherwise, ${giveUp(one, command('discard-lost'))}`)),
     );
   }

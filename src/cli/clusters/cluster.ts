@@ -10,7 +10,7 @@ import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { checked, each, integer } from '../../terminal/option-values.js';
-import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
+import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { nameLostKey } from './check-advice.js';
 import { formatCheck } from './check-text.js';
 import { printClusters } from './cluster-list.js';
@@ -141,7 +141,16 @@ async function discardLost(options: ClusterOptions): Promise<number> {
   const home = findHome(options.home);
   const outcome = await callLongRunning(home, 'ClusterDiscardLost', params);
   const lines = outcome.discarded.map((one) => `discarded ${nameLostKey(one)}`);
+  if (!options.json) await noteKeptMaterial(options);
   return printResult(options, outcome, lines.join('\n') || 'Nothing was discarded.');
+}
+
+async function noteKeptMaterial({ home, cluster }: ClusterOptions): Promise<void> {
+  const check = await callLongRunning(findHome(home), 'ClusterCheck', { cluster, repair: false });
+  const kept = check.lostKeys?.filter(({ kind }) => kind === 'kms-material') ?? [];
+  if (kept.length === 0) return;
+  for (const key of kept) note(`kept ${nameLostKey(key)}`);
+  note('Lost material stays listed until its KMS key is deleted. Back up with --skip-lost.');
 }
 
 function discardedText({ discarded, unasked }: DiscardedCopies): string {

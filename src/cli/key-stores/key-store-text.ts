@@ -49,6 +49,8 @@ export function describeComparison({ withoutMaterial, orphaned }: StoreCompariso
   }
   if (orphaned) {
     const references = orphaned.keys.map(({ reference }) => `key-reference=${reference}`);
+    const unlisted = orphaned.keyCount - references.length;
+    if (unlisted > 0) references.push(`and ${unlisted} more`);
     lines.push('', `Orphaned keys on the cluster: ${orphaned.keyCount}`);
     lines.push(...indent(references), ...formatRemedy(orphaned));
   }

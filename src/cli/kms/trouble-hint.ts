@@ -2,15 +2,20 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { summarizeTrouble, type KeyTrouble } from '../../protocol/keyspan/key-actions.js';
 import { withHint } from '../../terminal/error-text.js';
+import { findRefusal } from './refusal-record.js';
+
+const NAMED_KEY = /(arn:\S+) is unavailable/;
 
 /** AWS's messages about a key that does not work are vague, but the daemon knows the reason. */
 export async function explainKeyError(failure: Error, home: string | undefined): Promise<void> {
   const trouble = await findTrouble(findHome(home), failure.message).catch(() => undefined);
-  withHint(failure, trouble && summarizeTrouble(trouble));
+  if (trouble) return void withHint(failure, summarizeTrouble(trouble));
+  // the request may have met damage that no repair has found yet
+  if (NAMED_KEY.test(failure.message)) withHint(failure, (await findRefusal(failure, home)).reason);
 }
 
 async function findTrouble(home: Home, message: string): Promise<KeyTrouble | undefined> {
-  const [, key] = /(arn:\S+) is unavailable/.exec(message) ?? [];
+  const [, key] = NAMED_KEY.exec(message) ?? [];
   if (key !== undefined) return (await callOperator(home, 'KeyShow', { key })).trouble;
   const { keyTroubles = [] } = await callOperator(home, 'Status');
   const isOfStore = message.includes('your CloudHSM cluster');

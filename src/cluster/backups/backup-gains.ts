@@ -1,4 +1,5 @@
 import type { BackupGains } from '../../protocol/keyspan/backup-actions.js';
+import { diagnoseMaterial } from '../keys/key-diagnosis.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { queryAllHsms } from '../sessions/hsm-queries.js';
 import type { BackupRecord } from './backup-record.js';
@@ -19,9 +20,11 @@ export async function findGains(
   keys: ReadonlyMap<string, unknown>,
 ): Promise<BackupGains> {
   await cluster.ledger.refresh();
-  const added = [...cluster.ledger.all()].filter(
-    ([id, one]) => one.state === 'live' && !keys.has(id),
-  );
+  const lacking = [...cluster.ledger.all()]
+    .filter(([id, { state }]) => state === 'live' && !keys.has(id))
+    .map(([id]) => id);
+  const added = lacking.filter((id) => diagnoseMaterial(cluster, id) !== 'material-lost');
+  const lost = lacking.length - added.length;
   const users = saved && (await listUserNames(cluster))?.filter((name) => !saved.includes(name));
-  return { keys: added.map(([id]) => id), users };
+  return { keys: added, users, ...(lost > 0 && { lost }) };
 }

@@ -236,14 +236,15 @@ export class Backups implements AsyncDisposable {
     await this.#records.waitFor(await this.#options.store.commit(part));
   }
 
-  /** Removes incomplete records, and files without a record. */
+  /** Removes incomplete records and unfinished files. */
   async #sweep(files: readonly string[]): Promise<void> {
     for (const { id, readyMs } of this.all()) if (readyMs === null) await this.remove(id);
     const { backups } = this.#options.home;
-    const known = new Set(this.all().map(({ id }) => `${id}${FILE_SUFFIX}`));
     const isOurs = (name: string): boolean => isBackupId(name.slice(0, name.indexOf('.')));
-    for (const name of files) {
-      if (!known.has(name) && isOurs(name)) await rm(join(backups, name), { force: true });
+    // a complete file without a record stays, because the store may be an old copy
+    const unfinished = files.filter((name) => isOurs(name) && !name.endsWith(FILE_SUFFIX));
+    for (const name of unfinished) {
+      await rm(join(backups, name), { force: true });
     }
   }
 

@@ -132,7 +132,10 @@ export class BackupJobs implements AsyncDisposable {
     }
     const latest = findLatestBackup(cluster.id, backups.present());
     if (latest && (await this.#holdsAll(latest, cluster))) return latest.id;
-    throw new KeyspanError('KeyspanRefused', 'No backup holds every key of the cluster.');
+    const message =
+      'No backup holds every key of the cluster. If keys are lost for good, give them up with ' +
+      `\`keyspan cluster discard-lost --cluster ${cluster.id}\`.`;
+    throw new KeyspanError('KeyspanRefused', message);
   }
 
   async #holdsAll({ id }: BackupRecord, { ledger }: RunningCluster): Promise<boolean> {

@@ -16,10 +16,10 @@ export async function doubtLoss(
   if (areLost()) return undefined;
   const absent = cluster.members.find((member) => !isInService(member));
   if (!absent) return `its HSMs did not provide ${omitted.length} of its keys. Try again`;
-  return (
-    `no HSM in service has ${omitted.length} of its keys, but ${absent.id} is down and may have ` +
-    `them. Start it with \`keyspan hsm start ${absent.id}\``
-  );
+  const { intent, state } = absent.supervisor;
+  const doubt = `keys are missing on the active HSMs, but ${absent.id} is down and may have them`;
+  if (intent === 'run') return `${doubt}. It is ${state}, so try again when it is ACTIVE`;
+  return `${doubt}. Run \`keyspan hsm ${intent === 'pause' ? 'resume' : 'start'} ${absent.id}\``;
 }
 
 /** @returns why a backup that someone has asked for is refused; undefined if it is not */
@@ -40,7 +40,7 @@ export async function objectToOmissions(
   }
   if (skipLost) return undefined;
   return (
-    `no HSM has ${omitted.length} of its keys. Find them with ${check}, or back up the others ` +
+    `it has lost ${omitted.length} of its keys, as ${check} shows. Back up the others ` +
     `with \`keyspan backup create --cluster ${cluster.id} --skip-lost\``
   );
 }

@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises';
 import type { SimulatedTime } from '../../core/clock.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { isBackupId, type BackupId, type HsmKeyId } from '../../core/ids.js';
@@ -55,6 +56,12 @@ export class BackupRequests {
   /** The HSM keys that a backup contains. */
   async readKeys(id: BackupId): Promise<ReadonlyMap<HsmKeyId, unknown>> {
     return (await this.#options.backups.read(id)).keys;
+  }
+
+  /** Returns a text that changes if the backup's file is damaged, deleted or replaced. */
+  async fingerprint(id: BackupId): Promise<string> {
+    const stats = await stat(this.#options.backups.getPath(id)).catch(() => undefined);
+    return `${id} ${stats?.size} ${stats?.ctimeMs}`;
   }
 
   /** @returns only `keys` if the backup's cluster is gone, or of another installation */

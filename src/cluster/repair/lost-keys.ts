@@ -46,12 +46,14 @@ export function describeLost(
 }
 
 /**
- * Removes the lost keys from the ledger, and the whole token if its token file is lost. KMS's
- * material and the cluster's own key stay, because other records refer to them.
+ * Removes the lost keys from the ledger, and the whole token if its token file is lost. The
+ * cluster's own key stays, and so does the material in KMS's own clusters, because other records
+ * refer to them. In a key store's cluster, kmsuser could delete the material too.
  * @throws KeyspanError KeyspanRefused if an HSM is not in service or the store is an old copy
  */
 export async function discardLost(
   cluster: ClusterState & { readonly copier: KeyCopier },
+  { holdsKmsKeys }: { readonly holdsKmsKeys: boolean },
 ): Promise<LostKey[]> {
   const { age, members, copier, ledger, store, record } = cluster;
   await age.settled();
@@ -62,9 +64,9 @@ export async function discardLost(
     throw new KeyspanError('KeyspanRefused', message);
   }
   const found = [...(await examineForLost(members(), copier))];
-  const lost = describeLost(found, ledger.all()).filter(
-    ({ key, kind }) => kind !== 'kms-material' && key !== record().clusterKey,
-  );
+  const lost = describeLost(found, ledger.all())
+    .filter(({ key }) => key !== record().clusterKey)
+    .filter(({ kind }) => kind !== 'kms-material' || !holdsKmsKeys);
   const serials = new Set(
     lost.flatMap(({ kind, token }) => (kind === 'token' ? token?.serial : [])),
   );

@@ -214,8 +214,8 @@ export class Membership {
   }
 
   /** Runs between changes, because a key is lost only if none of the members has it. */
-  discardLost(): Promise<LostKey[]> {
-    return this.#turns.run(() => discardLost(this.#options));
+  discardLost(cluster: { readonly holdsKmsKeys: boolean }): Promise<LostKey[]> {
+    return this.#turns.run(() => discardLost(this.#options, cluster));
   }
 
   /** Deletes the leftover directories of HSMs that were removed just before a daemon crash. */

@@ -12,7 +12,9 @@ const TOO_FEW_HSMS_WAIT_FACTOR = 3;
 /** After this many consecutive failures, startup no longer waits for an HSM. */
 const HOPELESS_FAILURES = 3;
 
-const NO_NEW_KEYS = 'Keyspan will not regenerate the masking keys of an existing cluster.';
+const NO_NEW_KEYS =
+  'Keyspan will not regenerate the masking keys of an existing cluster. ' +
+  'If all its tokens are damaged, restore a copy of the home.';
 
 export interface ReadyOptions {
   readonly timeoutMs: number;

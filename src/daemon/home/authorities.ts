@@ -1,6 +1,6 @@
 // The installation's certificate authorities, and the files of the home that are derived from them.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust/certificates.js';
 import { rootArn } from '../../core/arn.js';
@@ -10,6 +10,7 @@ import type { Home } from '../../core/system/home.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
+import { KeyspanError } from '../../core/errors.js';
 
 const YEARS_10_DAYS = 3652;
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
@@ -18,6 +19,7 @@ const AWS_ROOT = 'Emulated AWS CloudHSM root';
  * Creates whichever of these are missing: the emulated AWS and manufacturer roots, the hardware CA
  * under the manufacturer root, the operator's CA (`customerCA.crt`) and the client CA. Then
  * publishes their certificates.
+ * @throws KeyspanError KeyspanConfig if the home has lost its records
  */
 export async function ensureAuthorities(
   store: Store,
@@ -27,9 +29,24 @@ export async function ensureAuthorities(
   const [clients, aws] = await Promise.all(
     ['clients', 'aws'].map((name) => store.get(KEYSPACE.authority(name))),
   );
-  if (!clients) await makeAuthorities(store, secrets);
-  else if (!aws) await makeAwsRoot(store, secrets);
+  if (!clients) {
+    requireNewHome(config.home);
+    await makeAuthorities(store, secrets);
+  } else if (!aws) {
+    await makeAwsRoot(store, secrets);
+  }
   await publishCertificates(secrets, config.home, config.account);
+}
+
+/** A new installation on top of an old one would look healthy, but have none of its keys. */
+function requireNewHome(home: Home): void {
+  const hasTokens = readdirSync(home.hsms).some((name) => name.startsWith('hsm-'));
+  const hasBackups = readdirSync(home.backups).some((name) => name.endsWith('.backup'));
+  if (!hasTokens && !hasBackups) return;
+  const message =
+    `${home.root} has tokens or backups, but its database is empty or missing. Put a copy of ` +
+    `${home.store} back. To give up all its keys instead, run \`keyspan down --delete\`.`;
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
 async function makeAuthorities(store: Store, secrets: Secrets): Promise<void> {

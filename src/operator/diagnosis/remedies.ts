@@ -2,7 +2,11 @@
 import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
 import { isReplica } from '../../aws/kms/records/records.js';
 import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
-import { isInService, type ClusterCause } from '../../cluster/keys/key-diagnosis.js';
+import {
+  diagnoseMaterial,
+  isInService,
+  type ClusterCause,
+} from '../../cluster/keys/key-diagnosis.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { rootArn } from '../../core/arn.js';
@@ -129,6 +133,18 @@ function adviseOnLoss({ cluster, store }: Backing, keys: readonly AffectedKey[])
       commands: [`keyspan store adopt --cluster ${cluster.id}`],
     };
   }
+  const unconfirmed = keys.find(({ materials }) =>
+    materials.some(({ hsmKey }) => diagnoseMaterial(cluster, hsmKey) === undefined),
+  );
+  if (unconfirmed) {
+    return {
+      advice: 'The loss is newer than the last repair, so have the tokens examined first.',
+      commands: [
+        `keyspan cluster check --repair --cluster ${cluster.id}`,
+        `keyspan key show ${unconfirmed.key.arn}`,
+      ],
+    };
+  }
   if (store) {
     return {
       advice: 'Look for a backup or a related cluster that has it.',
@@ -185,9 +201,20 @@ export const describeDeletedCluster = (store: NamedStore, cluster: string): KeyT
   commands: listRestoreCommands(store.id),
 });
 
-export const describeDisconnected = (store: NamedStore): KeyTrouble => ({
-  cause: 'not-connected',
-  keyStore: store.id,
-  reason: `${nameSubject(store, [])} cannot be used: the store is not connected.`,
-  commands: [`keyspan key-store connect ${store.id}`],
-});
+export function describeDisconnected(store: NamedStore & { connection: string }): KeyTrouble {
+  const unusable = `${nameSubject(store, [])} cannot be used`;
+  const trouble = { cause: 'not-connected', keyStore: store.id } as const;
+  if (store.connection === 'FAILED') {
+    return {
+      ...trouble,
+      reason: `${unusable}: the store has failed to connect.`,
+      advice: 'Look up the cause and its repair.',
+      commands: [`keyspan key-store show ${store.id}`],
+    };
+  }
+  return {
+    ...trouble,
+    reason: `${unusable}: the store is not connected.`,
+    commands: [`keyspan key-store connect ${store.id}`],
+  };
+}

@@ -22,7 +22,7 @@ import { findBacking, type DiagnosisParts } from './key-troubles.js';
 import { listRevivals } from './remedies.js';
 
 export interface ComparisonParts extends DiagnosisParts {
-  readonly backups: Pick<BackupRequests, 'present' | 'readKeys'>;
+  readonly backups: Pick<BackupRequests, 'present' | 'readKeys' | 'fingerprint'>;
   /** see `SimulatedTime` */
   readonly steady: () => number;
 }
@@ -47,7 +47,7 @@ interface Source {
 /** Compares CloudHSM key stores with their clusters, and looks for the material that they lack. */
 export class StoreComparer {
   readonly #parts: ComparisonParts;
-  /** The console repeats its question every two seconds, and a backup never changes. */
+  /** The console repeats its question every two seconds, and reading backups is slow. */
   readonly #searches = new BoundedMap<Source[]>(LIMITS.recovery_searches_cached_max);
 
   constructor(parts: ComparisonParts) {
@@ -99,11 +99,12 @@ export class StoreComparer {
   #adviseMove({ lost, cluster }: Contents, { id, remedy, recovered, dropped }: Source): Remedy {
     const list = (materials: readonly HeldMaterial[]): string =>
       listKeyNames(this.#nameKeys(materials)).join(', ');
-    const which = recovered.length < lost.length ? ` only of ${list(recovered)}` : '';
+    const which = recovered.length < lost.length ? ` for only these keys: ${list(recovered)}` : '';
     const sentences = [`${id} has the material${which}.`];
     if (dropped.length > 0) {
       sentences.push(
-        `But it lacks that of ${list(dropped)}, which will not work there.`,
+        `But these keys would stop working there: ${list(dropped)}.`,
+        'A store has only one cluster, so first re-encrypt their data under a key outside it.',
         `Keep ${cluster.id}, so that you can move back.`,
       );
     }
@@ -142,8 +143,9 @@ export class StoreComparer {
   async #searchBackups(contents: Contents, backups: readonly BackupId[]): Promise<Source[]> {
     const { store, lost, kept } = contents;
     const keys = [lost, kept].map((materials) => materials.map(({ hsmKey }) => hsmKey));
+    const files = await Promise.all(backups.map((id) => this.#parts.backups.fingerprint(id)));
     const question = createHash('sha256')
-      .update(JSON.stringify([backups, keys]))
+      .update(JSON.stringify([files, keys]))
       .digest('hex');
     const known = this.#searches.get(question);
     if (known) return known;

@@ -28,6 +28,8 @@ export interface CreatedBackup extends BackupStatus {
 export interface BackupGains {
   /** the ids of HSM keys and other objects */
   readonly keys: readonly string[];
+  /** how many keys neither the backup nor an HSM has; absent if there are none */
+  readonly lost?: number;
   /** absent if that is unknown */
   readonly users?: readonly string[] | undefined;
 }

@@ -121,7 +121,7 @@ test('a missed backup is taken once an HSM is available again', async () => {
   fixture.parts.jobs.request(own.id);
   await expect(fixture.parts.jobs.takeComplete(own)).rejects.toMatchObject({
     code: 'KeyspanRefused',
-    message: 'No backup holds every key of the cluster.',
+    message: expect.stringContaining('No backup holds every key of the cluster.'),
   });
   expect(all()).toHaveLength(2);
   for (const { id } of own.members) await own.setIntent(id, 'run');

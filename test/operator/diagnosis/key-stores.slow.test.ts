@@ -1,11 +1,13 @@
 // Each test breaks a CloudHSM key store, and repairs it with the commands that Keyspan prints.
+import { truncateSync } from 'node:fs';
+import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { useBrokenKeys } from '../../support/daemon/broken-keys.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 
 const commands = useCommands();
 const { daemon, run, text, json, failure } = commands;
-const { shell, encrypt, fail, follow, setHsms, watchFiles } = useBrokenKeys(commands);
+const { shell, allActive, encrypt, fail, follow, setHsms, watchFiles } = useBrokenKeys(commands);
 
 const show = () => json('key-store show letters');
 const createKey = (alias: string) => text(`key create --key-store letters --alias ${alias}`);
@@ -144,12 +146,32 @@ test('a cluster from an older backup lacks a key, which the former cluster still
   });
   await createKey('stranded');
   const shown = await follow((await fail(encrypt('newer'))).hint);
-  expect(shown).toMatch(/But it lacks that of \S+ \(alias\/stranded\)/);
+  expect(shown).toMatch(/would stop working there: \S+ \(alias\/stranded\)/);
   await text('key delete stranded');
   await shell(listCommands(shown));
   await expectRepaired('newer');
   await text('clock advance 31d');
   await text(`cluster delete ${older}`);
+});
+
+test('files vanish from running HSMs, and the damaged cluster is deleted after the recovery', async () => {
+  const { cluster } = await show();
+  const removeFrom = await watchFiles(() => createKey('vanished'));
+  await text(`backup create --cluster ${cluster}`);
+  await text(`backup create --cluster ${cluster}`);
+  for (const hsm of await listHsms()) removeFrom(hsm);
+  expect((await fail(encrypt('vanished'))).hint).toContain('has a usable copy of the material');
+  await run(`cluster check --repair --cluster ${cluster}`);
+  await allActive();
+
+  const { source: damaged } = (await show()).withoutMaterial;
+  truncateSync(join(daemon.home.backups, `${damaged}.backup`), 100);
+  const shown = await text('key-store show letters');
+  expect(shown).not.toContain(damaged);
+  await shell(listCommands(shown));
+  await expectRepaired('vanished');
+  expect(await text(`cluster discard-lost --cluster ${cluster}`)).toContain('alias/vanished');
+  await text(`cluster delete ${cluster}`);
 });
 
 test('an orphaned key is listed, with the commands that delete it', async () => {
