@@ -22,13 +22,13 @@ import type {
 import type { Drill, DrillStep } from '../faults/call-faults.js';
 import { CLEANS_UP, isOperation } from '../protocol/keyspan/call-kinds.js';
 import { OTHERS } from '../protocol/keyspan/record.js';
-import { AftermathLog, type Relation } from './aftermath.js';
+import { RecoveryLog, type Relation } from './recovery-log.js';
 import { findPlace } from './caller-counts.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findSocketOwner } from './socket-owner.js';
-import { ORIGIN, Strikes } from './strikes.js';
+import { ORIGIN, Injector } from './injector.js';
 import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
@@ -53,25 +53,35 @@ interface DrillParts {
   readonly hsms: HsmTrouble;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
-  /** false if the failure has already struck in another installation */
+  /** false if the failure was already injected in another installation */
   readonly claim: () => boolean;
 }
 
 /** The first call that the failure hit. */
-interface Struck {
+interface FailedCall {
   readonly call: ApplicationCall;
   readonly caller: Caller;
   readonly atMs: number;
-  readonly aftermath: AftermathLog;
+  readonly recovery: RecoveryLog;
   fired: FiredFailure;
-  hasExited?: boolean;
+  hasExited: boolean;
 }
+
+/** Where a call stands in the run, at the moment when it begins. */
+interface Position {
+  /** its number among the calls with its name, or 0 if it does not count */
+  readonly nth: number;
+  /** undefined before the failure, and for a program that the drill leaves alone */
+  readonly relation: Relation | undefined;
+}
+
+const IGNORED: Position = { nth: 0, relation: undefined };
 
 /** One run of a drill's command: counts its calls, injects one failure, and notes what follows. */
 export class DrillRun implements Drill, Disposable {
   counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
-  readonly #strikes: Strikes | undefined;
+  readonly #injector: Injector | undefined;
   readonly #losesLogin: boolean;
   readonly #programs: ProgramFilter | undefined;
   readonly #counts = new Map<string, number>();
@@ -86,25 +96,28 @@ export class DrillRun implements Drill, Disposable {
   readonly #failedInKms = new WeakSet<ApplicationCall>();
   readonly #processes = new Set<Caller['program']>();
   readonly #timeline = new Timeline(() => this.#countOperations());
-  #struck: Struck | undefined;
+  #failed: FailedCall | undefined;
   #hasContinued = false;
   #uncounted = 0;
   readonly #beganAtMs = Date.now();
   #lastCallAtMs = 0;
 
   constructor(failure: PlannedFailure | undefined, { hsms, events, programs, claim }: DrillParts) {
-    let isOurs: boolean | undefined;
-    const mayStrike = (): boolean => (isOurs ??= claim());
-    this.#strikes = failure && new Strikes(failure, { hsms, mayStrike });
+    let owner: 'unknown' | 'this installation' | 'another' = 'unknown';
+    const mayInject = (): boolean => {
+      if (owner === 'unknown') owner = claim() ? 'this installation' : 'another';
+      return owner === 'this installation';
+    };
+    this.#injector = failure && new Injector(failure, { hsms, mayInject });
     this.#losesLogin = failure?.name === 'login-lost';
     this.#programs = programs;
     this.keys = new DrilledKeys(failure?.name, (action) => {
       const call = this.#findRequest(action);
       if (!call || !this.#isDrilled(call)) return undefined;
       return (effect) => {
-        if (!mayStrike()) return false;
+        if (!mayInject()) return false;
         events.faultEvent({ action, origin: ORIGIN, effect });
-        this.#noteStrike(call, { call: action, nth: this.#counts.get(action) ?? 0 });
+        this.#noteInjection(call, { call: action, nth: this.#counts.get(action) ?? 0 });
         return true;
       };
     });
@@ -113,8 +126,8 @@ export class DrillRun implements Drill, Disposable {
   get observation(): DrillObservation {
     this.counter?.collect();
     const { keyStoreUse, newResourceUse } = this.keys;
-    const { call, fired, atMs, aftermath } = this.#struck ?? {};
-    const unansweredRequest = this.#strikes?.unanswered;
+    const { call, fired, atMs, recovery } = this.#failed ?? {};
+    const unansweredRequest = this.#injector?.unanswered;
     return {
       beganAtMs: this.#beganAtMs,
       lastCallAtMs: this.#lastCallAtMs,
@@ -131,49 +144,31 @@ export class DrillRun implements Drill, Disposable {
       firedAtMs: atMs,
       hasContinued: this.#hasContinued,
       later: [...this.#later.values()],
-      aftermath: aftermath?.summary,
+      aftermath: recovery?.summary,
       unansweredRequest,
     };
   }
 
   /** the calls for whose names or errors the record had no room */
   get lostCalls(): number {
-    return this.#uncounted + (this.#struck?.aftermath.unlistedErrors ?? 0);
+    return this.#uncounted + (this.#failed?.recovery.unlistedErrors ?? 0);
   }
 
   get due(): PlannedFailure | undefined {
-    return this.#strikes?.due;
+    return this.#injector?.due;
   }
 
   begin(call: ApplicationCall): DrillStep {
     this.counter?.collect();
-    const isDrilled = this.#isDrilled(call);
-    const nth = isDrilled ? this.#count(call) : 0;
-    const program = isDrilled && findCaller(call).program;
-    if (program && this.#processes.size < PROCESSES_MAX) this.#processes.add(program);
-    const relation = isDrilled ? this.#relate(call) : undefined;
-    const injection = isDrilled ? this.#strikes?.decide(call, nth) : undefined;
-    if (injection) this.#noteStrike(call, { call: call.name, nth });
-    const note = (error?: string): void => {
-      this.#running.delete(call);
-      if (!error && nth > 0) add(this.#completed, call.name, 1);
-      if (error && call.s3Request) this.#failedInKms.add(call.s3Request);
-      if (error && this.#failedInKms.has(call)) return;
-      if (call === this.#struck?.call) this.#struck.fired = { ...this.#struck.fired, error };
-      else if (relation) this.#noteLater(call, relation, error);
-    };
-    const observe = async <T>(run: () => T | Promise<T>): Promise<T> => {
-      if (!isPkcs11Call(call.name)) this.#running.add(call);
-      try {
-        const result = await run();
-        note();
-        return result;
-      } catch (cause) {
-        note(nameError(call, cause));
-        throw cause;
-      }
-    };
-    return { injection, observe };
+    if (!this.#isDrilled(call)) {
+      return { injection: undefined, observe: (run) => this.#observe(call, IGNORED, run) };
+    }
+    const nth = this.#count(call);
+    this.#noteProcess(call);
+    const position = { nth, relation: this.#relate(call) };
+    const injection = this.#injector?.decide(call, nth);
+    if (injection) this.#noteInjection(call, { call: call.name, nth });
+    return { injection, observe: (run) => this.#observe(call, position, run) };
   }
 
   findS3Request(): ApplicationCall | undefined {
@@ -182,13 +177,13 @@ export class DrillRun implements Drill, Disposable {
 
   findCounting(call: ApplicationCall): Counting | undefined {
     if (!this.#isDrilled(call)) return {};
-    if (!this.#struck) return { tally: TALLY.BEFORE_FAILURE };
-    if (this.#strikes?.isLasting(call)) return undefined;
-    const { caller, aftermath, call: struck } = this.#struck;
+    if (!this.#failed) return { tally: TALLY.BEFORE_FAILURE };
+    if (this.#injector?.isLasting(call)) return undefined;
+    const { caller, recovery, call: failed } = this.#failed;
     const reportsErrors = call.programName === caller.programName;
-    const role = { reportsErrors, isSampled: reportsErrors && !aftermath.worksIn };
+    const role = { reportsErrors, isSampled: reportsErrors && !recovery.worksIn };
     if (call.program !== caller.program) return { ...role, tally: TALLY.OTHER_PROCESS };
-    const isInSession = call.session !== undefined && call.session === struck.session;
+    const isInSession = call.session !== undefined && call.session === failed.session;
     return { ...role, tally: isInSession ? TALLY.STRUCK_SESSION : TALLY.STRUCK_PROCESS };
   }
 
@@ -198,10 +193,10 @@ export class DrillRun implements Drill, Disposable {
     if (tally === TALLY.FAILED) return;
     add(this.#completed, name, times);
     if (tally === TALLY.BEFORE_FAILURE) return;
-    this.#hasContinued ||= !CLEANS_UP.test(name);
-    const session = tally === TALLY.STRUCK_SESSION ? this.#struck?.call.session : undefined;
+    if (!CLEANS_UP.test(name)) this.#hasContinued = true;
+    const session = tally === TALLY.STRUCK_SESSION ? this.#failed?.call.session : undefined;
     const relation = tally === TALLY.OTHER_PROCESS ? 'other' : 'same process';
-    this.#struck?.aftermath.noteSuccess({ name, session }, relation, times);
+    this.#failed?.recovery.noteSuccess({ name, session }, relation, times);
     if (relation === 'same process') this.#group({ name, session }, undefined, times);
   }
 
@@ -213,8 +208,38 @@ export class DrillRun implements Drill, Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#strikes?.[Symbol.dispose]();
+    this.#injector?.[Symbol.dispose]();
     this.#timeline[Symbol.dispose]();
+  }
+
+  async #observe<T>(
+    call: ApplicationCall,
+    position: Position,
+    run: () => T | Promise<T>,
+  ): Promise<T> {
+    if (!isPkcs11Call(call.name)) this.#running.add(call);
+    try {
+      const result = await run();
+      if (position.nth > 0) add(this.#completed, call.name, 1);
+      this.#noteResult(call, position, undefined);
+      return result;
+    } catch (cause) {
+      if (call.s3Request) this.#failedInKms.add(call.s3Request);
+      if (!this.#failedInKms.has(call)) this.#noteResult(call, position, nameError(call, cause));
+      throw cause;
+    } finally {
+      this.#running.delete(call);
+    }
+  }
+
+  #noteResult(call: ApplicationCall, { relation }: Position, error: string | undefined): void {
+    if (call === this.#failed?.call) this.#failed.fired = { ...this.#failed.fired, error };
+    else if (relation) this.#noteLater(call, relation, error);
+  }
+
+  #noteProcess(call: ApplicationCall): void {
+    const { program } = findCaller(call);
+    if (program && this.#processes.size < PROCESSES_MAX) this.#processes.add(program);
   }
 
   #countOperations(): number {
@@ -224,7 +249,7 @@ export class DrillRun implements Drill, Disposable {
 
   /** Notes the call's program, and says whether `--program` selects it. */
   #isDrilled(call: ApplicationCall): boolean {
-    if (this.#programs?.admits(findCaller(call).programName) === false) return false;
+    if (this.#programs && !this.#programs.admits(findCaller(call).programName)) return false;
     if (isPkcs11Call(call.name))
       this.#programNames.add(findPlace(this.#programNames, call.programName ?? OTHERS));
     return true;
@@ -239,61 +264,69 @@ export class DrillRun implements Drill, Disposable {
   /** @returns the call's number, or 0 if it does not count */
   #count({ name, isLengthQuery, isJce }: ApplicationCall): number {
     this.#lastCallAtMs = Date.now();
-    const before = this.#counts.get(name);
     // callers can invent any number of actions
-    const isFull = before === undefined && this.#counts.size >= LIMITS.drill_call_names_max;
-    if (isFull) this.#uncounted += 1;
-    if (isLengthQuery || isFull) return 0;
-    this.#counts.set(name, (before ?? 0) + 1);
+    if (!this.#counts.has(name) && this.#counts.size >= LIMITS.drill_call_names_max) {
+      this.#uncounted += 1;
+      return 0;
+    }
+    if (isLengthQuery) return 0;
+    const nth = (this.#counts.get(name) ?? 0) + 1;
+    this.#counts.set(name, nth);
     if (isJce) this.#jceCalls.add(name);
-    return (before ?? 0) + 1;
+    return nth;
   }
 
-  #noteStrike(call: ApplicationCall, site: FiredFailure): void {
+  #noteInjection(call: ApplicationCall, site: FiredFailure): void {
     this.counter?.recall();
     this.#injected.add(call);
-    if (this.#struck) {
-      if (this.#relate(call)?.endsWith('process')) this.#struck.aftermath.noteStrike(call);
+    if (this.#failed) {
+      const relation = this.#relate(call);
+      const hitsSameProgram = relation === 'same process' || relation === 'new process';
+      if (hitsSameProgram) this.#failed.recovery.noteInjection(call);
       return;
     }
     const caller = findCaller(call);
     const fired = { ...site, program: caller.programName };
-    const aftermath = new AftermathLog(call, { calls: this.#counts, losesLogin: this.#losesLogin });
-    this.#struck = { call, caller, fired, atMs: Date.now(), aftermath };
+    const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin: this.#losesLogin });
+    this.#failed = { call, caller, fired, atMs: Date.now(), recovery, hasExited: false };
   }
 
   /** @returns undefined before the failure */
   #relate(call: ApplicationCall): Relation | undefined {
-    const struck = this.#struck;
-    if (!struck) return undefined;
-    const { program, programName } = struck.caller;
+    const failed = this.#failed;
+    if (!failed) return undefined;
+    const { program, programName } = failed.caller;
     const caller = program === undefined ? {} : findCaller(call);
     // if either program is unknown, only the interface tells them apart
     const isSame =
       caller.program === undefined
-        ? isPkcs11Call(call.name) === isPkcs11Call(struck.call.name)
+        ? isPkcs11Call(call.name) === isPkcs11Call(failed.call.name)
         : caller.program === program;
     if (isSame) return 'same process';
     if (caller.programName !== programName) return 'other';
     // a healthy worker says nothing about the one beside it, but may replace one that has exited
-    struck.hasExited ||= typeof program !== 'number' || startTime(program) === undefined;
-    return struck.hasExited ? 'new process' : 'sibling';
+    failed.hasExited ||= typeof program !== 'number' || startTime(program) === undefined;
+    return failed.hasExited ? 'new process' : 'sibling';
   }
 
   #noteLater(call: ApplicationCall, relation: Relation, error: string | undefined): void {
-    this.#strikes?.noteProgress();
-    if (!error && !CLEANS_UP.test(call.name)) this.#hasContinued = true;
-    if (call.isLengthQuery && !error) return;
-    if (error) this.#struck?.aftermath.noteFailure(call, error, relation, this.#injected.has(call));
-    else this.#struck?.aftermath.noteSuccess(call, relation);
+    this.#injector?.noteProgress();
+    if (error) {
+      const isInjected = this.#injected.has(call);
+      this.#failed?.recovery.noteFailure(call, error, relation, { isInjected });
+    } else {
+      if (!CLEANS_UP.test(call.name)) this.#hasContinued = true;
+      if (call.isLengthQuery) return;
+      this.#failed?.recovery.noteSuccess(call, relation);
+    }
     if (relation === 'same process') this.#group(call, error);
   }
 
   #group({ name: call, session }: ApplicationCall, error: string | undefined, times = 1): void {
-    const sameSession = session !== undefined && session === this.#struck?.call.session;
+    const sameSession = session !== undefined && session === this.#failed?.call.session;
     const id = `${call} ${error} ${sameSession}`;
+    if (!this.#later.has(id) && this.#later.size >= LIMITS.drill_call_names_max) return;
     const count = (this.#later.get(id)?.count ?? 0) + times;
-    if (count === times && this.#later.size >= LIMITS.drill_call_names_max) return;
     this.#later.set(id, { call, error, sameSession, count });
   }
 }

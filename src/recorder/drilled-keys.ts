@@ -10,7 +10,8 @@ const CRYPTOGRAPHY = /^(?:Encrypt|Decrypt|ReEncrypt|GenerateDataKey)/;
 
 /**
  * Finds the request behind a KMS action.
- * @returns a function that records a strike at it, unless another installation has had the failure;
+ * @returns a function that records an injection into it, unless another installation has had the
+ * failure;
  * undefined if the drill leaves its program alone
  */
 type FindTarget = (action: string) => ((effect: string) => boolean) | undefined;
@@ -40,24 +41,26 @@ export class DrilledKeys implements KeyConditions {
 
   useKeyStore(action: string, keyStorePath: string): void {
     if (keyStorePath === '' || !CRYPTOGRAPHY.test(action)) return;
-    const strike = this.#findTarget(`kms:${action}`);
-    if (!strike) return;
+    const inject = this.#findTarget(`kms:${action}`);
+    if (!inject) return;
     this.keyStoreUse ??= `kms:${action}`;
     if (this.#failure !== 'key-store-unavailable') return;
-    if (hasPassed((this.#outageEnd ??= deadlineIn(LIMITS.drill_outage_ms)))) return;
-    if (!strike('KMSInvalidStateException before the call')) return;
+    this.#outageEnd ??= deadlineIn(LIMITS.drill_outage_ms);
+    if (hasPassed(this.#outageEnd)) return;
+    if (!inject('KMSInvalidStateException before the call')) return;
     const message = 'KMS cannot communicate with your custom key store';
     throw new KeyspanError('KMSInvalidStateException', message);
   }
 
   hides(kind: NewResource, action: string, id: string): boolean {
-    const strike = this.#created.get(id) === kind && this.#findTarget(`kms:${action}`);
-    if (!strike) return false;
+    if (this.#created.get(id) !== kind) return false;
+    const inject = this.#findTarget(`kms:${action}`);
+    if (!inject) return false;
     this.newResourceUse ??= `kms:${action}`;
     if (this.#failure !== 'not-yet-visible') return false;
     const hidden = this.#hidden.get(kind) ?? { id, until: deadlineIn(LIMITS.drill_hidden_ms) };
     this.#hidden.set(kind, hidden);
     if (hidden.id !== id || hasPassed(hidden.until)) return false;
-    return strike(`the new ${kind} is not ready yet`);
+    return inject(`the new ${kind} is not ready yet`);
   }
 }

@@ -8,7 +8,7 @@ import { LIMITS } from '../core/limits.js';
 /** Kills or stops a real HSM process for a drill. The supervisor finds out as it always does. */
 export class HsmTrouble {
   readonly #clusters: Clusters;
-  #struck: Member | undefined;
+  #disturbed: Member | undefined;
   #resume: (() => void) | undefined;
 
   constructor(clusters: Clusters) {
@@ -40,8 +40,8 @@ export class HsmTrouble {
   /** Waits until the HSM is in service again, so that the next run starts like the first. */
   async recover(): Promise<void> {
     this.#resume?.();
-    const member = this.#struck;
-    this.#struck = undefined;
+    const member = this.#disturbed;
+    this.#disturbed = undefined;
     if (!member) return;
     const isBack = (): boolean => member.channel !== undefined;
     await waitWhileExpected(() => [member], isBack, deadlineIn(LIMITS.request_timeout_ms));
@@ -49,6 +49,6 @@ export class HsmTrouble {
 
   #select(id: string | undefined): Member | undefined {
     const active = this.#clusters.all.flatMap(({ members }) => members).filter((m) => m.channel);
-    return (this.#struck = active.find((member) => member.id === id) ?? active[0]);
+    return (this.#disturbed = active.find((member) => member.id === id) ?? active[0]);
   }
 }

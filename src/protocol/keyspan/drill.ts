@@ -22,7 +22,7 @@ export type FailureName = (typeof FAILURE_NAMES)[number];
 const plannedFailure = object({
   name: oneOf(...FAILURE_NAMES),
   call: text({ max: 64 }),
-  /** absent if the failure strikes the first use of a key store, or of a new key or grant */
+  /** absent if the failure hits the first use of a key store, or of a new key or grant */
   nth: optional(int({ min: 1 })),
   /** how long it lasts, unless it hits only single calls */
   ms: optional(int({ min: 1 })),
@@ -37,7 +37,7 @@ export interface LaterCalls {
   readonly call: string;
   /** absent if they succeeded */
   readonly error?: string | undefined;
-  /** whether they used the PKCS #11 session in which the failure struck */
+  /** whether they used the PKCS #11 session of the failed call */
   readonly sameSession: boolean;
   readonly count: number;
 }
@@ -62,24 +62,27 @@ export interface ErrorSeries {
   count: number;
   /** those that no program can avoid: during the failure, and once in each lost session */
   unavoidable: number;
-  /** the other errors. Several count as one if no operation succeeded between them */
+  /**
+   * the repeated errors, which are all others. Several count as one if no operation succeeded
+   * between them
+   */
   relapses: number;
-  /** how many operations had succeeded at the first relapse, and at the last */
+  /** how many operations had succeeded at the first repeated error, and at the last */
   firstAt: number;
   lastAt: number;
-  /** the longest distance between two relapses */
+  /** the longest distance between two repeated errors */
   longestGap: number;
 }
 
 /** What the program did after a failure. */
-export interface Aftermath {
+export interface CallsAfterFailure {
   /** where the kind of operation that had failed first succeeded again */
   readonly worksIn?: 'same process' | 'new process' | undefined;
   /** the calls that failed until then, including the first, and all later calls in lost sessions */
   readonly failedCalls: number;
-  /** the operations that have succeeded since the first strike */
+  /** the operations that have succeeded since the failed call */
   readonly successes: number;
-  /** how many of them had succeeded at the last call of the struck process */
+  /** how many of them had succeeded at the last call of the process that got the failure */
   readonly successesInItsTime: number;
   readonly errors: readonly ErrorSeries[];
   /** the operations that have not succeeded since their last error, named as by `nameInit` */
@@ -96,7 +99,7 @@ export interface DrillObservation {
   readonly peakCalls?: Readonly<Record<string, number>>;
   /** how many of those succeeded */
   readonly completed: Readonly<Record<string, number>>;
-  /** those in the installations that started after the struck one's last call */
+  /** the same for installations that started after the last call to the one with the failure */
   readonly completedLater?: Readonly<Record<string, number>>;
   /** how many operations had succeeded at various times; absent for several installations */
   readonly timeline?: readonly (readonly [atMs: number, operations: number])[] | undefined;
@@ -110,16 +113,16 @@ export interface DrillObservation {
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */
   readonly newResourceUse?: string | undefined;
-  /** whether the JCE provider made the call at which the failure struck */
+  /** whether the JCE provider made the failed call */
   readonly hasStruckJce?: boolean | undefined;
   readonly fired?: FiredFailure | undefined;
-  /** when it struck, in milliseconds since 1970 */
+  /** when the failure was injected, in milliseconds since 1970 */
   readonly firedAtMs?: number | undefined;
   /** whether any program did more than clean up afterwards */
   readonly hasContinued: boolean;
   /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
-  readonly aftermath?: Aftermath | undefined;
+  readonly aftermath?: CallsAfterFailure | undefined;
   /** what the program did about the request that `kms-hangs` took */
   readonly unansweredRequest?: 'waiting' | 'given up' | 'overdue' | undefined;
 }

@@ -1,9 +1,19 @@
 import { LIMITS } from '../../core/limits.js';
-import { anything, flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
+import {
+  anything,
+  flag,
+  int,
+  list,
+  oneOf,
+  open,
+  optional,
+  text,
+  type Infer,
+} from '../../protocol/schema.js';
 import { readReport } from '../runner/report-file.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
-import { SERVER_EXITED } from './verdict.js';
+import { hasNotRecovered, SERVER_EXITED } from './verdict.js';
 
 const name = text({ max: 128 });
 const reportRow = open({
@@ -15,6 +25,8 @@ const reportRow = open({
   recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
 });
+type SavedRow = Infer<typeof reportRow>;
+
 const reportFile = open({
   version: oneOf(1),
   // absent in a report of 0.6.0 or earlier
@@ -22,7 +34,7 @@ const reportFile = open({
   rows: list(reportRow, { max: 16 * LIMITS.drill_call_names_max }),
 });
 
-/** 0.6.0 struck none of these calls, and so its reports say nothing about them. */
+/** 0.6.0 injected no failure into these calls, so its reports say nothing about them. */
 const NEWER_SITES = /(?:En|De)capsulate|^kms:(?:GenerateDataKey|Decrypt)$/;
 
 /**
@@ -37,22 +49,30 @@ export function readDrillBaseline(
 ): (row: DrillRow) => boolean {
   if (path === undefined) return () => false;
   const { rows, gaps } = readReport(path, reportFile, 'drill');
-  const isNewer = ({ failure, injected }: DrillRow): boolean =>
-    gaps === undefined &&
-    NEWER_SITES.test(injected?.call ?? '') &&
-    !rows.some((one) => one.failure === failure && one.injected?.call === injected?.call);
-  const failed = rows.filter(
-    ({ result, required }) => /^(?:failed|hung)$/.test(result) || required,
-  );
-  const hadFailed = ({ failure, injected, result, run, recovery, reason }: DrillRow): boolean =>
-    failed.some(
-      (one) =>
-        one.failure === failure &&
-        one.injected?.call === injected?.call &&
-        one.result === result &&
-        one.run?.code === run?.code &&
-        (one.reason === SERVER_EXITED) === (reason === SERVER_EXITED) &&
-        !((mustRecover ?? probe) && one.recovery?.recovered && recovery?.recovered === false),
-    );
-  return (row) => hadFailed(row) || isNewer(row);
+  const lacksNewerSites = gaps === undefined;
+  const demandsRecovery = Boolean(mustRecover ?? probe);
+  return (row) => {
+    const savedRows = rows.filter((saved) => isSameSite(saved, row));
+    if (savedRows.length === 0)
+      return lacksNewerSites && NEWER_SITES.test(row.injected?.call ?? '');
+    return savedRows.some((saved) => {
+      if (demandsRecovery && hasStoppedRecovering(saved, row)) return false;
+      return hasFailedAlike(saved, row);
+    });
+  };
 }
+
+const isSameSite = (saved: SavedRow, row: DrillRow): boolean =>
+  saved.failure === row.failure && saved.injected?.call === row.injected?.call;
+
+const hasStoppedRecovering = (saved: SavedRow, row: DrillRow): boolean =>
+  Boolean(saved.recovery?.recovered) && hasNotRecovered(row.recovery);
+
+function hasFailedAlike(saved: SavedRow, row: DrillRow): boolean {
+  if (!saved.required && !['failed', 'hung'].includes(saved.result)) return false;
+  if (saved.result !== row.result) return false;
+  if (saved.run?.code !== row.run?.code) return false;
+  return hasServerExited(saved) === hasServerExited(row);
+}
+
+const hasServerExited = ({ reason }: SavedRow | DrillRow): boolean => reason === SERVER_EXITED;

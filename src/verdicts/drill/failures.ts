@@ -1,4 +1,4 @@
-// The failures of a drill, and the calls at which they strike (docs/guides/drill-your-program.md).
+// The failures of a drill, and the calls that they hit (docs/guides/drill-your-program.md).
 import { LIMITS } from '../../core/limits.js';
 import type {
   FailureName,
@@ -27,7 +27,7 @@ interface Failure {
   readonly jceAdvice?: string;
   /** how long it lasts, if that is a fixed time */
   readonly ms?: number;
-  /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
+  /** Lists the calls of the normal run that it can hit: for each interface, the best first. */
   readonly findSites: (normal: Normal) => readonly (readonly Site[])[];
 }
 

@@ -46,16 +46,37 @@ export const isSevere = (name: FailureName): boolean =>
 
 /** @throws KeyspanError KeyspanUsage if an option would have no effect */
 export function validateDrillPlan(plan: DrillPlan): void {
-  const { only, duration, severe, probe } = plan;
-  if (probe?.trim() === '') refuse('--probe needs a command.');
-  if (!probe && (plan.probes ?? plan.recoverWithin ?? plan.probeTimeout))
-    refuse('--probes, --recover-within and --probe-timeout need --probe.');
-  if (probe && plan.mustRecover) refuse('--probe always demands recovery. Omit --must-recover.');
-  if (!only && duration && !severe) refuse('--duration needs --severe.');
-  if (only && duration && !only.some(takesDuration))
+  validateProbing(plan);
+  validateLastingFailures(plan);
+}
+
+function validateProbing({
+  probe,
+  probes,
+  recoverWithin,
+  probeTimeout,
+  mustRecover,
+}: DrillPlan): void {
+  if (probe === undefined) {
+    const hasProbeOption = [probes, recoverWithin, probeTimeout].some(Boolean);
+    if (hasProbeOption) refuse('--probes, --recover-within and --probe-timeout need --probe.');
+    return;
+  }
+  if (probe.trim() === '') refuse('--probe needs a command.');
+  if (mustRecover) refuse('--probe always demands recovery. Omit --must-recover.');
+}
+
+function validateLastingFailures({ only, duration, severe }: DrillPlan): void {
+  if (!only) {
+    if (duration && !severe) refuse('--duration needs --severe.');
+    return;
+  }
+  if (duration && !only.some(takesDuration)) {
     refuse('--duration applies only to kms-hangs and kms-away, and --only names neither.');
-  if (only && severe && !only.some(isSevere))
+  }
+  if (severe && !only.some(isSevere)) {
     refuse('--severe adds nothing to --only. Name the failures that last there instead.');
+  }
 }
 
 /**
@@ -70,18 +91,7 @@ export function formatRepetition(
     (word, at) => /^(?:run|drill)$/.test(word) && argv[at - 1] !== '--home',
   );
   const own = argv.slice(start + 1, -command.length);
-  const isValue = (word: string, at: number): boolean => {
-    const [option, flag, value] = REPLACED.exec(own[at - 1] ?? '') ?? [];
-    if (option === undefined || value !== undefined || flag === 'each-call') return false;
-    return flag === undefined || !word.startsWith('-');
-  };
-  const isDuration = (word: string, at: number): boolean =>
-    word.startsWith('--duration') || own[at - 1] === '--duration';
-  const isUnused = (word: string, at: number): boolean =>
-    word === '--' || word === '--severe' || (isDuration(word, at) && !takesDuration(name));
-  const kept = own.filter(
-    (word, at) => !isUnused(word, at) && !REPLACED.test(word) && !isValue(word, at),
-  );
+  const kept = own.filter((word, at) => isKept({ word, previous: own[at - 1] ?? '' }, name));
   const selection =
     argv[start] === 'run'
       ? ['run', `--drill=${name}`]
@@ -89,8 +99,29 @@ export function formatRepetition(
   return ['keyspan', ...selection, ...kept, '--', ...command].map(quote).join(' ');
 }
 
+interface Argument {
+  readonly word: string;
+  readonly previous: string;
+}
+
+/** Whether one of the drill's own arguments still applies when only this failure is repeated. */
+function isKept({ word, previous }: Argument, name: FailureName): boolean {
+  if (word === '--' || word === '--severe') return false;
+  if (REPLACED.test(word) || isValueOfReplaced({ word, previous })) return false;
+  if (word.startsWith('--duration') || previous === '--duration') return takesDuration(name);
+  return true;
+}
+
+function isValueOfReplaced({ word, previous }: Argument): boolean {
+  if (!REPLACED.test(previous) || previous.includes('=')) return false;
+  if (previous === '--each-call') return false;
+  // the value of --drill is optional
+  if (previous === '--drill') return !word.startsWith('-');
+  return true;
+}
+
 const quote = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
-/** The options that select rows or name reports. Those of the first group need no value. */
-const REPLACED = /^--(?:(drill|each-call)|(?:drill-)?(?:report|junit)|only|call|baseline)(=.*)?$/s;
+/** The options that select rows or name reports. */
+const REPLACED = /^--(?:drill|each-call|(?:drill-)?(?:report|junit)|only|call|baseline)(?:=|$)/;

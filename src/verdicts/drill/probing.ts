@@ -1,15 +1,11 @@
 // `drill --probe`: asks a server whether it works, instead of judging that by its calls.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { sumCounts, type Counts } from '../../core/counts.js';
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
-import { signalUnlessGone } from '../../core/system/process-identity.js';
-import { waitForExit } from '../../installation/child.js';
 import type { DrillObservation, PlannedFailure } from '../../protocol/keyspan/drill.js';
-import { OutputLog } from '../runner/output-log.js';
 import type { RunningServer as Server } from '../runner/runner.js';
 import type { DrillPlan } from './plan.js';
+import { runProbe } from './probe-command.js';
 
 /** What the probes of one run have shown. */
 export interface Probes {
@@ -25,33 +21,6 @@ export interface Probes {
 
 /** A probe that fails at once must not keep the server from starting or recovering. */
 const RETRY_PAUSE_MS = 50;
-/** A process that has left the probe's group may hold its pipes open. */
-const LAST_OUTPUT_MS = 200;
-
-/** @returns its output, if it has failed */
-async function runProbe(command: string, limitMs: number, ended: AbortSignal) {
-  const child = spawn('sh', ['-c', command], { detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
-  const [log, streams, closed] = [
-    new OutputLog(),
-    [child.stdout, child.stderr],
-    new AbortController(),
-  ];
-  for (const stream of streams) stream.on('data', (chunk: Buffer) => log.add(chunk));
-  child.once('close', () => closed.abort());
-  const limit = AbortSignal.any([ended, AbortSignal.timeout(limitMs)]);
-  const exit = waitForExit(child);
-  const code = await once(child, 'exit', { signal: limit }).then(
-    async () => (await exit).code,
-    () => undefined,
-  );
-  if (child.pid !== undefined) signalUnlessGone(-child.pid, 'SIGKILL');
-  await exit;
-  await pause(LAST_OUTPUT_MS, closed.signal);
-  for (const stream of streams) stream.destroy();
-  if (code === 0) return undefined;
-  const how = code === undefined ? `no end within ${limitMs / 1_000} s` : `exit code ${code}`;
-  return `${log.end.trimEnd()}\n(${how})`.trimStart();
-}
 
 /** Probes one run of the server, one request after another. */
 export class Prober {
@@ -75,27 +44,35 @@ export class Prober {
   }
 
   async #probeThrough(server: Server): Promise<Probes['ending']> {
-    const { timeout = LIMITS.drill_ready_s, recoverWithin = LIMITS.drill_recovery_s } = this.#plan;
-    const failure = this.#failure;
-    // a failure at the first use of a key may strike while the server starts
-    const deadline = deadlineIn(timeout * 1_000 + (failure?.ms ?? 0));
-    while (!(await this.#probe(server)))
-      if (server.ended.aborted || hasPassed(deadline)) return 'never ready';
+    const isReady = await this.#awaitStart(server);
+    if (!isReady) return 'never ready';
     const startUpCalls = sumCounts((await observe(server)).map(({ calls }) => calls));
     Object.assign(this.result, { sent: 0, failed: 0, lastFailure: undefined, startUpCalls });
-    if (!failure) return await this.#awaitStreak(server, 0);
-    if (!(await this.#awaitEnd(server, failure))) return 'not reached';
+    if (!this.#failure) return await this.#awaitStreak(server, 0);
+
+    const wasReached = await this.#awaitEndOfFailure(server, this.#failure);
+    if (!wasReached) return 'not reached';
+    const { recoverWithin = LIMITS.drill_recovery_s } = this.#plan;
     return await this.#awaitStreak(server, recoverWithin * 1_000);
   }
 
-  /** @returns false if the failure never strikes, although it has had as many probes as usual */
-  async #awaitEnd(server: Server, { ms = 0 }: PlannedFailure): Promise<boolean> {
+  /** @returns whether a probe has passed in time */
+  async #awaitStart(server: Server): Promise<boolean> {
+    const { timeout = LIMITS.drill_ready_s } = this.#plan;
+    // a failure at the first use of a key may be injected while the server starts
+    const deadline = deadlineIn(timeout * 1_000 + (this.#failure?.ms ?? 0));
+    while (!(await this.#probe(server))) {
+      if (server.ended.aborted || hasPassed(deadline)) return false;
+    }
+    return true;
+  }
+
+  /** @returns false if no failure was injected within as many probes as the normal run had */
+  async #awaitEndOfFailure(server: Server, failure: PlannedFailure): Promise<boolean> {
     while (!server.ended.aborted) {
-      const { firedAtMs, unansweredRequest = 'waiting' } =
-        (await observe(server)).find(({ fired }) => fired) ?? {};
-      if (firedAtMs === undefined && this.result.sent >= this.#needed) return false;
-      if (Date.now() >= (firedAtMs ?? Infinity) + ms || unansweredRequest !== 'waiting')
-        return true;
+      const injection = await findInjection(server);
+      if (injection && isOver(failure, injection)) return true;
+      if (!injection && this.result.sent >= this.#needed) return false;
       await this.#probe(server);
     }
     return true;
@@ -126,3 +103,13 @@ export class Prober {
 
 const observe = async ({ peek }: Server): Promise<DrillObservation[]> =>
   (await peek()).flatMap(({ drill }) => drill ?? []);
+
+/** Returns what the installation has seen in which the failure was injected. */
+const findInjection = async (server: Server): Promise<DrillObservation | undefined> =>
+  (await observe(server)).find(({ fired }) => fired);
+
+function isOver({ ms = 0 }: PlannedFailure, injection: DrillObservation): boolean {
+  const { firedAtMs = Infinity, unansweredRequest } = injection;
+  if (unansweredRequest === 'given up' || unansweredRequest === 'overdue') return true;
+  return Date.now() >= firedAtMs + ms;
+}

@@ -1,5 +1,5 @@
 import { printable, printableLines } from '../../core/text/printable-text.js';
-import type { LaterCalls } from '../../protocol/keyspan/drill.js';
+import type { FiredFailure, LaterCalls } from '../../protocol/keyspan/drill.js';
 import { describeIgnored, formatRemark, listRemarks } from '../../record/record-text.js';
 import { table } from '../../terminal/output.js';
 import { nameForJava } from '../runner/java-names.js';
@@ -14,9 +14,10 @@ import {
   type DrillReport,
   type DrillRow,
 } from './rows.js';
+import { hasNotRecovered } from './verdict.js';
 
 const LATER_CALLS_SHOWN = 6;
-const NONE_STRUCK = 'No failure struck, so the drill has shown nothing.';
+const NONE_INJECTED = 'No failure struck, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
 const BY_CLOCK =
   'Only its slow pace at the end speaks against it, and a busy machine can cause that too. ' +
@@ -39,16 +40,25 @@ function formatPlace(row: DrillRow): string {
 
 function formatOutcome({ result, run, unfinished, reason }: DrillRow): string {
   if (!run) return 'not reached: the command makes no such call';
-  if (result === 'hung' && reason) return 'HUNG, kept waiting';
-  if (result === 'hung') return `HUNG, stopped after ${formatSeconds(run.ms)}`;
-  if (unfinished) return result === 'failed' ? 'FAILED, unfinished' : 'passed, but UNFINISHED';
-  if (result === 'passed' || result === 'inconclusive') return result;
-  if (run.code === 0) return result === 'failed' ? 'FAILED' : result;
-  return `${result === 'failed' ? 'FAILED' : 'not reached, and FAILED'}, ${formatExit(run)}`;
+  switch (result) {
+    case 'hung':
+      return reason ? 'HUNG, kept waiting' : `HUNG, stopped after ${formatSeconds(run.ms)}`;
+    case 'passed':
+      return unfinished ? 'passed, but UNFINISHED' : 'passed';
+    case 'failed':
+      if (unfinished) return 'FAILED, unfinished';
+      return run.code === 0 ? 'FAILED' : `FAILED, ${formatExit(run)}`;
+    case 'not reached':
+      return run.code === 0 ? 'not reached' : `not reached, and FAILED, ${formatExit(run)}`;
+    case 'inconclusive':
+      return 'inconclusive';
+  }
 }
 
 function formatRecovery(row: DrillRow): string | undefined {
-  if (!row.recovery || !(needsAttention(row) || row.failure === 'kms-away')) return undefined;
+  if (!row.recovery) return undefined;
+  // recovery is all that kms-away tests, so that row shows it even if it has passed
+  if (!needsAttention(row) && row.failure !== 'kms-away') return undefined;
   const { recovered, restarted, failedCalls } = row.recovery;
   if (!recovered) return 'never recovered';
   if (row.probes) return 'recovered';
@@ -82,17 +92,19 @@ function translateForJava(later: readonly LaterCalls[]): LaterCalls[] {
 function formatLater(row: DrillRow): string {
   const later = row.java ? translateForJava(row.later) : row.later;
   if (later.length === 0) return 'made no further call';
-  const format = ({ call: own, error, sameSession, count }: LaterCalls): string => {
-    const call = nameCall(own, { isJava: false });
-    return (
-      `${call === formatCall(row) ? 'repeated' : row.java ? 'went on to' : 'called'} ${call}` +
-      (sameSession ? ' with the same session' : '') +
-      (count > 1 ? ` ${count} times` : '') +
-      (error === undefined ? '' : ` (${error})`)
-    );
-  };
-  const more = later.length > LATER_CALLS_SHOWN ? ['and more'] : [];
-  return [...later.slice(0, LATER_CALLS_SHOWN).map(format), ...more].join(', ');
+  const parts = later.slice(0, LATER_CALLS_SHOWN).map((calls) => formatLaterCalls(calls, row));
+  if (later.length > LATER_CALLS_SHOWN) parts.push('and more');
+  return parts.join(', ');
+}
+
+function formatLaterCalls({ call, error, sameSession, count }: LaterCalls, row: DrillRow): string {
+  const name = nameCall(call);
+  const otherVerb = row.java ? 'went on to' : 'called';
+  const words = [name === formatCall(row) ? 'repeated' : otherVerb, name];
+  if (sameSession) words.push('with the same session');
+  if (count > 1) words.push(`${count} times`);
+  if (error !== undefined) words.push(`(${error})`);
+  return words.join(' ');
 }
 
 function formatOutput({ output, excerpt, outputFile }: NonNullable<DrillRow['run']>): string[] {
@@ -100,18 +112,16 @@ function formatOutput({ output, excerpt, outputFile }: NonNullable<DrillRow['run
   const lines = excerpt?.split('\n') ?? listLastLines(output);
   return [
     excerpt === undefined ? '  The end of its output:' : '  Its output:',
-    ...lines.map((one) => `    ${printable(one)}`.trimEnd()),
+    ...lines.map((line) => `    ${printable(line)}`.trimEnd()),
     ...(outputFile === undefined ? [] : [`  The whole output is in ${printable(outputFile)}`]),
   ];
 }
 
-export const formatLastProbe = ({ lastFailure }: DrillRow['probes'] & object): string[] =>
-  lastFailure === undefined
-    ? []
-    : [
-        '  The last probe that failed:',
-        ...listLastLines(lastFailure).map((one) => `    ${printable(one)}`),
-      ];
+export function formatLastProbe({ lastFailure }: NonNullable<DrillRow['probes']>): string[] {
+  if (lastFailure === undefined) return [];
+  const lines = listLastLines(lastFailure).map((line) => `    ${printable(line)}`);
+  return ['  The last probe that failed:', ...lines];
+}
 
 function explainMiss({ run, required }: DrillRow): string[] {
   if (!run) return [];
@@ -123,27 +133,36 @@ function explainMiss({ run, required }: DrillRow): string[] {
 
 function explainRecovery(row: DrillRow): string[] {
   const { shortfall, isByClock } = row.recovery ?? {};
-  const lasting = describeLastingError(row, row.java);
-  const behind =
-    shortfall &&
-    `${nameCall(shortfall.call, { isJava: row.java })} did not keep up: it succeeded ` +
-      `${shortfall.succeeded} times, and ${shortfall.of} times in the normal run.`;
-  return [lasting, behind, isByClock && BY_CLOCK].flatMap((text) => (text ? `  ${text}` : []));
+  const language = { isJava: row.java };
+  const lines: string[] = [];
+  const lastingError = describeLastingError(row, language);
+  if (lastingError) lines.push(lastingError);
+  if (shortfall) {
+    const { call, succeeded, of } = shortfall;
+    const counts = `it succeeded ${succeeded} times, and ${of} times in the normal run`;
+    lines.push(`${nameCall(call, language)} did not keep up: ${counts}.`);
+  }
+  if (isByClock) lines.push(BY_CLOCK);
+  return lines;
+}
+
+function explainInjection(row: DrillRow, { error, program }: FiredFailure): string[] {
+  const outcome = error ? `got ${error}` : 'succeeded';
+  const place = program === undefined ? '' : ` in ${program}`;
+  const lines = [
+    `${formatCall(row)} ${outcome}${place}.`,
+    `The application then ${formatLater(row)}.`,
+  ];
+  if (row.unfinished && row.warning) lines.push(row.warning);
+  lines.push(...explainRecovery(row));
+  if (row.reason) lines.push(row.reason);
+  if (row.result !== 'inconclusive') lines.push(`What to do: ${row.advice}`);
+  return lines.map((line) => `  ${line}`);
 }
 
 function formatDetails(row: DrillRow): string {
-  const { injected, run, advice, repeat, unfinished, warning, reason, result } = row;
-  const place = injected?.program === undefined ? '' : ` in ${injected.program}`;
-  const explanation = injected
-    ? [
-        `  ${formatCall(row)} ${injected.error ? `got ${injected.error}` : 'succeeded'}${place}.`,
-        `  The application then ${formatLater(row)}.`,
-        ...(unfinished ? [`  ${warning}`] : []),
-        ...explainRecovery(row),
-        ...(reason ? [`  ${reason}`] : []),
-        ...(result === 'inconclusive' ? [] : [`  What to do: ${advice}`]),
-      ]
-    : explainMiss(row);
+  const { injected, run, repeat } = row;
+  const explanation = injected ? explainInjection(row, injected) : explainMiss(row);
   return [
     `${row.description}: ${formatResult(row)}`,
     ...explanation.map(printable),
@@ -166,7 +185,7 @@ function formatSummary({ rows }: DrillReport): string {
   };
   const parts = Object.entries(counts).flatMap(([what, n]) => (n > 0 ? `${n} ${what}` : []));
   const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished rows.' : '';
-  const isBroken = passed.some(({ recovery }) => recovery?.recovered === false);
+  const isBroken = passed.some(({ recovery }) => hasNotRecovered(recovery));
   const more = isBroken ? ' --must-recover fails the rows that never recovered.' : '';
   return `Drill: ${parts.join(', ') || 'no rows'}.${hint}${more}`;
 }
@@ -174,15 +193,33 @@ function formatSummary({ rows }: DrillReport): string {
 /** Says why a drill does not pass, unless its rows do. */
 function explainNoPass({ stopped, interrupted, passed, rows }: DrillReport): string | undefined {
   if (interrupted) return INTERRUPTED;
-  if (stopped !== undefined || passed || rows.some(isNewFailure)) return stopped;
-  return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_STRUCK;
+  if (stopped !== undefined) return stopped;
+  if (passed || rows.some(isNewFailure)) return undefined;
+  return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_INJECTED;
 }
 
 const needsDetails = (row: DrillRow): boolean =>
   !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
 
+function listUntested({ notApplicable, notHit, leftOut = [], selection }: DrillReport): string[] {
+  const lines: string[] = [];
+  if (notApplicable.length > 0) {
+    lines.push(`Not applicable to the command's calls: ${notApplicable.join(', ')}.`);
+  }
+  if (notHit.length > 0) {
+    lines.push(`No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`);
+  }
+  if (leftOut.length > 0) {
+    const advice = 'keyspan drill --severe adds the failures that last.';
+    lines.push(`Left out: ${leftOut.join(', ')}. ${advice}`);
+  }
+  const ignored = describeIgnored(selection);
+  if (ignored) lines.push(ignored);
+  return lines;
+}
+
 export function formatReport(report: DrillReport): string {
-  const { stopped, normal, rows, notApplicable, notHit, leftOut = [], selection } = report;
+  const { stopped, normal, rows } = report;
   const remarks = listRemarks(report).map((remark) => formatRemark(remark).join('\n'));
   if (stopped !== undefined && rows.length === 0)
     return [stopped, ...formatOutput(normal), ...remarks].join('\n');
@@ -192,23 +229,15 @@ export function formatReport(report: DrillReport): string {
     formatPlace(row),
     formatResult(row),
   ]);
-  const closing = [
-    notApplicable.length > 0 &&
-      `Not applicable to the command's calls: ${notApplicable.join(', ')}.`,
-    notHit.length > 0 &&
-      `No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`,
-    leftOut.length > 0 &&
-      `Left out: ${leftOut.join(', ')}. keyspan drill --severe adds the failures that last.`,
-    describeIgnored(selection),
-    formatSummary(report),
-  ];
+  // an unfinished row has its warning in its details
+  const warned = rows.filter(({ warning, unfinished }) => warning && !unfinished);
   return [
     table(['failure', 'program', 'injected at', 'result'], cells),
     ...rows.filter(needsDetails).map(formatDetails),
-    ...rows.map(({ warning, unfinished }) => warning && !unfinished && `Warning: ${warning}`),
+    ...warned.map(({ warning }) => `Warning: ${warning}`),
     ...remarks,
     explainNoPass(report),
-    closing.filter(Boolean).join('\n'),
+    [...listUntested(report), formatSummary(report)].join('\n'),
   ]
     .filter(Boolean)
     .join('\n\n');

@@ -8,12 +8,12 @@ import type {
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { nameForJava } from '../runner/java-names.js';
 import type { DrillPlan } from './plan.js';
-import { nameOperation, PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
+import { advise, warnOfSecondKey } from './advice.js';
+import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probing.js';
-import { countOperations } from './recovery.js';
-import { findRecovery, findVerdict, type Verdict } from './verdict.js';
+import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
   /** the signal that killed the command */
@@ -30,7 +30,7 @@ export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSumm
 export interface DrillRow extends Verdict {
   readonly failure: FailureName;
   readonly description: string;
-  /** where it struck; `of` is the number of such calls in the normal run */
+  /** the failed call; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
   /** absent if the failure does not apply to the command's calls, so that there was no run */
   readonly run?: RunSummary & {
@@ -76,9 +76,6 @@ export interface DrillReport extends Pick<RunRecord, 'selection' | 'denials' | '
   readonly notHit: readonly string[];
 }
 
-const createsObject = (call: string): boolean =>
-  call === 'kms:CreateKey' || PKCS11_CREATIONS.test(call);
-
 /** The row of a failure that has had no run. */
 export function describeFailure(failure: FailureName, repeat: string): DrillRow {
   const { description, advice } = FAILURES[failure];
@@ -86,10 +83,10 @@ export function describeFailure(failure: FailureName, repeat: string): DrillRow 
 }
 
 /** Names a call as the application's author knows it. */
-export const nameCall = (
-  call: string,
-  { isJava }: { readonly isJava: boolean | undefined },
-): string => (isJava ? nameForJava(call) : undefined) ?? call.replace(/^kms:/, '');
+export function nameCall(call: string, { isJava = false } = {}): string {
+  const javaName = isJava ? nameForJava(call) : undefined;
+  return javaName ?? call.replace(/^kms:/, '');
+}
 
 interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly run: ObservedRun;
@@ -100,63 +97,28 @@ interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
 /** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
 function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
   const { fired, code, hasContinued, probes } = run;
-  if (probes || code !== 0 || fired?.error === undefined || name === 'kms-away') return undefined;
+  // these runs are not judged by their exit code
+  if (probes || name === 'kms-away') return undefined;
+  if (code !== 0 || fired?.error === undefined) return undefined;
   // the change was made, so looking for its result or using it is as good as repeating it
   if (name === 'response-lost' && hasContinued) return undefined;
-  const [done = 0, needed = 0] = [run, normal].map(
-    (one) => countOperations(one.completed)[nameOperation(fired.call)],
-  );
+  const done = countSuccesses(run.completed, fired.call);
+  const needed = countSuccesses(normal.completed, fired.call);
   if (done >= needed) return undefined;
   const call = nameCall(fired.call, { isJava: run.hasStruckJce });
   const counts = `${done} of the normal run's ${needed} succeeded`;
   return `The command exited with 0, but never completed the ${call} that failed (${counts}).`;
 }
 
-/** The failures whose advice is about getting back to work, and not only about retrying. */
-const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
-  'hsm-dies',
-  'hsms-away',
-  'session-lost',
-  'login-lost',
-  'kms-hangs',
-  'library-stuck',
-]);
-const ONLY_REPEAT =
-  'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
-  'operation that failed.';
-const KEEP_CALLING =
-  'The operation works again, but the program makes it less often than before. Look for a cached ' +
-  'error, a circuit breaker that stays open, or a session that stays marked as lost.';
-const DROP_SESSION =
-  'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
-  'when it returns CKR_SESSION_HANDLE_INVALID.';
-
-/** Leaves out what the program already does. */
-function advise(name: FailureName, { recovery, result }: Verdict, run: ObservedRun): string {
-  const { advice, jceAdvice = advice } = FAILURES[name];
-  if (recovery?.keepsDeadSession) return DROP_SESSION;
-  if (recovery?.shortfall && !recovery.lastingError) return KEEP_CALLING;
-  const isWaiting = result === 'hung' || run.unansweredRequest === 'waiting';
-  const hasReconnected = recovery?.recovered && !recovery.restarted && !isWaiting;
-  if (hasReconnected && NEED_REPAIR.has(name)) return ONLY_REPEAT;
-  return run.hasStruckJce ? jceAdvice : advice;
-}
-
 export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
-  const { name, call } = failure;
+  const { name } = failure;
   const { run, normal, repeat } = runs;
-  const { fired, later, probes, hasStruckJce: isJava } = run;
+  const { fired, later, probes, hasStruckJce: isJava = false } = run;
   const missing = findUnfinished(name, runs);
   const recovery = findRecovery(failure, run, normal);
   const isUnfinished = missing !== undefined;
   const verdict = findVerdict(failure, run, { ...runs, isUnfinished, recovery });
   const unfinished = verdict.result === 'inconclusive' ? undefined : missing;
-  const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
-  const hasTwin = name === 'response-lost' && createsObject(call) && isRepeated;
-  const repeated = (isJava && nameForJava(call)) || call;
-  const twin = hasTwin
-    ? `The command repeated ${repeated}, which may have left a second key.`
-    : undefined;
   return {
     ...describeFailure(name, repeat),
     ...verdict,
@@ -164,41 +126,44 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: summarizeRun(run),
     probes: probes && { sent: probes.sent, failed: probes.failed, lastFailure: probes.lastFailure },
-    unfinished: unfinished === undefined ? undefined : true,
-    java: isJava || undefined,
+    ...(unfinished !== undefined && { unfinished: true }),
+    ...(isJava && { java: true }),
     later,
-    warning: unfinished ?? twin ?? warnOfLastingError(verdict, isJava),
+    warning:
+      unfinished ?? warnOfSecondKey(failure, runs) ?? warnOfLastingError(verdict, { isJava }),
   };
 }
 
 /** Says what went on failing, whether or not the program has recovered in spite of it. */
 export function describeLastingError(
   { recovery }: Verdict,
-  isJava: boolean | undefined,
+  { isJava = false },
 ): string | undefined {
   if (!recovery?.lastingError) return undefined;
   const { call, error, count } = recovery.lastingError;
   return `${nameCall(call, { isJava })} got ${error} until the end, ${count} times in all.`;
 }
 
-function warnOfLastingError(verdict: Verdict, isJava: boolean | undefined): string | undefined {
-  const text = verdict.recovery?.recovered && describeLastingError(verdict, isJava);
-  return text ? `The program kept up with the normal run, but ${text}` : undefined;
+function warnOfLastingError(verdict: Verdict, { isJava = false }): string | undefined {
+  if (!verdict.recovery?.recovered) return undefined;
+  const text = describeLastingError(verdict, { isJava });
+  return text && `The program kept up with the normal run, but ${text}`;
 }
 
-/** A command that fails before the failure strikes has shown nothing, which must not look good. */
-export const hasFailed = ({ run, result, required, probes }: DrillRow): boolean =>
-  result === 'failed' ||
-  result === 'hung' ||
-  required === true ||
-  (result === 'not reached' && ((run?.code ?? 0) !== 0 || (probes?.failed ?? 0) > 0));
+export function hasFailed({ run, result, required, probes }: DrillRow): boolean {
+  if (required) return true;
+  if (result !== 'not reached') return result === 'failed' || result === 'hung';
+  // a command that fails before the failure is injected must not look good
+  if (probes && probes.failed > 0) return true;
+  return run !== undefined && run.code !== 0;
+}
 
 export const showsNothing = ({ result }: DrillRow): boolean =>
   result === 'not reached' || result === 'inconclusive';
 
 /** Whether the report explains a row, even if it has passed. */
 export const needsAttention = (row: DrillRow): boolean =>
-  hasFailed(row) || row.unfinished === true || row.recovery?.recovered === false;
+  hasFailed(row) || row.unfinished === true || hasNotRecovered(row.recovery);
 
 /** Whether a row fails the drill. */
 export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;

@@ -33,30 +33,42 @@ const STILL_WAITING =
 export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
   const { name, ms = 0 } = failure;
   if (!run.fired) return { result: 'not reached' };
-  if (run.probes && run.unansweredRequest !== 'overdue')
-    return judgeProbes(run, run.probes, demands);
-  if (name === 'kms-away') return judgeOutage(failure, run, demands);
   if (run.unansweredRequest === 'overdue') {
     const reason = `It was still waiting after ${ms / 1_000} s, so Keyspan closed the connection.`;
     return { result: 'hung', reason };
   }
-  if (run.unansweredRequest === 'waiting' && run.code === 0)
+  if (run.probes) return judgeProbes(run, run.probes, demands);
+  if (name === 'kms-away') return judgeOutage(failure, run, demands);
+  return judgeExit(failure, run, demands);
+}
+
+function judgeExit(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
+  const { recovery, strict, isUnfinished, mustRecover } = demands;
+  if (run.unansweredRequest === 'waiting' && run.code === 0) {
     return { result: 'inconclusive', reason: STILL_WAITING };
-  const { recovery } = demands;
+  }
   if (run.isHung) return { result: 'hung', recovery };
-  const isBroken = recovery?.recovered === false;
-  const isRefused = (demands.strict && demands.isUnfinished) || (demands.mustRecover && isBroken);
-  const isEarly = isBroken && run.code === 0 && name !== 'kms-hangs' && hasEndedEarly(failure, run);
-  const result = run.code === 0 && !isRefused ? 'passed' : 'failed';
-  return { result, recovery, reason: isEarly ? ENDED_EARLY : undefined };
+  if (run.code !== 0) return { result: 'failed', recovery };
+
+  const result = strict && isUnfinished ? 'failed' : 'passed';
+  if (!hasNotRecovered(recovery)) return { result, recovery };
+  // kms-hangs holds only one request, so a program can recover before that failure has ended
+  const hadNoTime = failure.name !== 'kms-hangs' && hasEndedEarly(failure, run);
+  const reason = hadNoTime ? ENDED_EARLY : undefined;
+  return { result: mustRecover ? 'failed' : result, recovery, reason };
 }
 
 function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: Demands): Verdict {
   if (ending === 'server exited') return { result: 'failed', reason: SERVER_EXITED };
   const recovered = ending === 'passed';
   const recovery = { recovered, failedCalls: run.aftermath?.failedCalls ?? 0 };
-  return { result: recovered && !(strict && failed > 0) ? 'passed' : 'failed', recovery };
+  if (strict && failed > 0) return { result: 'failed', recovery };
+  return { result: recovered ? 'passed' : 'failed', recovery };
 }
+
+/** Whether the program had something to recover from, and did not. */
+export const hasNotRecovered = (recovery: Recovery | undefined): boolean =>
+  recovery !== undefined && !recovery.recovered;
 
 /** @returns undefined if the program had nothing to recover from */
 export function findRecovery(
@@ -64,14 +76,21 @@ export function findRecovery(
   run: ObservedRun,
   normal: ObservedRun,
 ): Recovery | undefined {
-  const { fired, aftermath, hasContinued } = run;
-  // a call that fails over succeeds, but others may then miss their session keys
-  const hasFailed = fired?.error !== undefined;
-  if (!hasFailed && !aftermath?.errors.length) return undefined;
-  const isDone = !hasFailed || (name === 'response-lost' && hasContinued);
+  const { fired, aftermath: after } = run;
+  if (!fired || !after) return undefined;
+  if (fired.error === undefined) {
+    // the call has failed over, but other calls may then miss their session keys
+    if (after.errors.length === 0) return undefined;
+    return keepIfTroubled(judgeRecovery(run, normal, { outageMs, isDone: true }));
+  }
+  const isDone = name === 'response-lost' && run.hasContinued;
   const recovery = judgeRecovery(run, normal, { outageMs, isDone });
-  const isIdle = !hasFailed || (isDone && !aftermath?.worksIn);
-  return isIdle && recovery?.recovered && !recovery.lastingError ? undefined : recovery;
+  return isDone && !after.worksIn ? keepIfTroubled(recovery) : recovery;
+}
+
+/** A program that had nothing to repeat is not said to have recovered. */
+function keepIfTroubled(recovery: Recovery | undefined): Recovery | undefined {
+  return hasNotRecovered(recovery) || recovery?.lastingError ? recovery : undefined;
 }
 
 /** Requests must fail while KMS is away, so the exit code does not count. */
@@ -84,9 +103,9 @@ function judgeOutage(
   if (recovery?.recovered) return { result: isHung ? 'hung' : 'passed', recovery };
   if (hasEndedEarly(failure, run)) return { result: 'inconclusive', reason: ENDED_EARLY };
   if (isHung) return { result: 'hung', recovery };
+  if (mustRecover || recovery?.shortfall) return { result: 'failed', recovery };
   const usesKms = later.some(({ call, error }) => call.startsWith('kms:') && !error);
-  if (usesKms && !mustRecover && !recovery?.shortfall)
-    return { result: 'inconclusive', reason: OTHER_CALLS };
+  if (usesKms) return { result: 'inconclusive', reason: OTHER_CALLS };
   return { result: 'failed', recovery };
 }
 

@@ -141,12 +141,12 @@ const mergePermissions = (all: Parts<UsedPermissions>): UsedPermissions => ({
 });
 
 function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
-  const struck = all.find(({ fired }) => fired) ?? all[0];
-  const later = struck.fired ? all.filter((one) => one.beganAtMs > struck.lastCallAtMs) : [];
-  const { firedAtMs = Infinity } = struck;
+  const injected = all.find(({ fired }) => fired) ?? all[0];
+  const later = injected.fired ? all.filter((one) => one.beganAtMs > injected.lastCallAtMs) : [];
+  const { firedAtMs = Infinity } = injected;
   const used = all.filter(({ lastCallAtMs }) => lastCallAtMs > 0);
   return {
-    ...struck,
+    ...injected,
     calls: sumCounts(all.map((one) => one.calls)),
     peakCalls: sumCounts(
       all.map((one) => one.calls),
@@ -160,7 +160,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
     newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,
     hasContinued: all.some((one) =>
-      one === struck ? one.hasContinued : one.lastCallAtMs > firedAtMs,
+      one === injected ? one.hasContinued : one.lastCallAtMs > firedAtMs,
     ),
     completedLater: sumCounts(later.map((one) => one.completed)),
   };

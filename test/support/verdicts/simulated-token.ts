@@ -1,4 +1,4 @@
-import { AftermathLog } from '../../../src/recorder/aftermath.js';
+import { RecoveryLog } from '../../../src/recorder/recovery-log.js';
 import type { FAILURES } from './server-designs.js';
 
 interface Failure {
@@ -25,7 +25,7 @@ export class SimulatedToken {
   #handle = 0;
   #isLoggedIn = false;
   #pausesLeft = 0;
-  #log: AftermathLog | undefined;
+  #log: RecoveryLog | undefined;
 
   constructor(failure?: Failure) {
     this.#failure = failure;
@@ -44,14 +44,14 @@ export class SimulatedToken {
     count(this.#calls);
     if (name === 'C_Sign' && this.#calls.get(name) === this.#failure?.nth) {
       const losesLogin = this.#failure.name === 'login-lost';
-      this.#log = new AftermathLog(call, { calls: this.#calls, losesLogin });
-      return this.#strike(this.#failure, session);
+      this.#log = new RecoveryLog(call, { calls: this.#calls, losesLogin });
+      return this.#inject(this.#failure, session);
     }
     const isAway = this.#pausesLeft > 0;
-    if (isAway) this.#log?.noteStrike();
+    if (isAway) this.#log?.noteInjection();
     const result = isAway ? { error: ERRORS['hsms-away'] } : this.#answer(name, session, key);
     if (typeof result === 'object' && result.error) {
-      this.#log?.noteFailure(call, result.error, 'same process', isAway);
+      this.#log?.noteFailure(call, result.error, 'same process', { isInjected: isAway });
     } else {
       count(this.#completed);
       this.#log?.noteSuccess(call, 'same process');
@@ -59,7 +59,7 @@ export class SimulatedToken {
     return result;
   };
 
-  #strike({ name }: Failure, session: number) {
+  #inject({ name }: Failure, session: number) {
     this.#sessions.delete(name === 'session-lost' ? session : 0);
     if (name === 'hsms-away') {
       this.#sessions.clear();

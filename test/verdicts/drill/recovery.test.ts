@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { judgeRecovery } from '../../../src/verdicts/drill/recovery.js';
 import { findRecovery } from '../../../src/verdicts/drill/verdict.js';
 import { sumCounts } from '../../../src/core/counts.js';
-import { AftermathLog } from '../../../src/recorder/aftermath.js';
+import { RecoveryLog } from '../../../src/recorder/recovery-log.js';
 
 // The calls are another thread's. One with a ! gets CKR_USER_NOT_LOGGED_IN.
 test.each([
@@ -14,7 +14,7 @@ test.each([
   ['later tests a call without a login', 'Login SignInit Sign Logout SignInit!', true],
 ])('after a lost login, a program that %s', (_, calls, recovered) => {
   const circumstances = { calls: new Set(['C_SignInit']), losesLogin: true };
-  const log = new AftermathLog({ name: 'C_Sign', session: 'a' }, circumstances);
+  const log = new RecoveryLog({ name: 'C_Sign', session: 'a' }, circumstances);
   for (const word of calls.split(' ')) {
     const call = { name: `C_${word.replace('!', '')}`, session: 'b' };
     if (word.endsWith('!')) log.noteFailure(call, 'CKR_USER_NOT_LOGGED_IN', 'same process');
@@ -29,7 +29,7 @@ test.each([
  */
 function judge(calls: string, normal: { succeeded: number; failed?: number }, processes = 1) {
   const struck = { name: 'C_Sign', session: 'a' };
-  const log = new AftermathLog(struck, { calls: new Set(), losesLogin: false });
+  const log = new RecoveryLog(struck, { calls: new Set(), losesLogin: false });
   for (const mark of calls) {
     if (mark === '.') log.noteSuccess({ ...struck, session: 'b' }, 'same process');
     else if (mark === 'o') log.noteSuccess(struck, 'new process');
@@ -107,11 +107,11 @@ test.each([
 ])('%s with the calls %s judges every operation', (name, calls, missing, recovered) => {
   const toCall = (word: string) => ({ name: word.replace(/[?!]/, '') });
   const [first, ...later] = calls.split(' ');
-  const log = new AftermathLog(toCall(first), { calls: new Set(), losesLogin: false });
+  const log = new RecoveryLog(toCall(first), { calls: new Set(), losesLogin: false });
   for (const word of later) {
-    if (word.endsWith('?')) log.noteStrike(toCall(word));
+    if (word.endsWith('?')) log.noteInjection(toCall(word));
     if (/\w$/.test(word)) log.noteSuccess(toCall(word), 'same process');
-    else log.noteFailure(toCall(word), 'error', 'same process', word.endsWith('?'));
+    else log.noteFailure(toCall(word), 'error', 'same process', { isInjected: word.endsWith('?') });
   }
   const count = (words: string) => {
     const completed = sumCounts(

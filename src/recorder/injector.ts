@@ -31,25 +31,25 @@ const disturb = (what: string, run: () => Promise<void>): Injection => ({
   action: { do: 'disturb', what, run },
 });
 
-interface StrikeParts {
+interface InjectorParts {
   readonly hsms: HsmTrouble;
-  readonly mayStrike: () => boolean;
+  readonly mayInject: () => boolean;
 }
 
 /** Decides which calls a drill's failure hits, and how. `DrilledKeys` has the failures of keys. */
-export class Strikes implements Disposable {
+export class Injector implements Disposable {
   unanswered: DrillObservation['unansweredRequest'];
   readonly #failure: PlannedFailure;
   readonly #hsms: HsmTrouble;
-  readonly #mayStrike: () => boolean;
+  readonly #mayInject: () => boolean;
   readonly #ended = new AbortController();
   /** how many more times the planned call fails */
   #left: number;
   #first: ApplicationCall | undefined;
   #outageEnd: Deadline = 0;
 
-  constructor(failure: PlannedFailure, { hsms, mayStrike }: StrikeParts) {
-    this.#mayStrike = mayStrike;
+  constructor(failure: PlannedFailure, { hsms, mayInject }: InjectorParts) {
+    this.#mayInject = mayInject;
     this.#failure = failure;
     this.#hsms = hsms;
     this.#left = failure.name.endsWith('-throttles') ? LIMITS.drill_throttled_calls : 1;
@@ -62,15 +62,15 @@ export class Strikes implements Disposable {
 
   /** @param count the call's number among those with its name */
   decide(call: ApplicationCall, count: number): Injection | undefined {
-    const { call: planned, nth = Infinity, ms = 0 } = this.#failure;
-    if (call.name === planned && count >= nth && this.#left > 0 && this.#mayStrike()) {
+    const { call: planned, ms = 0 } = this.#failure;
+    if (this.#isDue(call, count) && this.#mayInject()) {
       this.#left -= 1;
       this.#first ??= call;
       this.#outageEnd = deadlineIn(ms);
-      return this.#strike(call);
+      return this.#inject(call);
     }
     const affected = isPkcs11Call(planned) ? NEEDS_HSM : /^kms:/;
-    return this.isLasting(call) && affected.test(call.name) ? this.#strike(call) : undefined;
+    return this.isLasting(call) && affected.test(call.name) ? this.#inject(call) : undefined;
   }
 
   /** Whether any call of a program may fail now, and not only the planned one. */
@@ -95,11 +95,17 @@ export class Strikes implements Disposable {
     this.#ended.abort();
   }
 
+  #isDue({ name }: ApplicationCall, count: number): boolean {
+    if (this.#left === 0) return false;
+    const { call: planned, nth = Infinity } = this.#failure;
+    return name === planned && count >= nth;
+  }
+
   get #isClosed(): boolean {
     return this.#first?.socket?.readable === false;
   }
 
-  #strike(call: ApplicationCall): Injection | undefined {
+  #inject(call: ApplicationCall): Injection | undefined {
     switch (this.#failure.name) {
       case 'hsm-dies':
         return disturb('an HSM dies', () => this.#hsms.kill(call.findHsm?.()));

@@ -1,0 +1,56 @@
+// What a row of a drill tells the reader to do, and what it warns of.
+import { PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
+import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { nameForJava } from '../runner/java-names.js';
+import { FAILURES } from './failures.js';
+import type { ObservedRun } from './observed-run.js';
+import type { Verdict } from './verdict.js';
+
+/** The failures whose advice is about getting back to work, and not only about retrying. */
+const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
+  'hsm-dies',
+  'hsms-away',
+  'session-lost',
+  'login-lost',
+  'kms-hangs',
+  'library-stuck',
+]);
+const ONLY_REPEAT =
+  'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
+  'operation that failed.';
+const KEEP_CALLING =
+  'The operation works again, but the program makes it less often than before. Look for a cached ' +
+  'error, a circuit breaker that stays open, or a session that stays marked as lost.';
+const DROP_SESSION =
+  'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
+  'when it returns CKR_SESSION_HANDLE_INVALID.';
+
+/** Leaves out what the program already does. */
+export function advise(name: FailureName, verdict: Verdict, run: ObservedRun): string {
+  const { recovery } = verdict;
+  if (recovery?.keepsDeadSession) return DROP_SESSION;
+  if (recovery?.shortfall && !recovery.lastingError) return KEEP_CALLING;
+  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run)) return ONLY_REPEAT;
+  const { advice, jceAdvice = advice } = FAILURES[name];
+  return run.hasStruckJce ? jceAdvice : advice;
+}
+
+function hasReconnected({ recovery, result }: Verdict, run: ObservedRun): boolean {
+  if (!recovery) return false;
+  if (result === 'hung' || run.unansweredRequest === 'waiting') return false;
+  return recovery.recovered && !recovery.restarted;
+}
+
+export function warnOfSecondKey(
+  { name, call }: PlannedFailure,
+  { run, normal }: Readonly<Record<'run' | 'normal', ObservedRun>>,
+): string | undefined {
+  if (name !== 'response-lost' || !createsObject(call)) return undefined;
+  const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
+  if (!isRepeated) return undefined;
+  const javaName = run.hasStruckJce ? nameForJava(call) : undefined;
+  return `The command repeated ${javaName ?? call}, which may have left a second key.`;
+}
+
+const createsObject = (call: string): boolean =>
+  call === 'kms:CreateKey' || PKCS11_CREATIONS.test(call);

@@ -1,0 +1,93 @@
+// The reasons for which a drill stops after its normal run.
+import { printable } from '../../core/text/printable-text.js';
+import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { explainMissingEvidence, findEvidence, formatFailures } from '../../record/evidence.js';
+import { describeSilent } from '../../record/record-text.js';
+import { listCausesOfSilence } from '../runner/call-advice.js';
+import { nameForJava } from '../runner/java-names.js';
+import { isForPkcs11 } from '../runner/prepared-command.js';
+import { explainIdleRole } from '../runner/role-report.js';
+import type { ObservedRun } from './observed-run.js';
+import { formatExit, formatLastProbe } from './report-text.js';
+import type { Drill } from './runs.js';
+
+const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
+  - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
+
+const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
+
+/** Says why there can be no drill after this normal run. */
+export function findObstacle(
+  drill: Drill,
+  normal: ObservedRun,
+  planned: readonly PlannedFailure[],
+): string | undefined {
+  const obstacle =
+    normal.loss ??
+    explainUselessProbe(normal) ??
+    explainFailedCommand(normal) ??
+    (normal.record && explainIdleRole(normal.record)) ??
+    explainSilence(drill, normal);
+  if (obstacle) return obstacle;
+  if (planned.length === 0) return explainNothingApplies(drill, normal);
+  return explainUnseenProgram(drill, normal);
+}
+
+function explainUselessProbe(normal: ObservedRun): string | undefined {
+  const { probes } = normal;
+  if (!probes) return undefined;
+  const stop = (why: string): string =>
+    [`${why}, so the drill stops.`, ...formatLastProbe(probes)].join('\n');
+  if (probes.ending === 'server exited') {
+    return stop(`The server exited (${formatExit(normal)}), but must stay in the foreground`);
+  }
+  if (probes.ending === 'never ready') return stop('The probe never passed');
+  if (probes.ending !== 'passed') return stop('The probe fails without any injected failure');
+
+  const calls = Object.entries(normal.calls);
+  const areAllFromStartUp = calls.every(([call, count]) => count === probes.startUpCalls[call]);
+  if (calls.length === 0 || !areAllFromStartUp) return undefined;
+  return stop('The probe causes no call');
+}
+
+function explainFailedCommand(normal: ObservedRun): string | undefined {
+  if (normal.code === 0) return undefined;
+  const how = normal.isHung ? 'it reached the time limit' : formatExit(normal);
+  return `The command fails without any injected failure (${how}), so the drill stops.`;
+}
+
+/** Says that a program of `--program` has made no call, or that no program has. */
+function explainSilence({ runner }: Drill, { calls, record }: ObservedRun): string | undefined {
+  const silentProgram = describeSilent(record?.selection);
+  if (Object.keys(calls).length > 0) return silentProgram;
+  if (silentProgram && record?.selection?.ignored.length) return silentProgram;
+  return runner.installation && `${NO_CALLS}\n${listCausesOfSilence(runner.installation)}`;
+}
+
+function explainNothingApplies({ call: wanted }: Drill, { calls, jceCalls }: ObservedRun): string {
+  const names = Object.keys(calls).map((call) =>
+    jceCalls.includes(call) ? nameForJava(call) : call,
+  );
+  const list = [...new Set(names)].filter(Boolean).join(', ');
+  const place = wanted === undefined ? '' : `${printable(wanted)} among `;
+  return `None of the failures applies to ${place}the command's calls: ${list}.`;
+}
+
+/** The rows of KMS must not let a drill pass that was meant for PKCS #11. */
+function explainUnseenProgram(drill: Drill, { record }: ObservedRun): string | undefined {
+  if (!record) return undefined;
+  const { plan, installation } = drill.runner;
+  const hasChosenRows = Boolean(drill.only ?? drill.call);
+  const expectsCalls = !hasChosenRows && isForPkcs11(plan, record);
+  const missing = explainMissingEvidence(record, {
+    expectsCalls,
+    expectErrors: drill.expectErrors,
+  });
+  if (!missing) return undefined;
+
+  const lacksCalls = expectsCalls && !findEvidence(record).hasCalls;
+  if (lacksCalls && installation) {
+    return `${missing} The drill stops. Either:\n${ONLY_AWS}\n${listCausesOfSilence(installation)}`;
+  }
+  return [missing, ...formatFailures(record.requests), 'The drill stops.'].join('\n');
+}

@@ -1,0 +1,40 @@
+// Runs a drill's command once, without a failure or with one.
+import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { Runner } from '../runner/runner.js';
+import { observe, type ObservedRun } from './observed-run.js';
+import type { DrillPlan } from './plan.js';
+import { Prober } from './probing.js';
+import { chooseLimit, watchProgress } from './time-limit.js';
+
+export interface Drill extends DrillPlan {
+  readonly runner: Runner;
+}
+
+type RunOptions = Parameters<Runner['runCaptured']>[1];
+
+export const runNormally = (drill: Drill): Promise<ObservedRun> => runOnce(drill, undefined, {});
+
+export function runWithFailure(
+  drill: Drill,
+  failure: PlannedFailure,
+  normal: ObservedRun,
+): Promise<ObservedRun> {
+  const defaultLimit = { limitMs: chooseLimit(failure, normal), isBusy: watchProgress(normal) };
+  return runOnce(drill, failure, defaultLimit);
+}
+
+async function runOnce(
+  drill: Drill,
+  failure: PlannedFailure | undefined,
+  defaultLimit: RunOptions,
+): Promise<ObservedRun> {
+  const { runner, programs, timeout } = drill;
+  const request = { programs, drill: { failure } };
+  if (drill.probe) {
+    const prober = new Prober(drill, failure);
+    const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });
+    return { ...observe(run), probes: prober.result };
+  }
+  const limit = timeout ? { limitMs: timeout * 1_000 } : defaultLimit;
+  return observe(await runner.runCaptured(request, limit));
+}
