@@ -11,7 +11,9 @@ interface Evidence {
   readonly hasCalls: boolean;
   /** whether it has sent AWS requests */
   readonly hasRequests: boolean;
-  /** whether one of those has succeeded. One that fails can break no rule */
+  /** whether a request had valid credentials, and so reached its service */
+  readonly hasAuthenticated: boolean;
+  /** whether a request has succeeded. One that fails can break no rule */
   readonly hasAnswers: boolean;
 }
 
@@ -24,6 +26,7 @@ export function findEvidence(record: RunRecord): Evidence {
   return {
     hasCalls: programs?.some(isTested) ?? callCount > 0,
     hasRequests: requests > setUpRequests || failures.length > 0,
+    hasAuthenticated: requests > setUpRequests,
     hasAnswers: requests > setUpRequests + sum(counted.map(({ count }) => count)),
   };
 }
@@ -37,28 +40,38 @@ export interface Expectations {
   readonly expectErrors?: boolean | undefined;
 }
 
+const NO_TOKEN =
+  'The program found no token, so its PKCS #11 calls were not checked. ' +
+  'With --no-cluster, the command must first create and activate a cluster.';
+const ALL_FAILED = 'Every AWS request failed, so nothing was checked.';
+
 /** Says why no verdict on this record can be a pass, although it may have no findings. */
 export function explainMissingEvidence(
   record: RunRecord,
   { expectsCalls, expectsRequests, expectErrors }: Expectations,
 ): string | undefined {
-  const { hasCalls, hasRequests, hasAnswers } = findEvidence(record);
-  if (
-    (record.calls?.calls ?? record.callCount) + record.requests.requests === 0 &&
-    !hasCalls &&
-    !hasRequests
-  ) {
-    const { findings, notes } = record.requests;
-    return [...findings, ...notes].every(isAboutSeed)
-      ? 'No call reached Keyspan, so nothing was checked.'
-      : "HSM users' commands were judged, but a pass needs a PKCS #11 call or an AWS request.";
-  }
+  const { hasCalls, hasRequests, hasAuthenticated, hasAnswers } = findEvidence(record);
+  if (!hasCalls && !hasRequests && isEmpty(record)) return explainEmptyRecord(record);
+  const lacksToken = hasCalls && Boolean(record.calls?.foundNoToken);
   if (expectsCalls && !hasCalls) return 'PKCS #11 calls were expected, but the program made none.';
-  if ((hasCalls && !expectsRequests) || hasAnswers || (hasRequests && expectErrors))
-    return undefined;
-  return hasRequests
-    ? 'Every AWS request failed, so nothing was checked. If that is intended, add --expect-errors.'
-    : 'Only set-up commands were seen, so the program was not checked.';
+  if (expectsCalls && lacksToken) return NO_TOKEN;
+
+  if (hasAnswers) return undefined;
+  if (hasAuthenticated && expectErrors) return undefined;
+  if (hasCalls && !expectsRequests) return lacksToken ? NO_TOKEN : undefined;
+
+  if (hasAuthenticated) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
+  if (hasRequests) return `${ALL_FAILED} None of them had valid credentials.`;
+  return 'Only set-up commands were seen, so the program was not checked.';
+}
+
+const isEmpty = ({ calls, callCount, requests }: RunRecord): boolean =>
+  (calls?.calls ?? callCount) + requests.requests === 0;
+
+function explainEmptyRecord({ requests: { findings, notes } }: RunRecord): string {
+  return [...findings, ...notes].every(isAboutSeed)
+    ? 'No call reached Keyspan, so nothing was checked.'
+    : "HSM users' commands were judged, but a pass needs a PKCS #11 call or an AWS request.";
 }
 
 /** Lists the program's failed requests by action and error, the most frequent first. */

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { allow, ENCRYPT, encryptWith, runScript, seedRole } from '../support/aws/role-project.js';
+import { keyspan } from '../support/daemon/command.js';
 
 const SEED = seedRole(allow('kms:Encrypt'));
 const FAILING = `${encryptWith('alias/missing')} || true`;
@@ -36,8 +37,24 @@ test.each([
   expect(code).toBe(1);
 });
 
-test('a request with a wrong secret is listed, and is no evidence', async () => {
-  const { code, stderr } = await runScript('check', SEED, `AWS_SECRET_ACCESS_KEY=x; ${FAILING}`);
-  expect(stderr).toMatch(/Every AWS request failed[^]*kms:Encrypt InvalidSignatureException/);
-  expect(code).toBe(1);
-});
+test.each(['check', 'check --expect-errors'])(
+  'a request with a wrong secret is listed, and is no evidence for %s',
+  async (command) => {
+    const { code, stderr } = await runScript(command, SEED, `AWS_SECRET_ACCESS_KEY=x; ${FAILING}`);
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/Every AWS request failed[^]*kms:Encrypt InvalidSignatureException/);
+  },
+);
+
+test.each([
+  { option: '--no-cluster', exitCode: 1 },
+  { option: '--hsms=1', exitCode: 0 },
+])(
+  'PKCS #11 calls are evidence only if there is a token: $option',
+  async ({ option, exitCode }) => {
+    const script = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots; true';
+    const { code, stderr } = await keyspan(['check', option, '--', 'sh', '-c', script]);
+    expect(code).toBe(exitCode);
+    expect(stderr.includes('found no token')).toBe(exitCode === 1);
+  },
+);

@@ -78,19 +78,21 @@ async function waitForStop(mark: string, leader?: number): Promise<boolean> {
 }
 
 /** Asks the processes to end, the filters last, and kills those that do not. */
-export async function endProcesses(mark: string): Promise<void> {
+export async function endProcesses(mark: string, leader?: number): Promise<void> {
   const asked = new Set<number>();
   for (const isSpared of [isFilter, () => false]) {
-    const pids = [...findProcesses(mark).keys()].filter((pid) => !asked.has(pid) && !isSpared(pid));
+    const pids = [...findProcesses(mark, leader).keys()].filter(
+      (pid) => !asked.has(pid) && !isSpared(pid),
+    );
     for (const pid of pids) {
       asked.add(pid);
       // a paused process would not take the signal
       if (signal(pid, 'SIGTERM')) signal(pid, 'SIGCONT');
     }
     const isNeeded = isSpared === isFilter || pids.length > 0;
-    if (isNeeded && (await waitForStop(mark))) return;
+    if (isNeeded && (await waitForStop(mark, leader))) return;
   }
-  await killProcesses(mark);
+  await killProcesses(mark, leader);
 }
 
 /** Kills all but the filters at once, and lets these pass on what is in their pipes. */

@@ -13,6 +13,7 @@ import { ObjectHistory } from './known-objects.js';
 import { TestNames, type KitTests } from './test-names.js';
 import type { SharedKeys } from './token-keys.js';
 import { LockoutCheck } from './lockout-check.js';
+import { TokenSearch } from './token-search.js';
 
 /** The name under which a program counts if it is unknown, or if the list is full. */
 const OTHERS = 'others';
@@ -27,6 +28,7 @@ export class CloudHsmCheck {
   /** by the application, or by its life if it has one */
   #applications = new WeakMap<object, ApplicationCheck>();
   readonly #history: ObjectHistory;
+  readonly #tokenSearch = new TokenSearch();
   #lockouts = new LockoutCheck();
   readonly #findings = new FindingList<Finding>();
   readonly #programs = new Map<string, number>();
@@ -55,6 +57,7 @@ export class CloudHsmCheck {
       programs: Object.fromEntries(this.#programs),
       mechanisms: Object.fromEntries(this.#mechanisms),
       unchecked: { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys },
+      ...(this.#tokenSearch.foundNothing && { foundNoToken: true }),
     };
   }
 
@@ -64,7 +67,7 @@ export class CloudHsmCheck {
 
   /** grows whenever the report gains more than a count */
   get size(): number {
-    return this.#findings.size + this.#programs.size;
+    return this.#findings.size + this.#programs.size + this.#tokenSearch.size;
   }
 
   /** Waits for the objects that are being read to judge earlier calls. */
@@ -75,6 +78,7 @@ export class CloudHsmCheck {
   check(finished: FinishedCall): void {
     const { application, request, result } = finished;
     this.#count(finished);
+    this.#tokenSearch.note(finished);
     const lockout = this.#lockouts.check(finished);
     // a test suite that passes with SoftHSM2 expects the calls that it refuses to fail
     if (findAnsweringProfile(application) === 'softhsm' && !result.values) {

@@ -105,4 +105,6 @@ export interface CheckReport {
   /** how often each mechanism was asked for */
   readonly mechanisms: Readonly<Record<string, number>>;
   readonly unchecked: Unchecked;
+  /** set if the library had no slot, so that no call reached a token */
+  readonly foundNoToken?: true | undefined;
 }

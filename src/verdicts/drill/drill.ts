@@ -104,6 +104,8 @@ function requireResult(row: DrillRow): DrillRow {
 
 function allowsPass(rows: readonly DrillRow[]): boolean {
   if (rows.some(isNewFailure)) return false;
+  // an inconclusive row with probes has still shown that the server answers
+  if (rows.some(({ result, probes }) => result === 'inconclusive' && probes)) return true;
   return !rows.every(showsNothing);
 }
 

@@ -16,6 +16,9 @@ const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing
 
 const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
 
+const CACHE_ADVICE = `  A cache may be answering it, such as one of data keys or TLS sessions.
+  Switch the cache off, let it expire after a few uses, or make each probe ask for something new.`;
+
 /** Says why there can be no drill after this normal run. */
 export function findObstacle(
   drill: Drill,
@@ -47,7 +50,7 @@ function explainUselessProbe(normal: ObservedRun): string | undefined {
   const calls = Object.entries(normal.calls);
   const areAllFromStartUp = calls.every(([call, count]) => count === probes.startUpCalls[call]);
   if (calls.length === 0 || !areAllFromStartUp) return undefined;
-  return stop('The probe causes no call');
+  return `${stop('The probe causes no call')}\n${CACHE_ADVICE}`;
 }
 
 function explainFailedCommand(normal: ObservedRun): string | undefined {

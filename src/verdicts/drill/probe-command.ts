@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { pause } from '../../core/deadline.js';
 import { signalUnlessGone } from '../../core/system/process-identity.js';
 import { waitForExit } from '../../installation/child.js';
+import { abortWhenSettled } from '../runner/command-run.js';
 import { OutputLog } from '../runner/output-log.js';
 
 /** A process that has left the probe's group may hold its pipes open. */
@@ -25,11 +25,10 @@ export async function runProbe(
   child.once('close', () => closed.abort());
   const exit = waitForExit(child);
 
-  const limit = AbortSignal.any([serverEnded, AbortSignal.timeout(limitMs)]);
-  const hasEndedInTime = await once(child, 'exit', { signal: limit }).then(
-    () => true,
-    () => false,
-  );
+  // not AbortSignal.timeout, which Node.js 20 can garbage-collect inside AbortSignal.any
+  const exited = abortWhenSettled(exit);
+  await pause(limitMs, AbortSignal.any([serverEnded, exited]));
+  const hasEndedInTime = exited.aborted;
   if (child.pid !== undefined) signalUnlessGone(-child.pid, 'SIGKILL');
   const { code } = await exit;
   await pause(LAST_OUTPUT_MS, closed.signal);

@@ -14,7 +14,14 @@ export interface Probes {
   failed: number;
   /** the end of the last failed probe's output */
   lastFailure?: string;
-  ending: 'passed' | 'never ready' | 'not reached' | 'not recovered' | 'server exited';
+  /** `not repeated`: the probes pass, but the failed operation has not succeeded again */
+  ending:
+    | 'passed'
+    | 'never ready'
+    | 'not reached'
+    | 'not recovered'
+    | 'not repeated'
+    | 'server exited';
   /** the calls until the first probe had passed */
   startUpCalls: Counts;
 }
@@ -81,12 +88,31 @@ export class Prober {
   /** Only the start of the streak has a time limit, so a slow machine fails no correct server. */
   async #awaitStreak(server: Server, limitMs: number): Promise<Probes['ending']> {
     const deadline = deadlineIn(limitMs);
-    for (let streak = 0; streak < this.#needed;) {
-      if (await this.#probe(server)) streak += 1;
-      else if (server.ended.aborted || hasPassed(deadline)) return 'not recovered';
-      else streak = 0;
+    let passedInRow = 0;
+    // a cache can answer a probe, so the streak begins only when the failed operation works again
+    let streak = 0;
+    while (streak < this.#needed) {
+      if (!(await this.#probe(server))) {
+        if (server.ended.aborted || hasPassed(deadline)) return 'not recovered';
+        passedInRow = 0;
+        streak = 0;
+        continue;
+      }
+      passedInRow += 1;
+      if (streak > 0 || !(await this.#awaitsRepetition(server))) streak += 1;
+      else if (passedInRow >= this.#needed && hasPassed(deadline)) return 'not repeated';
     }
     return 'passed';
+  }
+
+  /** Whether the operation that failed has yet to succeed again. */
+  async #awaitsRepetition(server: Server): Promise<boolean> {
+    // a call has had its effect if only its response was lost, or if it has failed over
+    if (!this.#failure || this.#failure.name === 'response-lost') return false;
+    const injection = await findInjection(server);
+    if (!injection) return true;
+    if (injection.fired?.error === undefined) return false;
+    return injection.aftermath?.worksIn === undefined;
   }
 
   async #probe({ ended }: Server): Promise<boolean> {

@@ -1,20 +1,25 @@
 // Shows on standard error which run of a drill is in progress.
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { note } from '../../terminal/output.js';
 import { FAILURES } from './failures.js';
 
 export function showNormalRun(): void {
-  replaceLine('Drill: the normal run …');
+  if (process.stderr.isTTY) replaceLine('Drill: the normal run …');
+  else note('[0/?] the normal run');
 }
 
+/** A log gets the failure's name, because scripts find a row by its description. */
 export function showRun(failure: PlannedFailure, all: readonly PlannedFailure[]): void {
   const number = all.indexOf(failure) + 1;
-  replaceLine(`Drill: ${number} of ${all.length}, ${FAILURES[failure.name].description} …`);
+  const { description } = FAILURES[failure.name];
+  if (process.stderr.isTTY) replaceLine(`Drill: ${number} of ${all.length}, ${description} …`);
+  else note(`[${number}/${all.length}] injecting ${failure.name}`);
 }
 
 export function clearProgress(): void {
-  replaceLine('');
+  if (process.stderr.isTTY) replaceLine('');
 }
 
 function replaceLine(text: string): void {
-  if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${text}`);
+  process.stderr.write(`\r\u001b[K${text}`);
 }

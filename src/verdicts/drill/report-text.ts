@@ -17,7 +17,7 @@ import {
 import { hasNotRecovered } from './verdict.js';
 
 const LATER_CALLS_SHOWN = 6;
-const NONE_INJECTED = 'No failure struck, so the drill has shown nothing.';
+const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
 const BY_CLOCK =
   'Only its slow pace at the end speaks against it, and a busy machine can cause that too. ' +
@@ -127,7 +127,7 @@ function explainMiss({ run, required }: DrillRow): string[] {
   if (!run) return [];
   const what = required
     ? 'made fewer calls than in the normal run'
-    : 'failed before the failure struck';
+    : 'failed before the failure was injected';
   return [`  The command ${what}. Can it run twice in a row?`];
 }
 

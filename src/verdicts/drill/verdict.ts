@@ -1,5 +1,6 @@
 // Decides what one run of a drill has shown (docs/guides/drill-your-program.md).
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { countSuccesses } from './comparison.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probing.js';
@@ -26,6 +27,10 @@ const ENDED_EARLY =
   'The command ended before the program had time to recover. Let it send requests for longer.';
 const OTHER_CALLS =
   'Other calls succeeded afterwards, but the program did not repeat the kind that had failed.';
+const NOT_REPEATED =
+  'The probes pass, but the operation that failed has not succeeded again in that process. ' +
+  'A cache may have answered them, or another worker. Make the cache expire sooner, run one ' +
+  'worker, or raise --recover-within. If the row stays, the server has stopped making that call.';
 const STILL_WAITING =
   'The command ended while the program may still have been waiting for the answer. ' +
   'Let it send requests for longer than the time limit of that program.';
@@ -60,10 +65,13 @@ function judgeExit(failure: PlannedFailure, run: ObservedRun, demands: Demands):
 
 function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: Demands): Verdict {
   if (ending === 'server exited') return { result: 'failed', reason: SERVER_EXITED };
+  const isTooLossy = strict && failed > 0;
+  if (ending === 'not repeated') {
+    return { result: isTooLossy ? 'failed' : 'inconclusive', reason: NOT_REPEATED };
+  }
   const recovered = ending === 'passed';
   const recovery = { recovered, failedCalls: run.aftermath?.failedCalls ?? 0 };
-  if (strict && failed > 0) return { result: 'failed', recovery };
-  return { result: recovered ? 'passed' : 'failed', recovery };
+  return { result: recovered && !isTooLossy ? 'passed' : 'failed', recovery };
 }
 
 /** Whether the program had something to recover from, and did not. */
@@ -83,9 +91,18 @@ export function findRecovery(
     if (after.errors.length === 0) return undefined;
     return keepIfTroubled(judgeRecovery(run, normal, { outageMs, isDone: true }));
   }
-  const isDone = name === 'response-lost' && run.hasContinued;
+  const isDone = name === 'response-lost' && hasNoChangeLeft(fired.call, run, normal);
   const recovery = judgeRecovery(run, normal, { outageMs, isDone });
   return isDone && !after.worksIn ? keepIfTroubled(recovery) : recovery;
+}
+
+/**
+ * A change whose response was lost has been made, so it counts. A program that has made 19 other
+ * keys of the normal run's 20 needs no more, but one that has made 4 must go on creating keys.
+ */
+function hasNoChangeLeft(call: string, run: ObservedRun, normal: ObservedRun): boolean {
+  const made = countSuccesses(run.completed, call) + 1;
+  return run.hasContinued && made >= countSuccesses(normal.completed, call);
 }
 
 /** A program that had nothing to repeat is not said to have recovered. */

@@ -2,7 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
-import { drainFilters, killProcesses } from '../../core/system/marked-processes.js';
+import { LIMITS } from '../../core/limits.js';
+import { drainFilters, endProcesses, killProcesses } from '../../core/system/marked-processes.js';
+import { signalUnlessGone } from '../../core/system/process-identity.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
 import type { Launch } from './launch.js';
 import { OutputLog } from './output-log.js';
@@ -55,16 +57,20 @@ export async function runCommand(launch: Launch, options: CaptureOptions): Promi
     if (echoes) process.stderr.write(chunk);
   };
   for (const stream of streams) stream?.on('data', take);
-  const [closed, exit] = [abortWhenSettled(once(child, 'close')), waitForExit(child)];
+  const closed = abortWhenSettled(once(child, 'close'));
+  const exit = waitForExit(child);
+  const exited = abortWhenSettled(exit);
   try {
-    const stop = AbortSignal.any([signal, abortWhenSettled(exit)]);
+    const stop = AbortSignal.any([signal, exited]);
     await drive?.(stop);
-    const isStopped = drive !== undefined && !stop.aborted;
+    const isStopped = drive !== undefined && !exited.aborted;
     const isHung = !drive && (await reachesLimit(stop, options));
-    const [ms, endedAtMs] = [Math.round(monotonic() - beganMs), Date.now()];
+    const ms = Math.round(monotonic() - beganMs);
+    const endedAtMs = Date.now();
     if (!signal.aborted) await beforeKill();
-    // the calls of a server that shuts down gracefully would count as the command's
-    if (!signal.aborted && !isHung && !isStopped) await drainFilters(mark, child.pid);
+    // a script's leftover processes get no SIGTERM, because their last calls would be recorded
+    if (isStopped) await stopServer(child.pid, mark, exited);
+    else if (!signal.aborted && !isHung) await drainFilters(mark, child.pid);
     await killProcesses(mark, child.pid);
     const ended = await exit;
     await pause(LAST_OUTPUT_MS, closed);
@@ -75,7 +81,20 @@ export async function runCommand(launch: Launch, options: CaptureOptions): Promi
   }
 }
 
-function abortWhenSettled(work: Promise<unknown>): AbortSignal {
+/** Lets a server remove its socket or lock, which would keep the next run from starting. */
+async function stopServer(
+  pid: number | undefined,
+  mark: string,
+  exited: AbortSignal,
+): Promise<void> {
+  if (pid === undefined) return;
+  if (process.platform === 'linux') return await endProcesses(mark, pid);
+  // without /proc, only the server's process group can be found
+  signalUnlessGone(-pid, 'SIGTERM');
+  await pause(LIMITS.leftover_stop_ms, exited);
+}
+
+export function abortWhenSettled(work: Promise<unknown>): AbortSignal {
   const settled = new AbortController();
   const abort = (): void => settled.abort();
   work.then(abort, abort);

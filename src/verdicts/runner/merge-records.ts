@@ -85,7 +85,13 @@ const mergeCalls = (all: Parts<CheckReport>): CheckReport => ({
   programs: sumCounts(all.map((one) => one.programs)),
   mechanisms: sumCounts(all.map((one) => one.mechanisms)),
   unchecked: sumCounts(all.map((one) => ({ ...one.unchecked }))) as Counts & Unchecked,
+  foundNoToken: haveFoundNoToken(all) ? true : undefined,
 });
+
+function haveFoundNoToken(all: readonly CheckReport[]): boolean {
+  const used = all.filter(({ calls }) => calls > 0);
+  return used.length > 0 && used.every(({ foundNoToken }) => foundNoToken);
+}
 
 function mergeRequests(all: readonly RequestReport[]): RequestReport {
   const callers = unite(all.map((one) => Object.keys(one.callers)));

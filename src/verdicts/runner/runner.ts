@@ -121,6 +121,7 @@ export class Runner implements AsyncDisposable {
     const { home, launch } = await this.#reset();
     using recording = new RunRecording(home);
     const added = await recording.start(this.#addRole(request) ?? request, this.#setUp);
+    let recorded: Recorded | undefined;
     const run = await runCommand((how, variables) => launch(how, { ...variables, ...added }), {
       ...options,
       signal: this.signal,
@@ -131,9 +132,11 @@ export class Runner implements AsyncDisposable {
         this.#installation?.wake();
         await recording.finishOthers();
         await recording.stopOthers();
+        // the calls that a server makes while it shuts down must not count
+        if (drive) recorded = await recording.finish();
       },
     });
-    const recorded = await recording.finish();
+    recorded ??= await recording.finish();
     this.#adviseOnSilence(recorded.record);
     if (recorded.record?.hasLastingChange) this.#reusable = undefined;
     return { ...run, ...recorded };

@@ -33,7 +33,7 @@ async function drill(
   const file = join(temporaryDirectory(), 'report.json');
   const words = [...options.split(' '), '--drill-report', file, '--', ...command];
   const outcome = await directory.run(words, env);
-  expect(outcome.stderr).toBe('');
+  expect(outcome.stderr.replaceAll(/^\[\d+\/.*\n/gm, '')).toBe('');
   const kept = /The whole output is in (.*)\/.*/.exec(outcome.stdout)?.[1];
   if (kept?.startsWith(directory.path)) rmSync(kept, { recursive: true });
   await directory.isEmpty();
@@ -206,7 +206,7 @@ test('a drill in which no failure strikes fails in every report', async () => {
   const script = `[ -e ${mark} ] || { touch ${mark}; ${RANDOM}; }`;
   const { code, stdout } = await drill(options, ['sh', '-c', script]);
   expect(code).toBe(1);
-  expect(stdout).toContain('No failure struck');
+  expect(stdout).toContain('No failure was injected');
   expect(readFileSync(junit as string, 'utf8')).toContain('failures="1" skipped="1"');
 });
 

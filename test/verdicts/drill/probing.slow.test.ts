@@ -1,7 +1,10 @@
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { curlKms } from '../../support/faults/curl-kms.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
 import { sample } from '../../support/sample.js';
@@ -65,6 +68,60 @@ test.each([
     code: 1,
     stopped: expect.stringContaining(reason),
   });
+});
+
+const RANDOM = curlKms('GenerateRandom', '{"NumberOfBytes":32}');
+const ONE_ERROR = '--only kms-internal-error --probes 8 --recover-within 1';
+
+/** The server answers from a cache, which a loop refreshes. It holds a lock until SIGTERM. */
+async function probeCache(options: string, { onError }: { onError: 'break' | 'continue' }) {
+  const folder = temporaryDirectory();
+  const script = `cd ${folder}; mkdir lock || exit 1
+    stop() { ${curlKms('ListKeys', '{}')}; ${RANDOM}; rm -r lock; exit; }
+    trap stop TERM
+    while :; do ${RANDOM} || ${onError}; touch lock/cached; sleep 0.05; done
+    sleep 600 & wait`;
+  const outcome = await drill(
+    options,
+    script,
+    '--probe',
+    `sleep 0.2; [ -e ${folder}/lock/cached ]`,
+  );
+  return { ...outcome, isLocked: existsSync(join(folder, 'lock')) };
+}
+
+test('a server is stopped with SIGTERM, and its last calls do not count', async () => {
+  const { report, isLocked, stderr } = await probeCache(ONE_ERROR, { onError: 'continue' });
+  expect(report.rows).toMatchObject([{ result: 'passed', recovery: { recovered: true } }]);
+  expect(Object.keys(report.normal.calls)).toEqual(['kms:GenerateRandom']);
+  expect(isLocked).toBe(false);
+  expect(stderr).toBe('[0/?] the normal run\n[1/1] injecting kms-internal-error\n');
+});
+
+test.each([
+  { options: ONE_ERROR, exitCode: 0 },
+  { options: `${ONE_ERROR} --strict`, exitCode: 1 },
+])('probes that only a cache answers are inconclusive: $options', async ({ options, exitCode }) => {
+  const { report, code, stdout } = await probeCache(options, { onError: 'break' });
+  expect(report.rows).toMatchObject([{ result: 'inconclusive', probes: { failed: 0 } }]);
+  expect(stdout).toContain('A cache may have answered');
+  expect(code).toBe(exitCode);
+});
+
+test("a probe's time limit survives a garbage collection", async () => {
+  const folder = temporaryDirectory();
+  const collector = `require('v8').setFlagsFromString('--expose-gc');
+    const collect = require('vm').runInNewContext('gc');
+    if (process.argv.includes('drill')) setInterval(collect, 200).unref();`;
+  writeFileSync(join(folder, 'collect.cjs'), collector);
+  const options = '--hsms 1 --timeout 1 --probe-timeout 2'.split(' ');
+  const { stdout } = await keyspan(
+    ['drill', ...options, '--probe', 'sleep 20; false', '--', 'sleep', '600'],
+    {
+      env: { NODE_OPTIONS: `--require ${folder}/collect.cjs` },
+    },
+  );
+  expect(String(stdout)).toContain('no end within 2 s');
 });
 
 test('a server that exits is named as that', async () => {

@@ -104,6 +104,7 @@ test.each([
   ['hsm-dies', 'C_Sign C_EncryptInit! C_Encrypt', 'C_Encrypt', undefined],
   ['response-lost', 'C_GenerateKey? C_GetSlotList', 'C_GenerateKey', undefined],
   ['response-lost', 'C_GenerateKey? C_GetSlotList', 'C_GenerateKey '.repeat(30), false],
+  ['response-lost', `C_GenerateKey?${' C_Sign'.repeat(20)}`, 'C_GenerateKey C_GenerateKey', false],
 ])('%s with the calls %s judges every operation', (name, calls, missing, recovered) => {
   const toCall = (word: string) => ({ name: word.replace(/[?!]/, '') });
   const [first, ...later] = calls.split(' ');
