@@ -83,8 +83,8 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
 ): Signer<Key> {
   const { headers } = request;
   const { keys, service, nowMs } = verification;
-  const undated = keys.unknownKey && acceptUndated(headers, verification);
-  if (undated) return undated;
+  const handwritten = keys.unknownKey && acceptIncomplete(headers, verification);
+  if (handwritten) return handwritten;
   const claim = readClaim(request);
   if (!claim) {
     if (keys.unsigned) return keys.unsigned;
@@ -105,13 +105,22 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   return { key, region, token: claim.token };
 }
 
-/** Start scripts write such a header by hand. Only a signature that is verified needs a date. */
-export function acceptUndated<Key extends SigningKey>(
+function isComplete(authorization: string, headers: HeaderValues): boolean {
+  if (!headers.has('x-amz-date') && !headers.has('date')) return false;
+  return /SignedHeaders=[^ ,]/.test(authorization) && /Signature=[^ ,]/.test(authorization);
+}
+
+/**
+ * Start scripts write an Authorization header by hand, without a date or a signature. Its
+ * credential is enough for an access key that is not verified.
+ */
+export function acceptIncomplete<Key extends SigningKey>(
   headers: HeaderValues,
   { keys, service }: Verification<Key>,
 ): Signer<Key> | undefined {
-  if (headers.has('x-amz-date') || headers.has('date')) return undefined;
-  const [, credential] = /Credential=([^ ,]+)/.exec(headers.get('authorization')?.[0] ?? '') ?? [];
+  const authorization = headers.get('authorization')?.[0] ?? '';
+  if (isComplete(authorization, headers)) return undefined;
+  const [, credential] = /Credential=([^ ,]+)/.exec(authorization) ?? [];
   if (credential === undefined) return undefined;
   const claim = { ...CREDENTIALS.get(credential), token: headers.get('x-amz-security-token')?.[0] };
   const key = unverifiedKey(claim, keys);
@@ -294,6 +303,8 @@ function checkScope(
 /**
  * The signature must cover the host and all `x-amz-` headers, and all signed headers must be
  * present: a removed one would be indistinguishable from an empty one.
+ * The session token is exempt, because clients such as Jsign add it after signing. It is still
+ * checked against the access key.
  */
 function checkSignedHeaders({ signedHeaders }: Claim, headers: HeaderValues): void {
   const { set: signed } = SIGNED_HEADERS.get(signedHeaders);
@@ -301,6 +312,7 @@ function checkSignedHeaders({ signedHeaders }: Claim, headers: HeaderValues): vo
     `${what} must be a 'SignedHeader' in the AWS Authorization.`;
   if (!signed.has('host')) throw invalid(must("'Host' or ':authority'"));
   for (const name of headers.keys()) {
+    if (name === 'x-amz-security-token') continue;
     if (name.startsWith('x-amz-') && !signed.has(name)) throw invalid(must(`'${name}'`));
   }
   for (const name of signed) if (!headers.has(name)) throw invalid(MISMATCH);

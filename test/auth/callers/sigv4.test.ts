@@ -226,6 +226,18 @@ describe('a scope', () => {
   });
 });
 
+test.each(['', ', SignedHeaders=host', ', SignedHeaders=host, Signature=', ', Signature=x'])(
+  'a header with only a credential and "%s" is enough for a key that is not verified',
+  (rest) => {
+    const header = `AWS4-HMAC-SHA256 Credential=${CREDENTIAL}${rest}`;
+    const request = withHeaders('X-Amz-Date', '20250101T000000Z', 'Authorization', header);
+    const unknownKey = () => KEY;
+    expect(outcome(request, { keys: { find: () => undefined, unknownKey } })).toBe('accepted');
+    expect(outcome(request, { keys: { find: () => KEY, unknownKey } })).toMatch(/^IncompleteSig/);
+    expect(outcome(request, { keys: { find: () => undefined } })).toMatch(/^IncompleteSig/);
+  },
+);
+
 describe('signed headers', () => {
   test('must include the host', () => {
     expect(outcome(vanilla({ signed: 'x-amz-date' }))).toBe(
@@ -240,6 +252,13 @@ describe('signed headers', () => {
         'Authorization.',
     );
     expect(outcome(vanilla({ headers: ['User-Agent', 'curl'] }))).toBe('accepted');
+  });
+
+  test('need not include the session token, which must still be the right one', () => {
+    const keys = { find: (_: string, token?: string) => (token === 'right' ? KEY : undefined) };
+    const append = (token: string) => vanilla({ headers: ['X-Amz-Security-Token', token] });
+    expect(outcome(append('right'), { keys })).toBe('accepted');
+    expect(outcome(append('wrong'), { keys })).toMatch(/^UnrecognizedClientException/);
   });
 
   test('cause a mismatch if they are missing or out of order', () => {

@@ -8,7 +8,7 @@ import {
   type AccessKeys,
 } from '../../../auth/callers/credentials.js';
 import type { HmacSha256 } from '../../../auth/callers/hmac-sha256.js';
-import { acceptUndated, readClaim, type Claim } from '../../../auth/callers/sigv4.js';
+import { acceptIncomplete, readClaim, type Claim } from '../../../auth/callers/sigv4.js';
 import {
   canonicalRequest,
   extractQuery,
@@ -59,11 +59,11 @@ export function verifyVersion4(
   address: Address,
   { keys, nowMs }: SignatureVerification,
 ): Signed | undefined {
-  const undated =
+  const handwritten =
     keys.unknownKey &&
-    withS3Errors(head, () => acceptUndated(head.headers, { keys, nowMs, service: 's3' }));
-  if (undated) {
-    const { key, region } = undated;
+    withS3Errors(head, () => acceptIncomplete(head.headers, { keys, nowMs, service: 's3' }));
+  if (handwritten) {
+    const { key, region } = handwritten;
     return { key, region, signature: { version: 4, isPresigned: false, ageMs: 0 } };
   }
   const claim = withS3Errors(head, () => readClaim({ ...head, body: NO_BODY }));
