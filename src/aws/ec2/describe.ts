@@ -8,10 +8,8 @@ import type { Resource } from '../../cluster/vpc/records.js';
 import { TEXT, type ActionContext, type Ec2Action, type Ec2Result } from './action.js';
 import { FILTERS, filterTable, readFilters } from './filters.js';
 
-export const PAGING = {
-  MaxResults: integer({ min: LIMITS.ec2_page_min, max: LIMITS.ec2_page_max }),
-  NextToken: TEXT,
-};
+/** For actions whose MaxResults has no bounds in AWS's model. A page still has a maximum size. */
+export const PAGING = { MaxResults: integer({ min: 1 }), NextToken: TEXT };
 
 /** A described item, and its position in the order of all items. */
 type Positioned = readonly [position: string, item: Ec2Result];
@@ -22,12 +20,13 @@ type Positioned = readonly [position: string, item: Ec2Result];
  */
 export function takePage(
   all: readonly Positioned[],
-  { MaxResults = Infinity, NextToken }: ParamsOf<typeof PAGING>,
+  { MaxResults, NextToken }: ParamsOf<typeof PAGING>,
 ): Page<Positioned> {
   const after = NextToken === undefined ? '' : readToken(NextToken);
   if (after === undefined) throw new KeyspanError('InvalidPaginationToken', 'Invalid NextToken.');
   const rest = all.filter(([position]) => position > after).sort(([a], [b]) => (a < b ? -1 : 1));
-  return firstPage(rest, MaxResults, ([position]) => position);
+  const size = MaxResults === undefined ? Infinity : Math.min(MaxResults, LIMITS.ec2_page_max);
+  return firstPage(rest, size, ([position]) => position);
 }
 
 /**
@@ -48,7 +47,7 @@ export interface Description<K extends Kind> {
   readonly ids: string;
   /** other parameters that list resources, each with the function that finds one */
   readonly names?: Readonly<Record<string, (network: Network, name: string) => Resource<K>>>;
-  /** further parameters */
+  /** further parameters, or other bounds for the common ones */
   readonly fields?: Fields;
   /** the name of the list in the response */
   readonly element: string;
@@ -57,7 +56,11 @@ export interface Description<K extends Kind> {
   readonly describe: (resource: Resource<K>, network: Network, context: ActionContext) => Ec2Result;
 }
 
-const COMMON = { ...PAGING, Filter: FILTERS };
+const COMMON = {
+  ...PAGING,
+  MaxResults: integer({ min: LIMITS.ec2_page_min, max: LIMITS.ec2_page_max }),
+  Filter: FILTERS,
+};
 
 /** Defines the Describe… action for a kind of resource. */
 export function describeAction<K extends Kind>(kind: K, description: Description<K>): Ec2Action {

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { invalidValue } from '../codecs/ec2-query.js';
-import { oneOf } from '../../protocol/aws/shapes.js';
+import { integer, oneOf } from '../../protocol/aws/shapes.js';
 import { parseCidr, toAddress } from '../../cluster/vpc/cidr.js';
 import { newId } from '../../cluster/vpc/kinds.js';
 import { requireRoom, type Network } from '../../cluster/vpc/network.js';
@@ -111,7 +111,10 @@ export const ELASTIC_IP_ACTIONS: Ec2Actions = {
   DescribeAddressesAttribute: describeAction('elastic-ip', {
     ids: 'AllocationId',
     element: 'addressSet',
-    fields: { Attribute: oneOf('domain-name') },
+    fields: {
+      MaxResults: integer({ min: 1, max: LIMITS.ec2_page_max }),
+      Attribute: oneOf('domain-name'),
+    },
     describe: ({ id, address }) => ({ allocationId: id, publicIp: address }),
     filters: '',
   }),

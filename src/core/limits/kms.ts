@@ -22,6 +22,8 @@ export const KMS_LIMITS = {
   explained_values_max: 64,
   kms_keys_max: 100_000,
   kms_aliases_per_key_max: 50,
+  /** aliases or grants on one page, even if the request has a higher `Limit` */
+  kms_page_max: 100,
   /** per account and region */
   kms_key_stores_max: 10,
   /** how long connecting a key store waits for HSMs to come back */

@@ -167,8 +167,6 @@ export const MARKER = string({
   pattern: pattern('[\\u0020-\\u00FF]*'),
 });
 export const LIMIT = integer({ min: 1, max: 1000 });
-export const LIMIT_100 = integer({ min: 1, max: 100 });
-export const LIMIT_50 = integer({ min: 1, max: 50 });
 export const PLAINTEXT = blob({ min: 1, max: LIMITS.kms_plaintext_max_bytes, secret: true });
 export const CIPHERTEXT = blob({ min: 1, max: LIMITS.kms_ciphertext_max_bytes });
 export const PUBLIC_KEY = blob({ min: 1, max: 8192 });

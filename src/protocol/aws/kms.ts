@@ -266,12 +266,12 @@ export const KMS_SCHEMAS = {
     { KeyId: KEY_ID, KeyMaterialId: TEXT },
   ),
   ListAliases: reads(
-    { KeyId: field.KEY_ID, Limit: field.LIMIT_100, Marker: field.MARKER },
+    { KeyId: field.KEY_ID, Limit: field.LIMIT, Marker: field.MARKER },
     { Aliases: required(list(result.ALIAS)), ...result.PAGE },
   ),
   ListGrants: reads(
     {
-      Limit: field.LIMIT_100,
+      Limit: field.LIMIT,
       Marker: field.MARKER,
       KeyId: required(field.KEY_ID),
       GrantId: field.GRANT_ID,
@@ -289,13 +289,10 @@ export const KMS_SCHEMAS = {
     { Limit: field.LIMIT, Marker: field.MARKER, ResourceOwners: field.RESOURCE_OWNERS },
     { Keys: required(list(structure({ KeyId: KEY_ID, KeyArn: required(TEXT) }))), ...result.PAGE },
   ),
-  ListResourceTags: reads(
-    { ...field.KEY_PAGE, Limit: field.LIMIT_50 },
-    { Tags: required(field.TAGS), ...result.PAGE },
-  ),
+  ListResourceTags: reads(field.KEY_PAGE, { Tags: required(field.TAGS), ...result.PAGE }),
   ListRetirableGrants: reads(
     {
-      Limit: field.LIMIT_100,
+      Limit: field.LIMIT,
       Marker: field.MARKER,
       RetiringPrincipal: field.PRINCIPAL_ID,
       RetiringServicePrincipal: field.SERVICE_PRINCIPAL,

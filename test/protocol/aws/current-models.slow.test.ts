@@ -9,7 +9,11 @@ import { LOGS_ACTIONS } from '../../../src/aws/logs/cloudwatch-logs.js';
 import { isSilent, KMS_SCHEMAS } from '../../../src/protocol/aws/kms.js';
 import { CLOUDHSM_ACTIONS } from '../../../src/aws/cloudhsm/cloudhsm.js';
 import { structure, type Fields, type Shape } from '../../../src/protocol/aws/shapes.js';
-import { currentServiceModel, type ServiceModel } from '../../support/aws/botocore-model.js';
+import {
+  currentServiceModel,
+  type ModelShape,
+  type ServiceModel,
+} from '../../support/aws/botocore-model.js';
 import { IAM_REQUESTS, STS_REQUESTS } from '../../support/aws/declared-actions.js';
 import { INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
 
@@ -65,16 +69,6 @@ function listDifferences(actions: Actions, model: ServiceModel, side: Side): str
   });
 }
 
-/** Where we differ from the model on purpose. */
-const INTENDED: Readonly<Record<string, readonly string[]>> = {
-  // the model shares one limit, but each action's documentation gives a lower one
-  'kms request': [
-    'ListAliases.Limit has max 100, not 1000',
-    'ListGrants.Limit has max 100, not 1000',
-    'ListResourceTags.Limit has max 50, not 1000',
-    'ListRetirableGrants.Limit has max 100, not 1000',
-  ],
-};
 /** The model of this deprecated field lacks newer specs, such as ML_DSA_65, which AWS returns. */
 const NEWER_SPEC = /(?:KeyMetadata|GetPublicKey)\.CustomerMasterKeySpec adds /;
 
@@ -90,9 +84,8 @@ describe.each<[string, Actions]>([
   });
 
   test.each<Side>(['request', 'response'])('in the fields and values of each %s', (side) => {
-    const intended = INTENDED[`${service} ${side}`] ?? [];
     const found = listDifferences(actions, model, side).filter((one) => !NEWER_SPEC.test(one));
-    expect(found.toSorted()).toEqual(intended.toSorted());
+    expect(found).toEqual([]);
   });
 
   test('in its errors', () => {
@@ -143,6 +136,75 @@ test.each([
     const fields = Object.keys(shapes[operations[name]?.input.shape ?? '']?.members ?? { name });
     expect.soft(Object.keys(request), name).toEqual(expect.arrayContaining(fields));
   }
+});
+
+type Requests = readonly (readonly [action: string, fields: Fields])[];
+
+/** EC2's parameters have other names on the wire than in the model. */
+function findMember({ members = {} }: ModelShape, wanted: string) {
+  return Object.entries(members).find(([name, { queryName, locationName }]) => {
+    const wireName = queryName ?? locationName ?? name;
+    return wireName.toLowerCase() === wanted.toLowerCase();
+  });
+}
+
+/** Lists the bounds and required fields by which we refuse a request that the model allows. */
+function listStricter(service: string, requests: Requests): string[] {
+  const { operations, shapes } = currentServiceModel(service);
+  const found: string[] = [];
+  const compare = (at: string, ours: Shape | undefined, reference?: { shape: string }): void => {
+    const theirs = shapes[reference?.shape ?? ''];
+    if (!ours || !theirs) return;
+    const { min = 0, max = Infinity } = ours as { min?: number; max?: number };
+    if (min > (theirs.min ?? 0)) found.push(`${at} has min ${min}`);
+    if (max < (theirs.max ?? Infinity)) found.push(`${at} has max ${max}`);
+    if (ours.kind === 'list') compare(at, ours.of, theirs.member);
+    if (ours.kind === 'map') {
+      compare(at, ours.key, theirs.key);
+      compare(at, ours.of, theirs.value);
+    }
+    if (ours.kind !== 'structure') return;
+    for (const [name, field] of Object.entries(ours.members)) {
+      const [modelName = '', member] = findMember(theirs, name) ?? [];
+      const isOptional = !theirs.required?.includes(modelName);
+      if (field.required && isOptional) found.push(`${at}.${name} is required`);
+      compare(`${at}.${name}`, field, member);
+    }
+  };
+  for (const [name, fields] of requests) compare(name, structure(fields), operations[name]?.input);
+  return found;
+}
+
+/** EC2's model has hardly any constraints, although the service has. */
+const STRICTER_IN_EC2 = [
+  // ranges and lengths that the model leaves to the documentation
+  /\.(?:FromPort|ToPort|PortRange\.\w+|Icmp\.\w+|RuleNumber|SecondaryPrivateIpAddressCount) has /,
+  /\.(?:ClientToken|Description|GroupDescription|GroupName|PolicyDocument|PrivateDnsName) has /,
+  /\.(?:Tag\.Key|Tag\.Value|Description\.Value|Filter\.Value) has /,
+  // an empty page makes no progress
+  /\.MaxResults has min 1$/,
+  // the structure means nothing without this field
+  /\.(?:Filter\.Name|Tag\.Key|Value|IpProtocol) is required/,
+  /\.(?:CidrIp|CidrIpv6|PrefixListId|PrivateIpAddress) is required/,
+  /\.(?:SubnetConfiguration\.SubnetId|SecurityGroupRule|SecurityGroupRuleId) is required/,
+  // Keyspan lacks the alternatives, such as IPAM pools, VPC Lattice and EC2-Classic
+  /^(?:AssociateVpcCidrBlock|CreateSubnet|CreateVpc)\.CidrBlock is required/,
+  /^(?:AssociateRouteTable|CreateNatGateway)\.SubnetId is required/,
+  /^CreateVpcEndpoint\.ServiceName is required/,
+  /^(?:DisassociateAddress\.AssociationId|ReleaseAddress\.AllocationId) is required/,
+];
+
+const listRequests = (actions: typeof LOGS_ACTIONS): Requests =>
+  Object.entries(actions).map(([name, { request }]) => [name, request]);
+
+test.each<[string, Requests, RegExp[]]>([
+  ['logs', listRequests(LOGS_ACTIONS), []],
+  // the API reference allows only one, and does not say what a second would mean
+  ['cloudtrail', listRequests(CLOUDTRAIL_ACTIONS), [/\.LookupAttributes has max 1$/]],
+  ['ec2', Object.entries(EC2_ACTIONS).map(([name, { fields }]) => [name, fields]), STRICTER_IN_EC2],
+])("%s is stricter than AWS's model only on purpose", (service, requests, intended) => {
+  const isIntended = (text: string): boolean => intended.some((pattern) => pattern.test(text));
+  expect(listStricter(service, requests).filter((text) => !isIntended(text))).toEqual([]);
 });
 
 test("EC2 has only AWS's actions, and the manual lists exactly these", () => {

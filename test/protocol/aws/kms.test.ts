@@ -262,9 +262,9 @@ describe("AWS's validation messages", () => {
     ],
     [
       'ListAliases',
-      { Limit: 101 },
-      "Value '101' at 'limit' failed to satisfy constraint: " +
-        'Member must have value less than or equal to 100',
+      { Limit: 1001 },
+      "Value '1001' at 'limit' failed to satisfy constraint: " +
+        'Member must have value less than or equal to 1000',
     ],
   ])('%s %j', (action, params, problem) => {
     expect(refusal(action, params)).toBe(one(problem));

@@ -6,6 +6,7 @@ interface ModelField {
   /** in REST protocols, such as `header` */
   readonly location?: string;
   readonly locationName?: string;
+  readonly queryName?: string;
 }
 
 /** The parts of a shape in a service model that tests use. */

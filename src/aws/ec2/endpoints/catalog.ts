@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../../core/errors.js';
 import { allowsAccount } from '../../../core/key-stores/endpoint-service.js';
-import { integer, list } from '../../../protocol/aws/shapes.js';
+import { list } from '../../../protocol/aws/shapes.js';
 import { formatServiceName } from '../../../cluster/vpc/endpoint-services.js';
 import type { Network } from '../../../cluster/vpc/network.js';
 import type { Endpoint, EndpointService, Tag } from '../../../cluster/vpc/records.js';
@@ -130,7 +130,7 @@ const SERVICE_FILTERS = filterTable(`tag owner service-name service-region
 export const CATALOG_ACTIONS: Ec2Actions = {
   DescribeVpcEndpointServices: action(
     // unlike other actions, this one accepts any large page size
-    { ServiceName: list(TEXT), Filter: FILTERS, ...PAGING, MaxResults: integer({ min: 1 }) },
+    { ServiceName: list(TEXT), Filter: FILTERS, ...PAGING },
     {
       run: (params, context) => {
         const { ServiceName: names = [] } = params;

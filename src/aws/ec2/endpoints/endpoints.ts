@@ -15,7 +15,7 @@ import {
   type Ec2Actions,
   type Ec2Result,
 } from '../action.js';
-import { describeAction } from '../describe.js';
+import { describeAction, PAGING } from '../describe.js';
 import { listAwsOffers, listOffers, offerService, unknownService, type Offer } from './catalog.js';
 import {
   applyChanges,
@@ -211,6 +211,7 @@ export const ENDPOINT_ACTIONS: Ec2Actions = {
   DescribeVpcEndpoints: describeAction('vpc-endpoint', {
     ids: 'VpcEndpointId',
     element: 'vpcEndpointSet',
+    fields: PAGING,
     describe: describeEndpoint,
     filters: `ip-address-type service-name service-region vpc-endpoint-id vpc-endpoint-state=state
       vpc-endpoint-type vpc-id`,

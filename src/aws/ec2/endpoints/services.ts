@@ -26,7 +26,7 @@ import {
   type Ec2Actions,
   type Ec2Result,
 } from '../action.js';
-import { describeAction } from '../describe.js';
+import { describeAction, PAGING } from '../describe.js';
 import { describeOffer, formatVerification, offerService } from './catalog.js';
 import { listConnections } from './connections.js';
 import { requireOwnRegion } from './endpoints.js';
@@ -196,6 +196,7 @@ export const SERVICE_ACTIONS: Ec2Actions = {
   DescribeVpcEndpointServiceConfigurations: describeAction('vpc-endpoint-service', {
     ids: 'ServiceId',
     element: 'serviceConfigurationSet',
+    fields: PAGING,
     describe: describeConfiguration,
     filters:
       'service-id service-name service-state supported-ip-address-types=supportedIpAddressType',

@@ -192,12 +192,13 @@ async function listAliases(
   const key = KeyId === undefined ? undefined : findKeyById(kms.records, request, KeyId);
   authorizeAccount(kms, request);
   const after = readMarker(Marker);
-  const page = { after, limit: Limit + 1 };
+  const size = Math.min(Limit, LIMITS.kms_page_max);
+  const page = { after, limit: size + 1 };
   const { account } = caller.principal;
   const found = key
     ? listKeyAliases(kms, key, page)
     : listedAliases(kms, { account, region: caller.region }, page);
-  const { items, fields } = paginate(found, Limit, (alias) => alias.name);
+  const { items, fields } = paginate(found, size, (alias) => alias.name);
   const isVisible = ({ name, arn, record }: ListedAlias): boolean =>
     !record ||
     (kms.records.effectiveAlias(account, caller.region, name) !== undefined &&

@@ -1,5 +1,6 @@
 import { parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { showPrincipal } from '../../../auth/rules/recreated-principals.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
@@ -32,11 +33,12 @@ async function listGrants(
   if (GranteeServicePrincipal !== undefined) throw servicesOnly('GranteeServicePrincipal');
   const grantee = GranteePrincipal && readGrantPrincipal(GranteePrincipal);
   const after = readMarker(Marker);
+  const size = Math.min(Limit, LIMITS.kms_page_max);
   const found =
     GrantId === undefined
-      ? findKeyGrants(kms, key, { grantee, after, limit: Limit + 1 })
+      ? findKeyGrants(kms, key, { grantee, after, limit: size + 1 })
       : grantById(kms, key, GrantId).filter((grant) => isGrantee(kms, grant, grantee));
-  const { items, fields } = paginate(found, Limit, (grant) => grant.id);
+  const { items, fields } = paginate(found, size, (grant) => grant.id);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
 
@@ -118,14 +120,15 @@ async function listRetirableGrants(
     throw new KeyspanError('InvalidArnException', message);
   }
   const after = readMarker(Marker);
+  const size = Math.min(Limit, LIMITS.kms_page_max);
   const paths = kms.records.grants
     .pathsOfRetiring(principal)
     .filter((path) => after === undefined || path > after);
   const isListed = ({ region, principalIds }: StoredGrant): boolean =>
     region === caller.region &&
     showPrincipal(kms.identities, principalIds, principal) === principal;
-  const found = firstMatching(kms, paths, Limit + 1, isListed);
-  const { items, fields } = paginate(found, Limit, (grant) => grant.path);
+  const found = firstMatching(kms, paths, size + 1, isListed);
+  const { items, fields } = paginate(found, size, (grant) => grant.path);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
 

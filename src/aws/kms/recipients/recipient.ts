@@ -33,10 +33,9 @@ export function verifyRecipient(
 ): Recipient | undefined {
   const given = request.params.Recipient;
   if (!given) return undefined;
-  const { AttestationDocument: data, KeyEncryptionAlgorithm: algorithm } = given;
-  if (!data || !algorithm) {
-    throw invalid('Recipient needs an AttestationDocument and a KeyEncryptionAlgorithm.');
-  }
+  // KeyEncryptionAlgorithm is optional in AWS's model, and has only one value
+  const data = given.AttestationDocument;
+  if (!data) throw invalid('Recipient needs an AttestationDocument.');
   const roots = kms.attestationRoots();
   if (roots.length === 0) {
     throw invalid(

@@ -17,6 +17,26 @@ const alice = ALICE.principal.arn;
 const bob = iam('user/bob');
 const decrypt = { GranteePrincipal: alice, Operations: ['Decrypt'] };
 
+test('a Limit of 1000 gets a page of 100 grants or aliases', async () => {
+  await using at = await KmsFixture.open();
+  const { KeyId } = await at.createKey();
+  for (let count = 0; count <= 100; count += 1) {
+    await at.call('CreateGrant', { KeyId, ...decrypt, RetiringPrincipal: bob });
+    const target = await at.createKey();
+    await at.call('CreateAlias', { AliasName: `alias/${count}`, TargetKeyId: target.KeyId });
+  }
+  const Limit = 1000;
+  const pages = [
+    await at.call('ListGrants', { KeyId, Limit }),
+    await at.call('ListRetirableGrants', { RetiringPrincipal: bob, Limit }),
+    await at.call('ListAliases', { Limit }),
+  ];
+  for (const page of pages) {
+    expect('Grants' in page ? page.Grants : page.Aliases).toHaveLength(100);
+    expect(page.Truncated).toBe(true);
+  }
+});
+
 describe('ListGrants', () => {
   test('finds a grant to a service by its name', async () => {
     await using at = await KmsFixture.open();
@@ -129,7 +149,7 @@ describe('ListGrants', () => {
       /^ValidationException: You can specify either/,
     ],
     [{ Marker: 'x' }, /^InvalidMarkerException/],
-    [{ Limit: 101 }, /^ValidationException: 1 validation error detected: Value '101' at 'limit'/],
+    [{ Limit: 1001 }, /^ValidationException: .* Value '1001' at 'limit'/],
     [{ KeyId: 'alias/a' }, /^InvalidArnException/],
   ])('refuses %j', async (params, refusal) => {
     await using at = await KmsFixture.open();

@@ -41,6 +41,12 @@ test('Decrypt', async () => {
   expect(answer).not.toHaveProperty('KeyMaterialId');
 });
 
+test('the algorithm may be left out', async () => {
+  const withoutAlgorithm = { AttestationDocument: await enclave.document() };
+  const answer = await at.call('GenerateRandom', { NumberOfBytes: 8, Recipient: withoutAlgorithm });
+  expect(read(answer)).toHaveLength(8);
+});
+
 test('GenerateDataKey and GenerateDataKeyPair', async () => {
   const { KeyId } = await at.createKey();
   const made = await at.call('GenerateDataKey', { KeyId, KeySpec: 'AES_256', Recipient });
@@ -110,8 +116,7 @@ test('an invalid document is refused, but an unknown key is reported first', asy
   const unknown = { ...bad, KeyId: '00000000-0000-4000-8000-000000000000' };
   expect(await at.refused('GenerateDataKey', unknown)).toMatch(/^NotFoundException: /);
   expect(await at.refused('GenerateDataKey', { ...request, Recipient: {} })).toBe(
-    'ValidationException: ' +
-      'Recipient needs an AttestationDocument and a KeyEncryptionAlgorithm.',
+    'ValidationException: Recipient needs an AttestationDocument.',
   );
 });
 
