@@ -31,7 +31,11 @@ export interface LogAction<P = never> {
   readonly request: Fields;
   /** the fields of its result that contain timestamps */
   readonly times?: Fields;
-  readonly permissions: (params: P, caller: AwsCaller) => readonly Permission[];
+  readonly permissions: (
+    parts: LogParts,
+    params: P,
+    caller: AwsCaller,
+  ) => Permission[] | Promise<Permission[]>;
   readonly run: (parts: LogParts, params: P, caller: AwsCaller) => Promise<object>;
 }
 export type LogActions = Readonly<Record<string, LogAction>>;
@@ -72,8 +76,8 @@ export function createLogService(
         ...parse(definition, arrival.action, given),
         caller: arrival.caller,
       }),
-      authorize: ({ declared, params, caller }) =>
-        authorize(options, declared.permissions(params, caller), caller),
+      authorize: async ({ declared, params, caller }) =>
+        authorize(options, await declared.permissions(options, params, caller), caller),
       run: async ({ declared, params, caller }) => {
         if (running >= LIMITS.log_requests_max) {
           throw new KeyspanError('ThrottlingException', 'Rate exceeded');

@@ -2,6 +2,7 @@ import { firstPage, readToken, type Page } from '../codecs/pagination.js';
 import { BOOLEAN, integer, list, oneOf, pattern, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { action, type LogActions } from './action.js';
+import { permitReading } from './group-access.js';
 import { listRecords } from './group-records.js';
 import {
   allowOne,
@@ -14,7 +15,6 @@ import {
   invalidToken,
   listStreams,
   NEXT_TOKEN,
-  permitOnGroup,
   requireGroup,
   STREAM_NAME,
   toGroupName,
@@ -83,7 +83,9 @@ export const DESCRIBE_ACTIONS: LogActions = {
       logGroupIdentifiers: list(GROUP_IDENTIFIER, { min: 1, max: 50 }),
       ...PAGING,
     },
-    permissions: (_, caller) => permitOnGroup('DescribeLogGroups', { logGroupName: '' }, caller),
+    permissions: (_parts, _params, caller) => [
+      { action: 'logs:DescribeLogGroups', resource: `${formatGroupArn(caller, '')}:log-stream:` },
+    ],
     run: async (parts, params, caller) => {
       allowOne(params, 'logGroupNamePrefix', 'logGroupNamePattern', 'logGroupIdentifiers');
       allowOne(params, 'logGroupClass', 'logGroupIdentifiers');
@@ -120,7 +122,7 @@ export const DESCRIBE_ACTIONS: LogActions = {
       descending: BOOLEAN,
       ...PAGING,
     },
-    permissions: (params, caller) => permitOnGroup('DescribeLogStreams', params, caller),
+    permissions: permitReading('DescribeLogStreams'),
     run: async (parts, params, caller) => {
       const { logStreamNamePrefix: prefix = '', orderBy: order = 'LogStreamName' } = params;
       if (prefix !== '' && order === 'LastEventTime') {

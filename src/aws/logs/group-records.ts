@@ -46,10 +46,23 @@ export async function listRecords(store: Store, caller: AwsCaller): Promise<Grou
   return entries.map(({ value }) => decode(value));
 }
 
+interface GroupPlace {
+  readonly caller: AwsCaller;
+  readonly name: string;
+}
+
+export async function findRecord(
+  store: Store,
+  { caller, name }: GroupPlace,
+): Promise<GroupRecord | undefined> {
+  const entry = await store.get(getPrefix(caller) + name);
+  return entry && decode(entry.value);
+}
+
 /** @param to returns undefined to delete the record */
 export function changeRecord(
   store: Store,
-  { caller, name }: { readonly caller: AwsCaller; readonly name: string },
+  { caller, name }: GroupPlace,
   to: (record: GroupRecord | undefined) => GroupRecord | undefined,
 ): Promise<unknown> {
   const key = getPrefix(caller) + name;

@@ -13,10 +13,16 @@ import {
 } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { action, type LogAction, type LogActions, type LogParts } from './action.js';
-import { changeRecord, listRecords, noSuchGroup, type GroupRecord } from './group-records.js';
+import { permitCreation, permitOnGroup } from './group-access.js';
+import {
+  changeRecord,
+  findRecord,
+  listRecords,
+  noSuchGroup,
+  type GroupRecord,
+} from './group-records.js';
 import {
   allowOne,
-  formatGroupArn,
   GROUP_CLASS,
   GROUP_IDENTIFIER,
   GROUP_NAME,
@@ -49,12 +55,9 @@ function getName(
   return toGroupName(given, caller);
 }
 
-const permit = (name: string) => (params: object, caller: AwsCaller) => {
-  const arn = formatGroupArn(caller, getName(params, caller));
-  return [
-    { action: `logs:${name}`, resource: 'resourceArn' in params ? arn : `${arn}:log-stream:` },
-  ];
-};
+const permit = (name: string) => async (parts: LogParts, params: object, caller: AwsCaller) => [
+  await permitOnGroup(parts, name, { group: getName(params, caller), params, caller }),
+];
 
 const newRecord = ({ real }: LogParts, logGroupName: string): GroupRecord => ({
   logGroupName,
@@ -115,9 +118,7 @@ const listTags = (name: string, request: Fields): Record<string, LogAction> => (
     permissions: permit(name),
     run: async (parts, params, caller) => {
       const wanted = getName(params, caller);
-      const own = (await listRecords(parts.store, caller)).find(
-        (one) => one.logGroupName === wanted,
-      );
+      const own = await findRecord(parts.store, { caller, name: wanted });
       const group = own ?? (await findImplied(parts, wanted, caller));
       if (group) return { tags: group.tags };
       throw noSuchGroup();
@@ -134,10 +135,7 @@ export const SETTING_ACTIONS: LogActions = {
       logGroupClass: GROUP_CLASS,
       deletionProtectionEnabled: BOOLEAN,
     },
-    permissions: (params, caller) =>
-      ['CreateLogGroup', ...(params.tags ? ['TagResource'] : [])].flatMap((name) =>
-        permit(name)(params, caller),
-      ),
+    permissions: permitCreation,
     run: async (parts, params, caller) => {
       const { tags = [], ...settings } = params;
       const { logGroupName: name } = settings;

@@ -7,6 +7,7 @@ import { BOOLEAN, integer, list, required, string } from '../../protocol/aws/sha
 import type { ParamsOf } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { action, type LogActions, type LogParts } from './action.js';
+import { permitReading } from './group-access.js';
 import { parseFilterPattern } from './filter-pattern.js';
 import type { StreamEvent, StreamQuery } from './hsm-log.js';
 import {
@@ -15,7 +16,6 @@ import {
   invalidParameter,
   invalidToken,
   NEXT_TOKEN,
-  permitOnGroup,
   readGroupName,
   requireGroup,
   STREAM_NAME,
@@ -165,12 +165,12 @@ async function filterEvents(parts: LogParts, params: ParamsOf<typeof FILTER>, ca
 export const EVENT_ACTIONS: LogActions = {
   GetLogEvents: action({
     request: GET,
-    permissions: (params, caller) => permitOnGroup('GetLogEvents', params, caller),
+    permissions: permitReading('GetLogEvents'),
     run: getLogEvents,
   }),
   FilterLogEvents: action({
     request: FILTER,
-    permissions: (params, caller) => permitOnGroup('FilterLogEvents', params, caller),
+    permissions: permitReading('FilterLogEvents'),
     run: filterEvents,
   }),
 };

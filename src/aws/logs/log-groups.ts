@@ -2,10 +2,9 @@
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { oneOf, pattern, string } from '../../protocol/aws/shapes.js';
-import type { Permission } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { LogParts } from './action.js';
-import { listRecords, noSuchGroup } from './group-records.js';
+import { findRecord, noSuchGroup } from './group-records.js';
 import type { StreamSummary } from './hsm-log.js';
 import type { LogHost } from './log-host.js';
 
@@ -17,7 +16,7 @@ export const NEXT_TOKEN = string({ min: 1 });
 /** A request names its group in one of these fields. */
 export const GROUP = { logGroupName: GROUP_NAME, logGroupIdentifier: GROUP_IDENTIFIER };
 
-interface GroupParams {
+export interface GroupParams {
   readonly logGroupName?: string;
   readonly logGroupIdentifier?: string;
 }
@@ -57,18 +56,6 @@ export function readGroupName(params: GroupParams, caller: AwsCaller): string {
   const given = params.logGroupName ?? params.logGroupIdentifier;
   if (given !== undefined) return toGroupName(given, caller);
   throw invalidParameter('Either logGroupName or logGroupIdentifier is required.');
-}
-
-/** The permissions for an action on a group or one of its streams. */
-export function permitOnGroup(
-  action: string,
-  params: GroupParams & { readonly logStreamName?: string; readonly unmask?: boolean },
-  caller: AwsCaller,
-): Permission[] {
-  const group = formatGroupArn(caller, readGroupName(params, caller));
-  const resource = `${group}:log-stream:${params.logStreamName ?? ''}`;
-  const actions = params.unmask ? [action, 'Unmask'] : [action];
-  return actions.map((name) => ({ action: `logs:${name}`, resource }));
 }
 
 /** Finds the caller's streams, of one group or of all, and the machine that has each. */
@@ -111,7 +98,7 @@ export async function requireGroup(
 ): Promise<LogStream[]> {
   const name = readGroupName(params, caller);
   const streams = await listStreams(parts, caller, name);
-  const records = streams.length > 0 ? undefined : await listRecords(parts.store, caller);
-  if (records?.every(({ logGroupName }) => logGroupName !== name)) throw noSuchGroup();
+  if (streams.length === 0 && !(await findRecord(parts.store, { caller, name })))
+    throw noSuchGroup();
   return streams;
 }

@@ -44,8 +44,25 @@ beforeAll(async () => {
     policies: { own: policy(...statements) },
   });
   const groups = { Resource: 'arn:aws:logs:*:*:log-group:/aws/cloudhsm/*' };
+  const everywhere = { Resource: '*' };
+  const denyIf = (Condition: object) => ({
+    ...allow('logs:*', everywhere),
+    Effect: 'Deny',
+    Condition,
+  });
+  const deployer = user(
+    'deployer',
+    allow('logs:*', everywhere),
+    denyIf({ StringEquals: { 'aws:ResourceTag/env': 'prod' } }),
+    denyIf({ StringEquals: { 'aws:RequestTag/env': 'staging' } }),
+    denyIf({ 'ForAnyValue:StringEquals': { 'aws:TagKeys': 'owner' } }),
+  );
+  const creators = ['TagResource', 'TagLogGroup', 'UntagResource'].map((name) =>
+    user(`may${name}`, allow('logs:CreateLogGroup', everywhere), allow(`logs:${name}`, everywhere)),
+  );
   const accounts = {
     [ACCOUNT]: { users: [user('reader', allow('logs:*Log*', groups))] },
+    '888888888888': { users: [deployer, ...creators] },
     '999999999999': { users: [user('stranger', allow('*', { Resource: '*' }))] },
   };
   account = CloudHsmAccount.prepare();
@@ -162,6 +179,37 @@ describe('CloudWatch Logs', () => {
         await expect(call('FilterLogEvents', group, who)).rejects.toThrow('ResourceNotFound');
       }
     }
+  });
+
+  test("applies conditions on a group's tags and on those of the request", async () => {
+    const deploy = (action: string, params: object) => call(action, params, as('deployer'));
+    const arn = (name: string) => `arn:aws:logs:${REGION}:888888888888:log-group:${name}`;
+    for (const env of ['prod', 'dev'])
+      await deploy('CreateLogGroup', { logGroupName: env, tags: { env } });
+    for (const [action, params] of [
+      ['DeleteLogGroup', { logGroupName: 'prod' }],
+      ['DescribeLogStreams', { logGroupIdentifier: arn('prod') }],
+      ['FilterLogEvents', { logGroupName: 'prod' }],
+      ['GetLogEvents', { logGroupName: 'prod', logStreamName: 'any' }],
+      ['ListTagsForResource', { resourceArn: arn('prod') }],
+      ['CreateLogGroup', { logGroupName: 'new', tags: { env: 'staging' } }],
+      ['TagResource', { resourceArn: arn('dev'), tags: { owner: 'me' } }],
+      ['UntagResource', { resourceArn: arn('dev'), tagKeys: ['owner'] }],
+      ['UntagLogGroup', { logGroupName: 'dev', tags: ['owner'] }],
+    ] as const) {
+      await expect(deploy(action, params), action).rejects.toThrow(/^AccessDenied.*explicit deny/);
+    }
+    await deploy('DeleteLogGroup', { logGroupName: 'dev' });
+    const missing = deploy('FilterLogEvents', { logGroupIdentifier: 'x'.repeat(2_048) });
+    await expect(missing).rejects.toThrow(/^ResourceNotFound/);
+  });
+
+  test('needs either of two permissions for tags at creation', async () => {
+    const create = (name: string) =>
+      call('CreateLogGroup', { logGroupName: name, tags: { a: 'b' } }, as(name));
+    await create('mayTagResource');
+    await create('mayTagLogGroup');
+    await expect(create('mayUntagResource')).rejects.toThrow(/^AccessDenied.* logs:TagResource /);
   });
 
   test('needs permission for the group, and another one to unmask', async () => {
