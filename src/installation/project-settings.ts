@@ -113,7 +113,7 @@ export async function readProjectFile(path: string): Promise<Record<string, unkn
   const { readSettings } = await import('../settings/read-settings.js');
   const { settings, sources } = await readSettings(
     { ...newHome(dirname(path)), config: path },
-    {},
+    { ephemeral: true },
   ).catch((error: unknown) => {
     const isPlaced = ({ message }: Error): boolean =>
       message.startsWith(path) || message.startsWith('The variable ');

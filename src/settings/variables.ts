@@ -35,6 +35,10 @@ const GUARDS: readonly SettingName[] = [
 /** Their defaults are safe, but the value in `keyspan.yaml` may not be. */
 const ACCESS: readonly SettingName[] = ['auth', 'bind', 'keyStoreAddresses', 'trustServiceHeader'];
 
+/** If such a value were ignored, each machine would start an installation of its own on SQLite. */
+const isMeantForEtcd = ({ name, variable = '' }: NamedSetting): boolean =>
+  name === 'store' && /^[\s'"]*etcd/i.test(readVariable(variable) ?? '');
+
 type Objection = (value: string, all: SettingValues) => string | false;
 const findFile = (path: string): Stats | undefined => tryOr(() => statSync(path), undefined);
 const needsFile: Objection = (path) => (findFile(path)?.isDirectory() ?? true) && 'names no file';
@@ -78,9 +82,12 @@ export function readSettingVariables(
 ): { values: SettingValues; warnings: string[] } {
   const values: SettingValues = {};
   const warnings: string[] = [];
-  const ignore = ({ name, default: standard }: NamedSetting, problem: string): void => {
+  const ignore = (setting: NamedSetting, problem: string): void => {
+    const { name, default: standard } = setting;
     const wouldOpen = ACCESS.includes(name) && (file[name] ?? standard) !== standard;
-    if (GUARDS.includes(name) || wouldOpen) throw new KeyspanError('KeyspanConfig', problem);
+    const wouldMissEtcd = flags.ephemeral !== true && isMeantForEtcd(setting);
+    if (GUARDS.includes(name) || wouldOpen || wouldMissEtcd)
+      throw new KeyspanError('KeyspanConfig', problem);
     warnings.push(`Warning: ${problem.replace('The', 'the')} It is ignored.`);
     delete values[name];
   };

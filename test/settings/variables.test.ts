@@ -83,6 +83,18 @@ test('a variable that a flag overrides is not read', async () => {
   expect(await read({ enforce: true })).toMatchObject({ enforce: true });
 });
 
+test.each([
+  'etcd://127.0.0.1:1;127.0.0.1:2',
+  'etcd:2379',
+  'ETCD://127.0.0.1',
+  '"etcd://127.0.0.1"',
+])('KEYSPAN_STORE=%s stops only a start that would have used it', async (value) => {
+  vi.stubEnv('KEYSPAN_STORE', value);
+  await expect(read()).rejects.toThrow('The variable KEYSPAN_STORE is invalid.');
+  expect(await read({ ephemeral: true })).not.toHaveProperty('store');
+  expect(await read({ store: 'etcd://127.0.0.1' })).toHaveProperty('store');
+});
+
 test('a temporary installation leaves out the etcd of another', async () => {
   vi.stubEnv('KEYSPAN_STORE', 'etcd://127.0.0.1:2379');
   expect([(await read()).store, (await read({ ephemeral: true })).store]).toEqual([

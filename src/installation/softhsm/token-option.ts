@@ -74,6 +74,7 @@ export async function selectProfile(
 async function readConfiguredProfile(home: Home): Promise<string | undefined> {
   if (!existsSync(home.config)) return undefined;
   const { readSettings } = await import('../../settings/read-settings.js');
-  const { settings, sources } = await readSettings(home, {});
+  // only the start itself knows whether it needs the variables of a persistent installation
+  const { settings, sources } = await readSettings(home, { ephemeral: true });
   return sources.pkcs11Profile === 'file' ? settings.pkcs11Profile : undefined;
 }
