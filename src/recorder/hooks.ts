@@ -2,13 +2,18 @@
 import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { text } from 'node:stream/consumers';
-import { KeyspanError } from '../core/errors.js';
+import { json } from 'node:stream/consumers';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { startTime } from '../core/system/process-identity.js';
-import { findRestartSocket, SET_UP_VARIABLE, type HookState } from '../protocol/aws/hooks.js';
+import {
+  findRestartSocket,
+  SET_UP_VARIABLE,
+  type HookState,
+  type RestartKind,
+  type RestartResult,
+} from '../protocol/aws/hooks.js';
 import { openSocketLookup } from './socket-inode.js';
 import { findSocketOwner } from './socket-owner.js';
 
@@ -42,10 +47,24 @@ function hasMark(first: number): boolean {
   return false;
 }
 
-async function restart(path: string): Promise<void> {
+const readHooks = (path: string): HookState =>
+  tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as HookState, FINISHED);
+
+async function restart(path: string, kind: RestartKind, client: Socket): Promise<RestartResult> {
+  const isHookRunning = readHooks(path).scripts.some(({ state }) => state === 'RUNNING');
+  if (isHookRunning && isFromHook(client)) {
+    const message = `A hook may not ${kind} Keyspan, because that runs the hooks again.`;
+    return { outcome: 'refused', message };
+  }
   const signal = AbortSignal.timeout(LIMITS.work_timeout_ms);
-  const error = await text(addAbortSignal(signal, connect(findRestartSocket(path))));
-  if (error !== '') throw new KeyspanError('KeyspanRefused', error);
+  const socket = addAbortSignal(signal, connect(findRestartSocket(path)));
+  socket.write(kind);
+  try {
+    return (await json(socket)) as RestartResult;
+  } catch (error) {
+    const message = `The ${kind} has not finished: ${(error as Error).message}`;
+    return { outcome: 'failed', message };
+  }
 }
 
 /** @param path the file in which the entry point keeps their state */
@@ -53,8 +72,8 @@ export function followHooks(path: string) {
   // without it, each connection from this machine costs a search of all others
   void openSocketLookup();
   return {
-    readHooks: () => tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as HookState, FINISHED),
-    restart: () => restart(path),
+    readHooks: () => readHooks(path),
+    restart: (kind: RestartKind, client: Socket) => restart(path, kind, client),
     isFromHook,
   };
 }

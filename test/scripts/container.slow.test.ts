@@ -111,7 +111,7 @@ test('in place of local-kms, the first request waits for all that can be used of
     start "{ Keys: [], Keys: [${key('b', 'cd')}],
       Aliases: [{ AliasName: alias/two, TargetKeyId: b }] }" two
     start '{ broken' two`,
-    { KEYSPAN_HOME: '/data/home' },
+    { KEYSPAN_HOME: '/data/home', KMS_REGION: "'eu-west-2'" },
   );
   expect(stdout.match(/"KeyId":"b"/g), stdout + stderr).toHaveLength(3);
   expect(stdout).toMatch(
@@ -144,6 +144,34 @@ test('in place of LocalStack, hooks keep their options and region, and run again
   expect(stdout.match(/^letters\.\nus-east-1\nNone$/gm), stdout).toHaveLength(2);
   expect(stdout).toContain('CreateBucket (1)');
   expect(stdout).not.toContain('unreachable');
+});
+
+test('in place of LocalStack, a reset answers after the hooks, which keep their files', () => {
+  const { stdout, stderr } = contained(
+    `port=4566; ${KMS}; ${AWAIT}
+    mkdir /tmp/hooks; cd /tmp/hooks
+    for shell in bash sh; do
+      printf '%s\\n' "#!/bin/$shell -eu" \\
+        'echo "$0: $AWS_DEFAULT_REGION, exported: $(printenv AWS_DEFAULT_REGION)."' > $shell.sh
+    done
+    chmod +x *.sh
+    printf 'sleep 0.3\\r\\necho $AWS_DEFAULT_REGION >> "$0.txt"\\r\\n' > crlf.sh
+    echo 'curl -s -X POST $AWS_ENDPOINT_URL/moto-api/reset; echo' > reset.sh
+    keyspan container localstack >/tmp/log 2>&1 & pid=$!; await '^Ready' 1
+    post() { curl -s -o /dev/null -w '%{http_code}\\n' -X POST "$@"; }
+    post -H 'Origin: http://localhost' 127.0.0.1:$port/moto-api/reset
+    for route in _localstack/state/reset moto-api/reset; do
+      kms CreateKey >&2; post 127.0.0.1:$port/$route; grep -c eu-west-1 crlf.sh.txt; kms ListKeys
+    done
+    kill $pid; wait $pid; cat /tmp/log`,
+    { INIT_SCRIPTS_PATH: '/tmp/hooks', DEFAULT_REGION: '"eu-west-1"' },
+  );
+  expect(stdout, stderr).toMatch(/^403\n200\n2\n.*"Keys":\[\].*\n200\n3\n.*"Keys":\[\]/);
+  expect(stdout).toContain('/tmp/hooks/bash.sh: eu-west-1, exported: .');
+  expect(stdout).toContain('/tmp/hooks/sh.sh: eu-west-1, exported: .');
+  expect(stdout).toContain('A hook may not reset Keyspan');
+  expect(stdout).toContain('Warning: the value of DEFAULT_REGION is in quotes');
+  expect(stdout).toContain('Warning: the seed /seed.yaml is not used.');
 });
 
 test('the image shows its options and its version', () => {

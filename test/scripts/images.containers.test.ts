@@ -163,6 +163,8 @@ ${all}; aws configure set region eu-west-2; ${all}`,
   const regions = container.log().match(/(?<=^arn:aws:kms:)[^:]+/gm);
   expect(regions).toEqual(['eu-north-1', 'eu-west-2'].flatMap((one) => [one, one, one]));
   expect(container.log()).toContain('.pem: OK');
+  // hooks install packages without updating apt's lists first
+  await docker('exec', container.id, 'apt-get', 'install', '--simulate', 'busybox');
 });
 
 test(
@@ -196,6 +198,8 @@ test.each([
   const restart = { method: 'POST', body: '{"action": "restart"}' };
   const { status } = await fetch(`${await container.url(port)}/_localstack/health`, restart);
   expect(status).toBe(port === 4566 ? 200 : 501);
+  const reset = await fetch(`${await container.url(port)}/moto-api/reset`, { method: 'POST' });
+  expect(reset.status).toBe(port === 4566 ? 409 : 501);
   await docker('kill', container.id);
   await docker('start', container.id);
   await container.healthy();

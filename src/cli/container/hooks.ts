@@ -1,21 +1,8 @@
 // LocalStack's initialization hooks.
 import { spawn, type SpawnOptions } from 'node:child_process';
-import {
-  constants,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
+import { readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
-import { packageFile } from '../../core/package-file.js';
-import { readVariable } from '../../core/system/environment.js';
 import { line } from '../../core/text/printable-text.js';
 import { waitForExit } from '../../installation/child.js';
 import {
@@ -25,15 +12,13 @@ import {
   type HookState,
 } from '../../protocol/aws/hooks.js';
 import { print } from '../../terminal/output.js';
-import { permits } from './stand-in.js';
+import { INTERPRETER_VARIABLES, prepareCommand } from './hook-command.js';
 
 type Variables = Readonly<Record<string, string>>;
 
 const ROOT = '/etc/localstack/init';
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
-/** The folder's sitecustomize.py supplies the region of a hook that has configured none. */
-const PYTHONPATH = [packageFile('native-config/localstack'), readVariable('PYTHONPATH')];
-const OWN_VARIABLES = { [SET_UP_VARIABLE]: '1', PYTHONPATH: PYTHONPATH.filter(Boolean).join(':') };
+const OWN_VARIABLES = { [SET_UP_VARIABLE]: '1', ...INTERPRETER_VARIABLES };
 
 /** A folder's own files come first. Kubernetes keeps the copies of a ConfigMap in `..data`. */
 function listFiles(folder: string): string[] {
@@ -43,38 +28,8 @@ function listFiles(folder: string): string[] {
   return [...paths.filter((path) => !folders.includes(path)), ...folders.flatMap(listFiles)];
 }
 
-/** The interpreter of a first line, with its options. */
-const SHEBANG = /^#! *(?:\S*\/env +(?:-S +)?)?(\S+)([^#\r\n]*)/;
-
-/** The links stand for the original's neighbours, which a script finds by its own path. */
-function copyAmongLinks(path: string, text: string): string {
-  const root = mkdtempSync(join(tmpdir(), 'keyspan-hook-'));
-  mkdirSync(join(root, dirname(path)), { recursive: true });
-  for (let entry = path; entry !== '/'; entry = dirname(entry)) {
-    const folder = dirname(entry);
-    for (const other of tryOr(() => readdirSync(folder), []).map((name) => join(folder, name)))
-      if (other !== entry) symlinkSync(other, join(root, other));
-  }
-  writeFileSync(join(root, path), text);
-  return join(root, path);
-}
-
-/** Projects often lose a script's mode, leave out its first line, or check it out on Windows. */
-function findCommand(path: string): [string, string[]] {
-  if (path.endsWith('.py')) return ['python3', [path]];
-  const text = tryOr(() => readFileSync(path, 'utf8'), '');
-  const [shebang, interpreter = 'bash', rest = ''] = SHEBANG.exec(text) ?? [];
-  const [options, hasCrlf] = [rest.match(/\S+/g) ?? [], /^.*\r\n/.test(text)];
-  if (shebang && permits(path, constants.X_OK) && !hasCrlf) return [path, []];
-  if (!interpreter.endsWith('sh')) return [interpreter, [...options, path]];
-  if (!hasCrlf) return ['bash', [...options, path]];
-  const others = 'Files that it reads are not converted.';
-  print(line`Warning: the hook ${path} has CRLF line ends, so a copy with LF runs. ${others}`);
-  return ['bash', [...options, copyAmongLinks(resolve(path), text.replaceAll('\r\n', '\n'))]];
-}
-
 async function runHook(path: string, options: SpawnOptions): ReturnType<typeof waitForExit> {
-  const [program, words] = findCommand(path);
+  const [program, words] = prepareCommand(path);
   return await waitForExit(
     spawn(program, words, { ...options, stdio: ['ignore', 'inherit', 'inherit'] }),
   );

@@ -3,7 +3,6 @@ import { writeFileSync } from 'node:fs';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKmsKeyId } from '../../core/ids.js';
-import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -14,7 +13,7 @@ import { EXIT, print } from '../../terminal/output.js';
 import { up, type UpOptions } from '../installation/up.js';
 import { Hooks } from './hooks.js';
 import { offerRestart } from './restart.js';
-import { describeStart, placeHome, standIn } from './stand-in.js';
+import { describeStart, placeHome, readUnquoted, standIn, warnOfUnusedSeeds } from './stand-in.js';
 
 const HOOK_STATE = '/tmp/keyspan-hooks.json';
 /** container/localstack/awslocal reads it */
@@ -23,7 +22,7 @@ const NAMES = ['localstack', 'localhost.localstack.cloud', 's3.localhost.localst
 
 /** Each of LocalStack's variables may have its name as a prefix. */
 const read = (name: string): string | undefined =>
-  readVariable(`LOCALSTACK_${name}`) ?? readVariable(name);
+  readUnquoted(`LOCALSTACK_${name}`) ?? readUnquoted(name);
 
 const readList = (name: string): string[] => read(name)?.match(/[^\s,]+/g) ?? [];
 
@@ -46,7 +45,7 @@ async function warnOfKeyIds(home: Home): Promise<void> {
 
 export async function replaceLocalStack(options: UpOptions): Promise<number> {
   const [port, ...otherPorts] = readPorts();
-  const hosts = [readVariable('LOCALSTACK_HOST'), read('HOSTNAME_EXTERNAL')];
+  const hosts = [readUnquoted('LOCALSTACK_HOST'), read('HOSTNAME_EXTERNAL')];
   const names = [...NAMES, ...hosts.flatMap((one = '') => parseAddress(one)?.host ?? [])];
   const region = [read('DEFAULT_REGION'), read('AWS_DEFAULT_REGION')].find(
     (one) => one && isRegion(one),
@@ -58,6 +57,8 @@ export async function replaceLocalStack(options: UpOptions): Promise<number> {
     names: names.join(),
     hookState: HOOK_STATE,
   });
+  // before version 3, LocalStack could run local-kms with its seed
+  warnOfUnusedSeeds(options, read('KMS_SEED_PATH'));
   const lacking = readList('SERVICES')
     .map((one) => one.replace(/:\d+$/, '').toLowerCase())
     .filter((one) => !SERVICE_NAMES.includes(one));
@@ -86,11 +87,12 @@ export async function replaceLocalStack(options: UpOptions): Promise<number> {
     await offerRestart(findRestartSocket(HOOK_STATE), hooks, {
       home: isKept ? undefined : home,
       setUp: async () => {
-        if (!(await hooks.run('READY', variables))) return;
+        if (!(await hooks.run('READY', variables))) return false;
         await warnOfKeyIds(home);
         print(started);
         // Testcontainers waits for this line
         print('Ready.');
+        return true;
       },
     });
   };

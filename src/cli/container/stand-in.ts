@@ -1,6 +1,7 @@
 // What the images that replace another emulator have in common. Their messages all go to standard
 // output, because a container's log keeps the order of only one stream.
 import { accessSync, constants, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { readVersion } from '../../core/package-file.js';
@@ -16,6 +17,8 @@ import type { UpOptions } from '../installation/up.js';
 type Defaults = Partial<Record<SettingName, string | undefined>>;
 
 const FIXED_HOME = '/tmp/keyspan-home';
+/** where local-kms and Keyspan's ordinary image look for a seed */
+const USUAL_SEEDS = ['/init/seed.yaml', '/seed.yaml'];
 const OPEN: Defaults = { auth: 'any', hsms: '1', bind: '0.0.0.0', eniMode: 'ports' };
 
 function refuse(message: string): never {
@@ -29,6 +32,19 @@ export function permits(path: string, mode: number): boolean {
   } catch {
     return false;
   }
+}
+
+/**
+ * Reads one of the emulator's variables. Compose keeps the quotes of `- NAME='value'`, so they are
+ * removed, also for the hooks.
+ */
+export function readUnquoted(name: string): string | undefined {
+  const [, , unquoted] = /^(['"])(.*)\1$/s.exec(readVariable(name) ?? '') ?? [];
+  if (unquoted !== undefined) {
+    print(`Warning: the value of ${name} is in quotes, which Keyspan removes.`);
+    process.env[name] = unquoted;
+  }
+  return readVariable(name);
 }
 
 /** Sets the emulator's defaults, which Keyspan's own variables and flags override. */
@@ -47,6 +63,19 @@ export function standIn(emulator: string, { auth }: UpOptions, defaults: Default
   const isOpen = (auth ?? readVariable('KEYSPAN_AUTH')) === 'any';
   const access = isOpen ? 'It accepts any credentials' : 'It verifies credentials';
   print(`Keyspan ${readVersion()} in place of ${emulator}. ${access}, and is only for tests.`);
+}
+
+/** @param named the seed that a variable of the emulator names */
+export function warnOfUnusedSeeds(options: UpOptions, named: string | undefined): void {
+  const used = options.seed ?? readVariable(nameVariable('seed'));
+  const unused = new Set(USUAL_SEEDS);
+  if (named) unused.add(resolve(named));
+  if (used) unused.delete(resolve(used));
+  for (const path of unused) {
+    if (!permits(path, constants.R_OK)) continue;
+    const advice = used ? `Keyspan was given ${used}.` : `To load it, set KEYSPAN_SEED=${path}.`;
+    print(line`Warning: the seed ${path} is not used. ${advice}`);
+  }
 }
 
 /**

@@ -18,5 +18,15 @@ export const SET_UP_VARIABLE = 'KEYSPAN_SET_UP';
 /** Keyspan's services, as LocalStack's `SERVICES` and its health route name them. */
 export const SERVICE_NAMES = ['cloudhsmv2', 'cloudtrail', 'ec2', 'iam', 'kms', 'logs', 's3', 'sts'];
 
-/** The entry point restarts when the daemon connects here. It answers with an error, or nothing. */
+/**
+ * Both empty the installation and run its hooks again. A restart is answered before the hooks,
+ * because its client polls the health route. A reset is answered after them.
+ */
+export type RestartKind = 'restart' | 'reset';
+
+export type RestartResult =
+  | { readonly outcome: 'done' }
+  | { readonly outcome: 'refused' | 'failed'; readonly message: string };
+
+/** The daemon sends a `RestartKind` here, and the entry point answers with the result as JSON. */
 export const findRestartSocket = (stateFile: string): string => `${stateFile}.sock`;

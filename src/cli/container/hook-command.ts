@@ -1,0 +1,68 @@
+// How one of LocalStack's hooks is started.
+import {
+  constants,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
+import { tryOr } from '../../core/fallback.js';
+import { packageFile } from '../../core/package-file.js';
+import { readVariable } from '../../core/system/environment.js';
+import { line, shellWord } from '../../core/text/printable-text.js';
+import { print } from '../../terminal/output.js';
+import { permits } from './stand-in.js';
+
+/** The interpreter of a first line, with its options. */
+const SHEBANG = /^#! *(?:\S*\/env +(?:-S +)?)?(\S+)([^#\r\n]*)/;
+
+const START_FILES = packageFile('native-config/localstack');
+
+/** With these, Python and Bash take their default region from `KEYSPAN_HOOK_REGION`. */
+export const INTERPRETER_VARIABLES = {
+  PYTHONPATH: [START_FILES, readVariable('PYTHONPATH')].filter(Boolean).join(':'),
+  BASH_ENV: join(START_FILES, 'region.bash'),
+  KEYSPAN_HOOK_BASH_ENV: readVariable('BASH_ENV'),
+};
+
+/** These shells read no file at their start, so they set the region and then source the hook. */
+const POSIX_SHELLS = ['sh', 'dash'];
+const SET_REGION =
+  '[ -z "${KEYSPAN_HOOK_REGION-}" ] || : "${AWS_DEFAULT_REGION=$KEYSPAN_HOOK_REGION}"';
+
+/**
+ * Writes a copy of a script that reads and writes the original's neighbours by its own path. That
+ * path begins with a link. Once Bash has opened the copy, its first command points the link to `/`.
+ * @param path the original's absolute path
+ * @returns the copy's path
+ */
+function writeCopy(path: string, text: string): string {
+  const folder = mkdtempSync(join(tmpdir(), 'keyspan-hook-'));
+  const link = join(folder, 'root');
+  mkdirSync(join(folder, 'copy', dirname(path)), { recursive: true });
+  symlinkSync('copy', link);
+  // on the script's first line, so that errors keep their line numbers
+  writeFileSync(join(link, path), `command -p ln -sfn / ${shellWord(link)}; ${text}`);
+  return join(link, path);
+}
+
+/** Projects often lose a script's mode, leave out its first line, or check it out on Windows. */
+export function prepareCommand(path: string): [program: string, words: string[]] {
+  if (path.endsWith('.py')) return ['python3', [path]];
+  const text = tryOr(() => readFileSync(path, 'utf8'), '');
+  const [shebang, interpreter = 'bash', rest = ''] = SHEBANG.exec(text) ?? [];
+  const options = (rest.match(/\S+/g) ?? []).filter((option) => !/^--?$/.test(option));
+  const hasCrlf = /^.*\r\n/.test(text);
+  if (shebang && permits(path, constants.X_OK) && !hasCrlf) {
+    if (!POSIX_SHELLS.includes(basename(interpreter))) return [path, []];
+    return [interpreter, [...options, '-c', `${SET_REGION}; . "$0"`, resolve(path)]];
+  }
+  if (!interpreter.endsWith('sh')) return [interpreter, [...options, path]];
+  if (!hasCrlf) return ['bash', [...options, path]];
+  const others = 'Files that it reads are not converted.';
+  print(line`Warning: the hook ${path} has CRLF line ends, so a copy with LF runs. ${others}`);
+  return ['bash', [...options, writeCopy(resolve(path), text.replaceAll('\r\n', '\n'))]];
+}
