@@ -66,21 +66,22 @@ describe('a backup', () => {
     expect((await shelf.store.range(KEYSPACE.backups)).entries).toEqual([]);
   });
 
-  test('that a crash left incomplete is removed, and unrelated files are kept', async () => {
+  test('that a crash left incomplete is removed, and all other files are kept', async () => {
     const shelf = await newBackupsFixture();
     const { record } = await addBackup(shelf);
     const half = backupRecord({ readyMs: null });
     const key = KEYSPACE.backup(half.id);
     const value = encodeBackup(half);
     await shelf.store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
-    const left = [half.id, newBackupId()].map((id) => `${id}.backup`);
+    const withoutRecord = `${newBackupId()}.backup`;
+    const left = [`${half.id}.backup`, withoutRecord];
     for (const name of [...left, `${newBackupId()}.backup.new`, 'notes.txt']) {
       writeFileSync(join(shelf.home.backups, name), 'x');
     }
     const backups = await shelf.reopened();
     expect(backups.all()).toEqual([record]);
     const files = readdirSync(shelf.home.backups).sort();
-    expect(files).toEqual([`${record.id}.backup`, 'notes.txt'].sort());
+    expect(files).toEqual([`${record.id}.backup`, withoutRecord, 'notes.txt'].sort());
   });
 
   test('of the next leader is not swept by a deposed one that is still starting', async () => {
