@@ -95,8 +95,7 @@ async function readPems(
   } catch (cause) {
     // if no daemon is running, report that instead
     await callOperator(home, 'Status');
-    const message =
-      `${home.root}: the certificates cannot be read. A restart writes them again.`;
+    const message = `${home.root}: the certificates cannot be read. A restart writes them again.`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }

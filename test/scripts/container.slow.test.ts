@@ -153,6 +153,7 @@ test('in place of LocalStack, a reset answers after the hooks, which keep their 
     for shell in bash sh; do
       printf '%s\\n' "#!/bin/$shell -eu" \\
         'echo "$0: $AWS_DEFAULT_REGION, exported: $(printenv AWS_DEFAULT_REGION)."' > $shell.sh
+      printf '%s\\n' "#!/bin/$shell" 'echo "$0: \${AWS_DEFAULT_REGION:-sa-east-1}"' > own-$shell.sh
     done
     chmod +x *.sh
     printf 'sleep 0.3\\r\\necho $AWS_DEFAULT_REGION >> "$0.txt"\\r\\n' > crlf.sh
@@ -169,6 +170,7 @@ test('in place of LocalStack, a reset answers after the hooks, which keep their 
   expect(stdout, stderr).toMatch(/^403\n200\n2\n.*"Keys":\[\].*\n200\n3\n.*"Keys":\[\]/);
   expect(stdout).toContain('/tmp/hooks/bash.sh: eu-west-1, exported: .');
   expect(stdout).toContain('/tmp/hooks/sh.sh: eu-west-1, exported: .');
+  expect(stdout).toMatch(/own-bash.sh: sa-east-1\n.*own-sh.sh: sa-east-1/);
   expect(stdout).toContain('A hook may not reset Keyspan');
   expect(stdout).toContain('Warning: the value of DEFAULT_REGION is in quotes');
   expect(stdout).toContain('Warning: the seed /seed.yaml is not used.');

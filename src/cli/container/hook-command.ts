@@ -21,12 +21,26 @@ const SHEBANG = /^#! *(?:\S*\/env +(?:-S +)?)?(\S+)([^#\r\n]*)/;
 
 const START_FILES = packageFile('native-config/localstack');
 
-/** With these, Python and Bash take their default region from `KEYSPAN_HOOK_REGION`. */
-export const INTERPRETER_VARIABLES = {
+const PYTHON_VARIABLES = {
   PYTHONPATH: [START_FILES, readVariable('PYTHONPATH')].filter(Boolean).join(':'),
+};
+const BASH_VARIABLES = {
   BASH_ENV: join(START_FILES, 'region.bash'),
   KEYSPAN_HOOK_BASH_ENV: readVariable('BASH_ENV'),
 };
+
+/**
+ * `${AWS_DEFAULT_REGION:-eu-west-1}` or `[ -z "$AWS_DEFAULT_REGION" ]`, which a value would defeat
+ */
+const OWN_DEFAULT_REGION = /\$\{AWS_DEFAULT_REGION:?[-=][^}]|-z +"?\$\{?AWS_DEFAULT_REGION\b/;
+
+const readScript = (path: string): string => tryOr(() => readFileSync(path, 'utf8'), '');
+
+/** With these, Python and Bash take their default region from `KEYSPAN_HOOK_REGION`. */
+export function chooseInterpreterVariables(path: string): NodeJS.ProcessEnv {
+  if (OWN_DEFAULT_REGION.test(readScript(path))) return PYTHON_VARIABLES;
+  return { ...PYTHON_VARIABLES, ...BASH_VARIABLES };
+}
 
 /** These shells read no file at their start, so they set the region and then source the hook. */
 const POSIX_SHELLS = ['sh', 'dash'];
@@ -52,12 +66,13 @@ function writeCopy(path: string, text: string): string {
 /** Projects often lose a script's mode, leave out its first line, or check it out on Windows. */
 export function prepareCommand(path: string): [program: string, words: string[]] {
   if (path.endsWith('.py')) return ['python3', [path]];
-  const text = tryOr(() => readFileSync(path, 'utf8'), '');
+  const text = readScript(path);
   const [shebang, interpreter = 'bash', rest = ''] = SHEBANG.exec(text) ?? [];
   const options = (rest.match(/\S+/g) ?? []).filter((option) => !/^--?$/.test(option));
   const hasCrlf = /^.*\r\n/.test(text);
   if (shebang && permits(path, constants.X_OK) && !hasCrlf) {
     if (!POSIX_SHELLS.includes(basename(interpreter))) return [path, []];
+    if (OWN_DEFAULT_REGION.test(text)) return [path, []];
     return [interpreter, [...options, '-c', `${SET_REGION}; . "$0"`, resolve(path)]];
   }
   if (!interpreter.endsWith('sh')) return [interpreter, [...options, path]];

@@ -12,13 +12,13 @@ import {
   type HookState,
 } from '../../protocol/aws/hooks.js';
 import { print } from '../../terminal/output.js';
-import { INTERPRETER_VARIABLES, prepareCommand } from './hook-command.js';
+import { chooseInterpreterVariables, prepareCommand } from './hook-command.js';
 
 type Variables = Readonly<Record<string, string>>;
 
 const ROOT = '/etc/localstack/init';
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
-const OWN_VARIABLES = { [SET_UP_VARIABLE]: '1', ...INTERPRETER_VARIABLES };
+const OWN_VARIABLES = { [SET_UP_VARIABLE]: '1' };
 
 /** A folder's own files come first. Kubernetes keeps the copies of a ConfigMap in `..data`. */
 function listFiles(folder: string): string[] {
@@ -30,8 +30,9 @@ function listFiles(folder: string): string[] {
 
 async function runHook(path: string, options: SpawnOptions): ReturnType<typeof waitForExit> {
   const [program, words] = prepareCommand(path);
+  const env = { ...options.env, ...chooseInterpreterVariables(path) };
   return await waitForExit(
-    spawn(program, words, { ...options, stdio: ['ignore', 'inherit', 'inherit'] }),
+    spawn(program, words, { ...options, env, stdio: ['ignore', 'inherit', 'inherit'] }),
   );
 }
 
