@@ -21,7 +21,7 @@ export interface RunningInstallation {
 export const listUnmetFlags = ({ settings }: InstallationStatus, options: StartOptions): string[] =>
   listGivenFlags(options)
     .filter(({ name, option }) => {
-      // it watches another library instead
+      // the installation watches another library than SoftHSM2
       if (name === 'softhsm' && settings?.['module'] !== options.module) return true;
       return name !== 'seed' && !isDeepStrictEqual(options[option], settings?.[name]);
     })
@@ -47,12 +47,12 @@ export async function addSeedAndTokens(
 }
 
 /** The start of the names of the snapshots that joined runs have taken. */
-const SNAPSHOT = 'inner-run-';
+const SNAPSHOT_PREFIX = 'inner-run-';
 
 /** Stands in for an `EphemeralInstallation`, and undoes its changes when it is disposed of. */
 export class JoinedInstallation implements AsyncDisposable {
   readonly home: Home;
-  /** AWS's client is in the inherited variables, if the surrounding command has one */
+  /** AWS's client is in the inherited variables, if the outer command has one */
   readonly clientPrefix = undefined;
   readonly library = undefined;
   readonly isRedirecting: boolean;
@@ -67,10 +67,10 @@ export class JoinedInstallation implements AsyncDisposable {
   }
 
   async start(options: StartOptions, seed?: DaemonFile): Promise<void> {
-    const name = `${SNAPSHOT}${crypto.randomUUID()}`;
+    const name = `${SNAPSHOT_PREFIX}${crypto.randomUUID()}`;
     const taken = await callLongRunning(this.home, 'SnapshotTake', { name }).catch(() => undefined);
     this.#snapshot = taken?.id;
-    const adding = addSeedAndTokens(this.#outer, { ...options, ...(seed && { seed: seed.path }) });
+    const adding = addSeedAndTokens(this.#outer, { ...options, seed: seed?.path ?? options.seed });
     await (seed?.during(adding) ?? adding);
     this.hasTokens = options.token !== undefined;
   }
@@ -79,20 +79,21 @@ export class JoinedInstallation implements AsyncDisposable {
     return (await readVariables(this.home)).variables;
   }
 
-  /** The surrounding command wakes its own daemon. */
+  /** The outer command wakes its own daemon. */
   wake(): void {}
 
   async [Symbol.asyncDispose](): Promise<void> {
     const id = this.#snapshot;
     this.#snapshot = undefined;
-    // the surrounding command reports a daemon that is gone
+    // the outer command reports a daemon that is gone
     if (id !== undefined) await this.#undo(id).catch(() => undefined);
   }
 
   async #undo(id: string): Promise<void> {
     const { snapshots } = await callOperator(this.home, 'SnapshotList');
     // a restore would take the keys of a run that is still going on
-    const isAlone = snapshots.every((one) => one.id === id || !one.id.startsWith(SNAPSHOT));
+    const joinedRuns = snapshots.filter((snapshot) => snapshot.id.startsWith(SNAPSHOT_PREFIX));
+    const isAlone = joinedRuns.every((snapshot) => snapshot.id === id);
     if (isAlone) await callLongRunning(this.home, 'SnapshotRestore', { id });
     await callOperator(this.home, 'SnapshotDelete', { id });
   }

@@ -12,9 +12,14 @@ import { findPorts } from '../settings/last-start.js';
 import { note } from '../terminal/output.js';
 import type { EphemeralOptions } from './ephemeral-installation.js';
 import { listUnmetFlags, type RunningInstallation } from './joining.js';
-import { chooseInstallation, type InnerKind, type Situation } from './nesting-rule.js';
+import {
+  chooseForRun,
+  type InnerKind,
+  type Requirement,
+  type RunSituation,
+} from './nesting-rule.js';
 import { findStatus } from './operator-client.js';
-import { describeOrigin } from './origin.js';
+import { describeOrigin, isCopyable } from './origin.js';
 import { examineOuter, inheritFlags, isMet, listWanted, type Outer } from './outer-settings.js';
 import {
   addProjectSettings,
@@ -25,15 +30,15 @@ import {
 import type { Surroundings } from './surroundings.js';
 
 export interface Nesting {
-  /** with the project's settings, and with those that it inherits */
+  /** with the project's settings, and the settings inherited from the outer installation */
   readonly options: EphemeralOptions;
-  /** present if it must use this installation, and not start one */
+  /** the installation to use, if the caller must not start its own */
   readonly joins?: RunningInstallation;
 }
 
 interface Inner {
   readonly kind: InnerKind;
-  /** that of `--home` */
+  /** the folder of `--home` */
   readonly home?: string | undefined;
 }
 
@@ -44,15 +49,19 @@ export async function planNesting(
   { kind, home }: Inner,
 ): Promise<Nesting> {
   const { commands, project } = surroundings;
-  const found = commands.length > 0 && (await findEphemeral(findOuterHome(kind, surroundings)));
-  if (!found) return { options: await avoidPorts(await addProjectSettings(given, home), commands) };
+  const found = await findEphemeral(findOuterHome(kind, surroundings));
+  if (!found) {
+    const options = await addProjectSettings(given, home);
+    return { options: await avoidPorts(options, commands) };
+  }
   const outer = await examineOuter(found);
   // the outer installation has that project's settings, or its own flags instead
   const isSameProject = findProjectFile() === project;
   const own = isSameProject ? addVariables(given) : await addProjectSettings(given, home);
-  const owners = commands.filter((command) => command.home === outer.home.root);
-  const choice = chooseInstallation(describeSituation(own, outer, surroundings, { kind, home }));
+
+  const choice = chooseForRun(describeSituation(own, outer, surroundings, { kind, home }));
   if (choice === 'outer') {
+    const owners = commands.filter((command) => command.home === outer.home.root);
     for (const { plan } of owners) noteGuest(plan.folder, 'run');
     return { options: own, joins: outer };
   }
@@ -61,14 +70,17 @@ export async function planNesting(
     return { options: await avoidPorts(whole, commands) };
   }
   const origin = describeOrigin(outer.home, commands, { isCopied: choice === 'copy' });
-  return { options: { ...(await avoidPorts(inheritSettings(own, outer), commands)), origin } };
+  const options = await avoidPorts(inheritSettings(own, outer), commands);
+  return { options: { ...options, origin } };
 }
 
-/** A kit belongs to the installation of its variables, but never to one of `keyspan up`. */
+/** A kit belongs to the installation of its variables, unless `keyspan up` has started it. */
 function findOuterHome(kind: InnerKind, { commands, home }: Surroundings): string | undefined {
+  if (commands.length === 0) return undefined;
   if (kind !== 'kit') return home;
   const named = readVariable('KEYSPAN_HOME');
-  return commands.find(({ plan }) => locateReplacement(plan.folder).root === named)?.home ?? named;
+  const replaced = commands.find(({ plan }) => locateReplacement(plan.folder).root === named);
+  return replaced?.home ?? named;
 }
 
 /** Tests must not kill the HSMs or move the clock of an installation that someone keeps. */
@@ -84,50 +96,81 @@ function describeSituation(
   outer: Outer,
   { commands, role, project }: Surroundings,
   { kind, home }: Inner,
-): Situation {
-  const { settings = {}, clusters, tokens } = outer.status;
-  const { projectSettings, token = [] } = own;
-  const wanted = listWanted({ ...own, ephemeral: true }, projectSettings ?? {});
-  const unmet = wanted.filter((one) => !isMet(one, outer));
-  const others = [
-    ...(token.length > 0 && !tokens ? (['pkcs11Profile'] as const) : []),
-    ...(home !== undefined && findHome(home).root !== outer.home.root ? (['home'] as const) : []),
-    // an inner --softhsm replaces the outer --module
-    ...(own.softhsm && settings['module'] !== own.module ? (['module'] as const) : []),
-  ];
-  // `check --fips` has that option, although its cluster is not in FIPS mode
-  const hasFipsRules = commands.some(({ plan }) => plan.check === 'cloudhsm-fips');
-  const flags = listUnmetFlags(outer.status, own).filter(
-    (one) => one !== '--fips' || !hasFipsRules,
-  );
-  const hasOtherFile =
-    !!projectSettings && (!!project || unmet.some(({ name }) => name in projectSettings));
+): RunSituation {
+  const wanted = listWanted({ ...own, ephemeral: true }, own.projectSettings ?? {});
+  const unmetSettings = wanted.filter((setting) => !isMet(setting, outer)).map(({ name }) => name);
+  const unmetOptions = listUnmetOptions(own, outer, home);
+  const isOtherProject =
+    unmetOptions.length > 0 ||
+    hasOtherFlags(own, outer, commands) ||
+    hasOtherFile(own, unmetSettings, project);
   return {
     kind,
-    unmet: [...unmet.map(({ name }) => name), ...others],
-    isOtherProject: flags.length + others.length > 0 || hasOtherFile,
+    unmet: [...unmetSettings, ...unmetOptions],
+    isOtherProject,
     hasRole: role !== undefined,
-    isMovable: clusters.length === 0 && settings['s3Directory'] === undefined,
-    hasFixedPort: PORT_FLAGS.some(({ name }) => settings[name]),
+    isCopyable: isCopyable(outer.status),
+    hasFixedPort: PORT_FLAGS.some(({ name }) => outer.status.settings?.[name]),
     isReplaced: commands.some(
       ({ plan }) => readReplacement(plan.folder)?.replaces === outer.home.root,
     ),
   };
 }
 
-/** A port from a variable or from the project's file may also be that of an outer command. */
+/** Lists what `--token`, `--home` and `--softhsm` need, which a comparison of settings misses. */
+function listUnmetOptions(
+  { token = [], softhsm, module }: EphemeralOptions,
+  outer: Outer,
+  home: string | undefined,
+): Requirement[] {
+  const { settings, tokens } = outer.status;
+  const unmet: Requirement[] = [];
+  if (token.length > 0 && !tokens) unmet.push('pkcs11Profile');
+  if (home !== undefined && findHome(home).root !== outer.home.root) unmet.push('home');
+  // an inner --softhsm replaces the outer --module
+  if (softhsm && settings?.['module'] !== module) unmet.push('module');
+  return unmet;
+}
+
+function hasOtherFlags(
+  own: EphemeralOptions,
+  outer: Outer,
+  commands: readonly OuterCommand[],
+): boolean {
+  const flags = new Set(listUnmetFlags(outer.status, own));
+  // `check --fips` has that option, although its cluster is not in FIPS mode
+  if (commands.some(({ plan }) => plan.check === 'cloudhsm-fips')) flags.delete('--fips');
+  return flags.size > 0;
+}
+
+/** `projectSettings` is present only if the script's project file is not the outer command's. */
+function hasOtherFile(
+  { projectSettings }: EphemeralOptions,
+  unmet: readonly Requirement[],
+  outerFile: string | undefined,
+): boolean {
+  if (!projectSettings) return false;
+  if (outerFile) return true;
+  return unmet.some((name) => name in projectSettings);
+}
+
+/** An outer command may have taken its port from the same variable or project file. */
 export async function avoidPorts<T extends DaemonOptions>(
   options: T,
   commands: readonly OuterCommand[],
 ): Promise<T> {
   const fixed = PORT_FLAGS.filter(({ option }) => options[option]);
-  const homes = fixed.length > 0 ? commands.map(({ home }) => findOriginalHome(home)) : [];
-  const statuses = await Promise.all(homes.map((home) => findStatus(home)));
-  const taken = statuses.flatMap((status) => (status ? Object.values(findPorts(status)) : []));
+  if (fixed.length === 0) return options;
+  const taken = (await Promise.all(commands.map(listPorts))).flat();
   const moved = fixed.filter(({ option }) => taken.includes(Number(options[option])));
   for (const { long } of moved)
     note(`Warning: the surrounding keyspan command has this --${long}, so another one is used.`);
   return { ...options, ...Object.fromEntries(moved.map(({ option }) => [option, 0])) };
+}
+
+async function listPorts({ home }: OuterCommand): Promise<(number | null)[]> {
+  const status = await findStatus(findOriginalHome(home));
+  return status ? Object.values(findPorts(status)) : [];
 }
 
 function inheritSettings(own: EphemeralOptions, outer: Outer): EphemeralOptions {

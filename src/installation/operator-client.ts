@@ -88,7 +88,7 @@ const POLL_MS = 50;
 async function awaitReplacement({ root }: Home): Promise<void> {
   const paths = listOuterFolders()
     .map(locateReplacement)
-    .find((one) => one.root === root);
+    .find((replacement) => replacement.root === root);
   if (!paths) return;
   const deadline = deadlineIn(LIMITS.work_answer_timeout_ms);
   while ((findRunning(paths.starter)?.pid ?? process.pid) !== process.pid && !hasPassed(deadline))

@@ -1,6 +1,7 @@
-// What an inner installation takes over from the one around it.
+// What an inner installation takes over from the outer installation.
 import type { Home } from '../core/system/home.js';
 import type { OuterCommand } from '../home/record-folder.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { addSeedAndTokens, type RunningInstallation } from './joining.js';
 import { callLongRunning, callOperator } from './operator-client.js';
 
@@ -24,12 +25,16 @@ export function describeOrigin(
   return { home, isCopied, seed, token, roleRecord: withRole?.plan.id };
 }
 
+/** A copy would share the addresses of further clusters, and the files in an `s3Directory`. */
+export const isCopyable = ({ clusters, settings }: InstallationStatus): boolean =>
+  clusters.length === 0 && settings?.['s3Directory'] === undefined;
+
 /** Fills a new home, whose daemon has not started yet. */
 export async function copyOrigin({ home }: Origin, { root }: Home): Promise<void> {
   await callLongRunning(home, 'HomeCopy', { to: root });
 }
 
-/** @param hsms how many the inner installation has asked for */
+/** @param hsms how many HSMs the inner installation has asked for */
 export async function inheritFromOrigin(
   { isCopied, seed, token = [], roleRecord }: Origin,
   inner: RunningInstallation,
@@ -48,10 +53,12 @@ export async function inheritFromOrigin(
   }
 }
 
+/** Adds or removes HSMs of the default cluster, if the installation has that cluster. */
 export async function resize({ home, status }: RunningInstallation, wanted: number): Promise<void> {
   const hsms = (status.cluster?.hsms ?? []).toSorted((a, b) => (a.az < b.az ? -1 : 1));
+  if (hsms.length === 0) return;
   for (const { id } of hsms.slice(wanted)) await callLongRunning(home, 'HsmRemove', { id });
-  for (let count = hsms.length; count > 0 && count < wanted; count += 1) {
+  for (let count = hsms.length; count < wanted; count += 1) {
     await callLongRunning(home, 'HsmAdd', {});
   }
 }

@@ -1,8 +1,9 @@
 // Compares what a script asks for with the settings of the installation around it.
 import { isDeepStrictEqual } from 'node:util';
 import type { Credentials } from '../client/client.js';
-import type { StartSettings } from '../protocol/keyspan/operator.js';
+import type { InstallationStatus, StartSettings } from '../protocol/keyspan/operator.js';
 import { PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
+import { findPorts } from '../settings/last-start.js';
 import { ALL_SETTINGS, type SettingName } from '../settings/settings.js';
 import { readSettingVariables, type SettingValues } from '../settings/variables.js';
 import type { RunningInstallation } from './joining.js';
@@ -21,6 +22,8 @@ export async function examineOuter(installation: RunningInstallation): Promise<O
   ]);
   return { ...installation, started, rootKey };
 }
+
+export const findAwsPort = (status: InstallationStatus): number => findPorts(status)['port'] ?? 0;
 
 export interface WantedSetting {
   readonly name: SettingName;
@@ -44,23 +47,38 @@ export function listWanted(options: DaemonOptions, file: SettingValues): WantedS
   });
 }
 
-/** A running installation takes a seed too, and no daemon reveals the secret of its port. */
-export function isMet({ name, value }: WantedSetting, { status, rootKey }: Outer): boolean {
-  const { settings = {}, cluster } = status;
-  const actual = { fips: cluster?.fips ?? false, hsms: cluster?.hsms.length, ...rootKey };
-  const running: SettingValues = { ...settings, ...actual };
-  if (name === 'seed' || name === 'pkcs11Secret') return true;
-  if (value === 0 && PORT_FLAGS.some((one) => one.name === name))
-    return running[name] !== undefined;
-  return isDeepStrictEqual(JSON.parse(JSON.stringify(value)), running[name]);
+export const formatLabels = (settings: readonly WantedSetting[]): string =>
+  settings.map(({ label }) => label).join(', ');
+
+export function isMet({ name, value }: WantedSetting, outer: Outer): boolean {
+  // a running installation can take a seed
+  if (name === 'seed') return true;
+  // no daemon reveals this secret, so it cannot be compared
+  if (name === 'pkcs11Secret') return true;
+  const running = listRunningValues(outer)[name];
+  const isAnyPort = value === 0 && PORT_FLAGS.some((flag) => flag.name === name);
+  if (isAnyPort) return running !== undefined;
+  // the daemon's values have passed through JSON, which drops undefined fields
+  return isDeepStrictEqual(JSON.parse(JSON.stringify(value)), running);
 }
 
-/** The outer command's flags, as an installation beside its own can have them. */
+function listRunningValues({ status: { settings, cluster }, rootKey }: Outer): SettingValues {
+  return { ...settings, fips: cluster?.fips ?? false, hsms: cluster?.hsms.length, ...rootKey };
+}
+
+/** The outer command's flags, adapted for a second installation that runs at the same time. */
 export function inheritFlags(own: DaemonOptions, { status, started }: Outer): SettingValues {
-  const hasOwnLibrary = own.softhsm !== undefined || own.module !== undefined;
   const values: Record<string, unknown> = { ...started.flags };
-  for (const { name } of PORT_FLAGS) if (status.settings?.[name] !== undefined) values[name] = 0;
+  // origin.ts applies the outer seed
+  delete values['seed'];
+  for (const { name } of PORT_FLAGS) {
+    if (status.settings?.[name] !== undefined) values[name] = 0;
+  }
   if (status.tokens) values['pkcs11Profile'] = 'softhsm';
-  for (const name of ['seed', ...(hasOwnLibrary ? ['softhsm', 'module'] : [])]) delete values[name];
+  // a process watches only one library
+  if (own.softhsm !== undefined || own.module !== undefined) {
+    delete values['softhsm'];
+    delete values['module'];
+  }
   return values;
 }

@@ -24,7 +24,7 @@ import {
   type StartOptions,
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
-import type { NestedUp } from '../../installation/nested-up.js';
+import type { NestedUp } from '../../installation/replacement.js';
 import { listOuterCommands } from '../../home/record-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand } from '../../installation/own-command.js';
@@ -210,7 +210,7 @@ async function start(
     const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
     // the daemon has recorded where its sockets are
     const started = findHome(options.home);
-    await afterStart?.(started, status);
+    await afterStart?.({ home: started, status });
     // in the foreground, this function returns only when the daemon stops
     seed?.[Symbol.dispose]();
     if (status.settings?.['cloudhsm'] === true) await installClient(started);

@@ -67,7 +67,7 @@ export interface Home {
  */
 export function findHome(option?: string): Home {
   const root = resolveRoot(option);
-  const folder = listOuterFolders().find((one) => readReplacement(one)?.replaces === root);
+  const folder = listOuterFolders().find((path) => readReplacement(path)?.replaces === root);
   return findOriginalHome(folder === undefined ? root : locateReplacement(folder).root);
 }
 
@@ -82,7 +82,7 @@ export const findClientFolderPath = (home?: string): string | undefined =>
 export const OUTER_RECORDS = 'KEYSPAN_OUTER_RECORDS';
 export const listOuterFolders = (): string[] => readVariable(OUTER_RECORDS)?.split(delimiter) ?? [];
 
-/** The home that a script's `keyspan up` gets in place of that of the command around it. */
+/** The home that a script's `keyspan up` gets in place of the outer command's home. */
 export const locateReplacement = (folder: string): Record<'root' | 'file' | 'starter', string> => ({
   root: join(folder, 'up'),
   // names the process of an `up` that has not finished
@@ -94,7 +94,7 @@ export const locateReplacement = (folder: string): Record<'root' | 'file' | 'sta
 export interface Replacement {
   /** the root of the command's home */
   readonly replaces: string;
-  /** those of `up` that the command's installation lacks, in words */
+  /** the options of `up` that the command's installation lacks, in words */
   readonly options: string;
   /** how many of the requests to that installation were right to go there */
   readonly earlierRequests: number;
