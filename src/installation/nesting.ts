@@ -27,7 +27,7 @@ import {
   findProjectFile,
   listGivenFlags,
 } from './project-settings.js';
-import type { Surroundings } from './surroundings.js';
+import type { OuterCommands } from './outer-commands.js';
 
 export interface Nesting {
   /** with the project's settings, and the settings inherited from the outer installation */
@@ -45,11 +45,11 @@ interface Inner {
 /** @throws the errors of `addProjectSettings` */
 export async function planNesting(
   given: EphemeralOptions,
-  surroundings: Surroundings,
+  outerCommands: OuterCommands,
   { kind, home }: Inner,
 ): Promise<Nesting> {
-  const { commands, project } = surroundings;
-  const found = await findEphemeral(findOuterHome(kind, surroundings));
+  const { recording: commands, project } = outerCommands;
+  const found = await findEphemeral(findOuterHome(kind, outerCommands));
   if (!found) {
     const options = await addProjectSettings(given, home);
     return { options: await avoidPorts(options, commands) };
@@ -59,7 +59,7 @@ export async function planNesting(
   const isSameProject = findProjectFile() === project;
   const own = isSameProject ? addVariables(given) : await addProjectSettings(given, home);
 
-  const choice = chooseForRun(describeSituation(own, outer, surroundings, { kind, home }));
+  const choice = chooseForRun(describeSituation(own, outer, outerCommands, { kind, home }));
   if (choice === 'outer') {
     const owners = commands.filter((command) => command.home === outer.home.root);
     for (const { plan } of owners) noteGuest(plan.folder, 'run');
@@ -75,7 +75,10 @@ export async function planNesting(
 }
 
 /** A kit belongs to the installation of its variables, unless `keyspan up` has started it. */
-function findOuterHome(kind: InnerKind, { commands, home }: Surroundings): string | undefined {
+function findOuterHome(
+  kind: InnerKind,
+  { recording: commands, home }: OuterCommands,
+): string | undefined {
   if (commands.length === 0) return undefined;
   if (kind !== 'kit') return home;
   const named = readVariable('KEYSPAN_HOME');
@@ -94,7 +97,7 @@ export async function findEphemeral(root?: string): Promise<RunningInstallation 
 function describeSituation(
   own: EphemeralOptions,
   outer: Outer,
-  { commands, role, project }: Surroundings,
+  { recording: commands, role, project }: OuterCommands,
   { kind, home }: Inner,
 ): RunSituation {
   const wanted = listWanted({ ...own, ephemeral: true }, own.projectSettings ?? {});

@@ -7,7 +7,7 @@ import {
 } from '../installation/joining.js';
 import type { InnerKind } from '../installation/nesting-rule.js';
 import { planNesting } from '../installation/nesting.js';
-import { readSurroundings, type Surroundings } from '../installation/surroundings.js';
+import { readOuterCommands, type OuterCommands } from '../installation/outer-commands.js';
 import { note } from '../terminal/output.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {
@@ -42,16 +42,16 @@ export interface KeyspanOptions extends Omit<
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>
-  startNested(options, 'separate', readSurroundings());
+  startNested(options, 'separate', readOuterCommands());
 
 /** @internal */
 export async function startNested(
   options: KeyspanOptions,
   kind: InnerKind,
-  surroundings: Surroundings,
+  outerCommands: OuterCommands,
 ): Promise<Keyspan> {
   const { seed: ownSeed, clock, ...given } = options;
-  const nesting = await planNesting(given, surroundings, { kind });
+  const nesting = await planNesting(given, outerCommands, { kind });
   if (nesting.joins) {
     const joined = new JoinedInstallation(nesting.joins);
     await joined.start(nesting.options);

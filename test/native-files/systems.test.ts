@@ -30,7 +30,7 @@ async function configure(...flags: string[]) {
 async function prepareCheck(settings: object) {
   const { prepareCommand } = await import('../../src/verdicts/runner/prepared-command.js');
   return await prepareCommand(
-    { command: ['true'], settings, watchesSoftHsm: true, surroundings: { commands: [] } },
+    { command: ['true'], settings, watchesSoftHsm: true, outerCommands: { recording: [] } },
     'separate',
   );
 }

@@ -85,7 +85,7 @@ export async function up(flags: UpOptions): Promise<number> {
   const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);
   const own = { ...given, ...profile, ...(seed && { seed: seed.path }) };
-  const { options, ...nested } = await followSurroundings(own);
+  const { options, ...nested } = await followOuterCommands(own);
   const timeoutMs = startTimeoutMs(options);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
@@ -110,7 +110,7 @@ export async function up(flags: UpOptions): Promise<number> {
 }
 
 /** Inside a check, the default home is that of the check. */
-async function followSurroundings(options: UpOptions): Promise<NestedUp<UpOptions>> {
+async function followOuterCommands(options: UpOptions): Promise<NestedUp<UpOptions>> {
   const commands = listOuterCommands();
   if (commands.length === 0) return { options };
   const { planUp } = await import('../../installation/nested-up.js');

@@ -3,7 +3,7 @@ import { listInheritedDescriptors } from '../../core/system/inherited-descriptor
 import type { ExitStatus } from '../../installation/child.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { readSurroundings } from '../../installation/surroundings.js';
+import { readOuterCommands } from '../../installation/outer-commands.js';
 import { exitAs } from '../../verdicts/runner/exit-status.js';
 import type { RunPlan, Words } from '../../verdicts/runner/plan.js';
 import { FLAGS } from '../../settings/flags.js';
@@ -27,7 +27,7 @@ export function toRunPlan(
 ): RunPlan {
   const { perService, except, with: extras, ...settings } = others;
   const routing = { perService, except, with: extras };
-  const found = { descriptors, surroundings: readSurroundings() };
+  const found = { descriptors, outerCommands: readOuterCommands() };
   return { ...own, ...found, home, as, includeTestKey, keepLogs, keepAws, settings, routing };
 }
 

@@ -10,7 +10,7 @@ import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { readSurroundings, type Surroundings } from '../../installation/surroundings.js';
+import { readOuterCommands, type OuterCommands } from '../../installation/outer-commands.js';
 import { Keyspan } from '../keyspan.js';
 import { hasTokens } from '../seed-content.js';
 import { joinKeyspan, startNested } from '../start.js';
@@ -34,19 +34,19 @@ export interface KitInstallation {
 export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
   const { share, separate, perService: _, except: _except, with: _with, ...rest } = given;
   const options = { ...rest, ...(rest.seed !== undefined && { seed: resolve(rest.seed) }) };
-  const surroundings = readSurroundings();
+  const outerCommands = readOuterCommands();
   const run = JSON.stringify([share ?? randomUUID(), options, findProjectFile()]);
-  const joined = separate ? undefined : await join(options, surroundings);
+  const joined = separate ? undefined : await join(options, outerCommands);
   if (joined) {
     const gap = { kind: 'shared-installation', subject: joined.home, count: 1 } as const;
-    noteGap(surroundings.commands, gap, joined.home + run);
+    noteGap(outerCommands.recording, gap, joined.home + run);
     // the surrounding command has read files of its own, but each start rewrites this record
     const files = [findHome(joined.home).daemonRecord, ...(await listNamedFiles(options))];
     return { keyspan: joined, isJoined: true, files };
   }
   const files = await listInputFiles(options);
   const start = (): Promise<Keyspan> =>
-    startNested(options, separate ? 'separate' : 'kit', surroundings);
+    startNested(options, separate ? 'separate' : 'kit', outerCommands);
   if (separate || share === undefined) return { keyspan: await start(), isJoined: false, files };
   const keyspan = await shareInstallation(run, start, startTimeoutMs(options));
   return { keyspan, isJoined: false, files };
@@ -55,14 +55,14 @@ export async function openInstallation(given: KitOptions): Promise<KitInstallati
 /** @returns undefined if there is no surrounding installation, or if the kit needs its own */
 async function join(
   options: EphemeralOptions,
-  surroundings: Surroundings,
+  outerCommands: OuterCommands,
 ): Promise<Keyspan | undefined> {
-  if (surroundings.commands.length === 0) {
+  if (outerCommands.recording.length === 0) {
     const outer = await findEphemeral(readVariable('KEYSPAN_HOME'));
     return outer && (await joinKeyspan(outer, options));
   }
   const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
-  const nesting = await planNesting({ ...profile, ...options }, surroundings, { kind: 'kit' });
+  const nesting = await planNesting({ ...profile, ...options }, outerCommands, { kind: 'kit' });
   if (!nesting.joins) return undefined;
   await addSeedAndTokens(nesting.joins, nesting.options);
   return await Keyspan.at(nesting.joins.home);

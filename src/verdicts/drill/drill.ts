@@ -30,7 +30,7 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   validateDrillPlan(plan);
   clearReports(plan, listRunInputs(run));
   validatePlan(run);
-  if (run.surroundings.commands.some((outer) => outer.plan.drill))
+  if (run.outerCommands.recording.some((outer) => outer.plan.drill))
     refuse('A drill cannot run inside another, because both would inject failures.');
   await using runner = await Runner.prepare({
     ...run,

@@ -11,7 +11,7 @@ export async function runPermissions(
   plan: { readonly json?: boolean | undefined; readonly expectErrors?: boolean | undefined },
 ): Promise<ExitStatus> {
   validatePlan(run, { hasRole: true });
-  if (run.surroundings.role !== undefined)
+  if (run.outerCommands.role !== undefined)
     refuse('keyspan permissions cannot run inside another, or inside a command with --as.');
   await using runner = await Runner.prepare({
     ...run,

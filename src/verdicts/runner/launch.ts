@@ -12,7 +12,7 @@ import {
 import { warnOnce } from '../../terminal/warn-once.js';
 import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
 import type { JoinedInstallation } from '../../installation/joining.js';
-import { describeToInnerRuns } from '../../installation/surroundings.js';
+import { describeToInnerRuns } from '../../installation/outer-commands.js';
 import type { PreparedCommand } from './prepared-command.js';
 import { unlessInterrupted } from './signals.js';
 
@@ -38,7 +38,7 @@ export async function prepareLaunch(
     watchesLibrary,
     routing,
     descriptors,
-    surroundings,
+    outerCommands,
   }: PreparedCommand,
   start: () => Promise<unknown>,
 ): Promise<Launch> {
@@ -55,7 +55,7 @@ export async function prepareLaunch(
   for (const warning of others) warnOnce(warning);
   if (isForSoftHsm && watchesLibrary && installation.isRedirecting) {
     // otherwise the job's variables are those of a surrounding command
-    if (surroundings.commands.length === 0) warnOnce(warnOfAwsVariables(env));
+    if (outerCommands.recording.length === 0) warnOnce(warnOfAwsVariables(env));
     if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
   }
   // the new PATH may start with Keyspan's softhsm2-util

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import type { Surroundings } from '../../installation/surroundings.js';
+import type { OuterCommands } from '../../installation/outer-commands.js';
 import { PROJECT_FILE } from '../../installation/project-settings.js';
 import { readVariable } from '../../core/system/environment.js';
 
@@ -15,7 +15,7 @@ export interface RunPlan {
   /** those above 2 that the command inherits */
   readonly descriptors: readonly number[];
   readonly settings: EphemeralOptions;
-  readonly surroundings: Surroundings;
+  readonly outerCommands: OuterCommands;
   readonly routing: RoutingOptions;
   readonly home: string | undefined;
   /** the role or user that the command runs as */

@@ -35,7 +35,7 @@ export interface PreparedCommand extends RunPlan {
 /** @throws CommandNotFound, KeyspanError */
 export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<PreparedCommand> {
   const { command, home, keepLogs, watchesSoftHsm } = plan;
-  const { options, joins } = await planNesting(plan.settings, plan.surroundings, { kind, home });
+  const { options, joins } = await planNesting(plan.settings, plan.outerCommands, { kind, home });
   const settings = { ...options };
   offerCachedUtil();
   const [name = ''] = command;

@@ -198,7 +198,7 @@ export class Runner implements AsyncDisposable {
     const { as, includeTestKey: includesTestKey } = this.plan;
     const withRole = { ...request, role: { ...request?.role, principal: as, includesTestKey } };
     if (as === undefined) return request?.role ? withRole : request;
-    const { role: arn } = this.plan.surroundings;
+    const { role: arn } = this.plan.outerCommands;
     if (arn === undefined) return withRole;
     const name = shortenArn(arn);
     if (as !== arn && as !== name && `user/${as}` !== name) {

@@ -8,24 +8,27 @@ import { OUTER_ROLE } from './role-variables.js';
 const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
 const OUTER_PROJECT = 'KEYSPAN_OUTER_PROJECT';
 
-export interface Surroundings {
-  /** those that keep a record, the outermost first */
-  readonly commands: readonly OuterCommand[];
-  /** the ARN as which one of them runs its command */
+export interface OuterCommands {
+  /** the commands that keep a record, the outermost first */
+  readonly recording: readonly OuterCommand[];
+  /** the ARN of the role or user that an outer command gives its program */
   readonly role: string | undefined;
-  /** that of the nearest run, which may keep no record */
+  /** the home of the nearest run, which may keep no record */
   readonly home: string | undefined;
-  /** the keyspan.config.yaml that this run has applied */
+  /** the keyspan.config.yaml that the nearest run has applied */
   readonly project: string | undefined;
 }
 
-export function readSurroundings(): Surroundings {
-  const commands = listOuterCommands();
+export function readOuterCommands(): OuterCommands {
+  const recording = listOuterCommands();
   // a process may outlive the command that has set its variables
-  const role = commands.some(({ plan }) => plan.role)
-    ? (readVariable(OUTER_ROLE) ?? '')
-    : undefined;
-  return { commands, role, home: readVariable(OUTER_HOME), project: readVariable(OUTER_PROJECT) };
+  const hasRole = recording.some(({ plan }) => plan.role);
+  return {
+    recording,
+    role: hasRole ? (readVariable(OUTER_ROLE) ?? '') : undefined,
+    home: readVariable(OUTER_HOME),
+    project: readVariable(OUTER_PROJECT),
+  };
 }
 
 /** The variables by which inner runs find the installation around them. */
