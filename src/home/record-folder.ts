@@ -10,6 +10,8 @@ import { listen } from '../core/system/server.js';
 import type { Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 
 const COMMAND_FILE = 'command.json';
+const JOINED_FILE = 'joined.json';
+const UP_FILE = 'up.json';
 const REGISTRATION = '.installation';
 const GAP = '.gap';
 
@@ -20,6 +22,8 @@ export interface OuterCommand {
   readonly home: string;
   /** the keyspan.yaml that `up` would read without this command */
   readonly userConfig?: string | undefined;
+  /** whether KEYSPAN_PASSPHRASE protects its installation */
+  readonly hasPassphrase?: boolean;
   /** its `--seed` and `--token`, which inner installations may get too */
   readonly seed?: string | undefined;
   readonly tokens?: readonly string[] | undefined;
@@ -119,9 +123,21 @@ export const LOST_RUN: Gap = { kind: 'lost-run', subject: '', count: 1 };
 export const listGaps = (folder: string): Gap[] =>
   list(folder, GAP).map((path) => (readJson(path) as Gap | undefined) ?? LOST_RUN);
 
-/** What has taken the command's installation as its own, and whether `down` has deleted that. */
-type Guest = 'run' | 'up' | 'deleted';
-export const hasGuest = (folder: string, guest: Guest): boolean =>
-  existsSync(join(folder, `${guest}.guest`));
-export const noteGuest = (folder: string, guest: Guest): void =>
-  write(folder, `${guest}.guest`, {});
+/** Whether a kit or an inner run has used the command's installation as its own. */
+export const wasJoined = (folder: string): boolean => existsSync(join(folder, JOINED_FILE));
+
+export const noteJoined = (folder: string): void => write(folder, JOINED_FILE, {});
+
+/**
+ * The state of the command's installation according to the script's `up` and `down`. In fact the
+ * installation runs until the command ends.
+ */
+export type UpState = 'unused' | 'detached' | 'foreground' | 'stopped' | 'deleted';
+
+export function readUpState(folder: string): UpState {
+  const saved = readJson(join(folder, UP_FILE)) as { state: UpState } | undefined;
+  return saved?.state ?? 'unused';
+}
+
+export const noteUpState = (folder: string, state: UpState): void =>
+  write(folder, UP_FILE, { state });

@@ -1,14 +1,21 @@
 // `keyspan up` and `down` on the home of a command that judges the script.
 import { existsSync } from 'node:fs';
+import { readVariable } from '../core/system/environment.js';
 import { locateReplacement, newHome, readReplacement } from '../core/system/home.js';
-import { hasGuest, noteGap, noteGuest, type OuterCommand } from '../home/record-folder.js';
+import {
+  noteGap,
+  noteUpState,
+  readUpState,
+  wasJoined,
+  type OuterCommand,
+} from '../home/record-folder.js';
 import { DEFAULT_AWS_PORT, type SettingName } from '../settings/settings.js';
 import type { SettingValues } from '../settings/variables.js';
 import type { StartOptions } from './daemon-process.js';
-import { chooseForUp, type UpSituation } from './nesting-rule.js';
+import { chooseForUp, isUp, type UpSituation } from './nesting-rule.js';
 import { findEphemeral } from './nesting.js';
 import { callOperator } from './operator-client.js';
-import { resize } from './origin.js';
+import { isCopyable, resize } from './origin.js';
 import {
   examineOuter,
   findAwsPort,
@@ -23,6 +30,7 @@ import { replaceOuter, type NestedUp, type UpRequest } from './replacement.js';
 
 interface UpOptions extends StartOptions {
   readonly home?: string | undefined;
+  readonly detach?: boolean;
 }
 
 /**
@@ -37,7 +45,7 @@ export async function planUp<T extends UpOptions>(
   if (!request) return { options };
   const choice = chooseForUp(request.situation);
   if (choice === 'outer') return await useOuter(options, request);
-  return await replaceOuter(options, request);
+  return await replaceOuter(options, request, { isCopied: choice === 'copy' });
 }
 
 /** @returns undefined if `up` has a home of its own */
@@ -59,13 +67,15 @@ async function readRequest(
   const situation: UpSituation = {
     unmet: unmet.map(({ name }) => name),
     state: readUpState(folder),
+    wasJoined: wasJoined(folder),
+    isCopyable: isCopyable(outer.status) && !usesPassphrase(owner),
     isReplaced: readReplacement(folder) !== undefined,
     // etcd belongs to the home whose file names it
     isReplaceable: otherOwners.length === 0 && file.store === undefined,
   };
   const port = findNumber(wanted, 'port') ?? DEFAULT_AWS_PORT;
-  // only the first `up` creates a cluster
-  const hsms = situation.state === 'used' ? undefined : findNumber(wanted, 'hsms');
+  const createsCluster = situation.state === 'unused' || situation.state === 'deleted';
+  const hsms = createsCluster ? findNumber(wanted, 'hsms') : undefined;
   return { commands, owner, outer, file, unmet, port, hsms, situation };
 }
 
@@ -86,17 +96,19 @@ async function readScriptFile(outer: Outer, { userConfig }: OuterCommand): Promi
   return found === undefined ? {} : await readProjectFile(found);
 }
 
-function readUpState(folder: string): UpSituation['state'] {
-  if (hasGuest(folder, 'deleted')) return 'deleted';
-  return hasGuest(folder, 'up') ? 'used' : 'unused';
-}
+/** A copy opens only with the outer command's passphrase, which may not be the script's. */
+const usesPassphrase = ({ hasPassphrase = false }: OuterCommand): boolean =>
+  hasPassphrase || readVariable('KEYSPAN_PASSPHRASE') !== undefined;
 
 async function useOuter<T extends UpOptions>(options: T, request: UpRequest): Promise<NestedUp<T>> {
   const { commands, owner, outer, unmet, port, hsms } = request;
-  if (unmet.length > 0) {
+  const { state } = request.situation;
+  // after `up --detach`, these settings are ignored without the outer command too. An `up` in the
+  // foreground may have been stopped by a signal, which leaves no trace here
+  if (unmet.length > 0 && state !== 'detached') {
     noteGap(commands, { kind: 'ignored-option', subject: formatLabels(unmet), count: 1 });
   }
-  noteGuest(owner.plan.folder, 'up');
+  if (!isUp(state)) noteUpState(owner.plan.folder, options.detach ? 'detached' : 'foreground');
   if (hsms !== undefined) await resize(outer, hsms);
   // if the port is taken, the option stays, and `up` warns that it is ignored
   const hasPort = await addAwsPort(outer, port);
@@ -121,5 +133,7 @@ export async function leaveOuter(
 ): Promise<void> {
   const outer = await findEphemeral(home);
   if (outer) await callOperator(outer.home, 'AwsListen', { ports: [findAwsPort(outer.status)] });
-  if (isDeleted && hasGuest(plan.folder, 'up')) noteGuest(plan.folder, 'deleted');
+  const state = readUpState(plan.folder);
+  if (state === 'unused' || state === 'deleted') return;
+  noteUpState(plan.folder, isDeleted ? 'deleted' : 'stopped');
 }

@@ -1,5 +1,6 @@
 // Which installation a script gets inside a command that judges it. Pure. It follows the tables in
 // docs/guides/nested-runs.md.
+import type { UpState } from '../home/record-folder.js';
 import type { SettingName } from '../settings/settings.js';
 
 /** `separate` is for everything that starts empty, such as `startKeyspan` and an inner check. */
@@ -30,8 +31,16 @@ export interface RunSituation {
   readonly isReplaced: boolean;
 }
 
-/** An existing home cannot change these, so neither can a copy. */
-const FIXED: readonly Requirement[] = ['region', 'account', 'fips', 'ownCluster', 'home'];
+/** A restart cannot change these, so neither can a copy. */
+const FIXED: readonly Requirement[] = [
+  'region',
+  'account',
+  'fips',
+  'ownCluster',
+  'store',
+  'join',
+  'home',
+];
 
 /** Decides for an inner run, a kit or `startKeyspan`. */
 export function chooseForRun(situation: RunSituation): Choice {
@@ -58,20 +67,27 @@ function canCopy({ isCopyable, unmet }: Pick<RunSituation, 'isCopyable' | 'unmet
   return isCopyable && !unmet.some((name) => FIXED.includes(name));
 }
 
-export interface UpSituation extends Pick<RunSituation, 'unmet' | 'isReplaced'> {
-  /** what the script's earlier `up` and `down` have done with the outer installation */
-  readonly state: 'unused' | 'used' | 'deleted';
+export interface UpSituation extends Pick<RunSituation, 'unmet' | 'isCopyable' | 'isReplaced'> {
+  readonly state: UpState;
   /** whether another installation may take the outer installation's place */
   readonly isReplaceable: boolean;
+  /** whether a kit or an inner run has used the outer installation as its own */
+  readonly wasJoined: boolean;
 }
 
 /** Decides for `keyspan up` on the outer command's home. */
 export function chooseForUp(situation: UpSituation): Exclude<Choice, 'empty'> {
-  const { unmet, state, isReplaced, isReplaceable } = situation;
+  const { unmet, state, isReplaced, isReplaceable, wasJoined } = situation;
+  // the replacement keeps its home, and the seed adds only what is missing there
   if (isReplaced) return 'seeded';
   if (!isReplaceable) return 'outer';
   if (state === 'deleted') return 'seeded';
-  if (unmet.length === 0) return 'outer';
-  // a new installation would lack the keys that an earlier `up` has left
-  return state === 'unused' ? 'seeded' : 'outer';
+  if (unmet.length === 0 || isUp(state)) return 'outer';
+  // a new installation would lack the keys that the earlier `up` has left
+  if (state === 'stopped') return canCopy(situation) ? 'copy' : 'outer';
+  // a copy would have a kit's keys, which the script does not expect in its own home
+  if (wasJoined) return 'seeded';
+  return canCopy(situation) ? 'copy' : 'seeded';
 }
+
+export const isUp = (state: UpState): boolean => state === 'detached' || state === 'foreground';

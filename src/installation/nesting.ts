@@ -6,7 +6,7 @@ import {
   locateReplacement,
   readReplacement,
 } from '../core/system/home.js';
-import { noteGuest, type OuterCommand } from '../home/record-folder.js';
+import { noteJoined, type OuterCommand } from '../home/record-folder.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { note } from '../terminal/output.js';
@@ -62,7 +62,7 @@ export async function planNesting(
   const choice = chooseForRun(describeSituation(own, outer, outerCommands, { kind, home }));
   if (choice === 'outer') {
     const owners = commands.filter((command) => command.home === outer.home.root);
-    for (const { plan } of owners) noteGuest(plan.folder, 'run');
+    for (const { plan } of owners) noteJoined(plan.folder);
     return { options: own, joins: outer };
   }
   if (choice === 'empty') {

@@ -1,9 +1,11 @@
 // The installation that a script's `keyspan up` starts in place of the outer command's. It has a
 // home in the command's folder, and keeps that place for the rest of the run.
 import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { locateReplacement, newHome, type Replacement } from '../core/system/home.js';
+import { ServiceError } from '../client/service-error.js';
+import { locateReplacement, newHome, type Home, type Replacement } from '../core/system/home.js';
 import { ownIdentity } from '../core/system/process-identity.js';
 import type { OuterCommand } from '../home/record-folder.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readSettingsFile } from '../settings/read-settings.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { SettingValues } from '../settings/variables.js';
@@ -12,7 +14,7 @@ import { addSeedAndTokens, type RunningInstallation } from './joining.js';
 import type { UpSituation } from './nesting-rule.js';
 import { avoidPorts } from './nesting.js';
 import { callOperator } from './operator-client.js';
-import { describeOrigin, inheritFromOrigin } from './origin.js';
+import { copyOrigin, describeOrigin, inheritFromOrigin, type Origin } from './origin.js';
 import {
   findAwsPort,
   formatLabels,
@@ -41,22 +43,25 @@ export interface NestedUp<T> {
   readonly options: T;
   /** the daemon's settings, in place of the keyspan.yaml in its home */
   readonly settings?: object;
-  /** completes a daemon that `up` has started */
-  readonly afterStart?: (started: RunningInstallation) => Promise<void>;
+  /** completes a daemon that `up` has started, and returns its new status */
+  readonly afterStart?: (started: RunningInstallation) => Promise<InstallationStatus>;
 }
 
 export async function replaceOuter<T extends StartOptions>(
   given: T,
   request: UpRequest,
+  { isCopied }: Pick<Origin, 'isCopied'>,
 ): Promise<NestedUp<T>> {
-  const { commands, owner, outer } = request;
+  const { commands, owner, outer, hsms } = request;
   const paths = locateReplacement(owner.plan.folder);
-  await announceReplacement(request);
+  const origin = describeOrigin(outer.home, commands, { isCopied });
   const inherited: SettingValues = { ...outer.started.file, ...inheritFlags(given, outer) };
   const settings = await mergeSettings(inherited, request);
-  await callOperator(outer.home, 'AwsListen', { ports: [] });
 
-  const origin = describeOrigin(outer.home, commands, { isCopied: false });
+  await announceReplacement(request, origin);
+  await callOperator(outer.home, 'AwsListen', { ports: [] });
+  if (isCopied) await copyOnce(origin, newHome(paths.root));
+
   // the outer seed comes first, as it does in the outer installation
   const postponesSeed = origin.seed !== undefined;
   const options = {
@@ -65,27 +70,39 @@ export async function replaceOuter<T extends StartOptions>(
     ...(inherited.faults === true && { faults: true }),
     seed: postponesSeed ? undefined : given.seed,
   };
-  const afterStart = async (started: RunningInstallation): Promise<void> => {
-    await inheritFromOrigin(origin, started);
+  const afterStart = async (started: RunningInstallation): Promise<InstallationStatus> => {
+    await inheritFromOrigin(origin, started, hsms);
     if (postponesSeed) await addSeedAndTokens(started, { seed: given.seed });
     await takeOverEndpoints(started, outer);
     rmSync(paths.starter, { force: true });
+    return await callOperator(started.home, 'Status');
   };
   return { options, settings, afterStart };
 }
 
 /** From now on, the script's commands find the new home, and wait until this `up` has finished. */
-async function announceReplacement(request: UpRequest): Promise<void> {
+async function announceReplacement(request: UpRequest, { isCopied }: Origin): Promise<void> {
   const { owner, outer, unmet, situation } = request;
+  // a copy has the results of the earlier requests, and `down --delete` has discarded them
+  const acceptsEarlierRequests = isCopied || situation.state === 'deleted';
   const replacement: Replacement = {
     replaces: outer.home.root,
     options: formatLabels(unmet) || 'a new home',
-    // those requests were meant for the installation that the script has deleted
-    earlierRequests: situation.state === 'deleted' ? await countRequests(request) : 0,
+    earlierRequests: acceptsEarlierRequests ? await countRequests(request) : 0,
   };
   const paths = locateReplacement(owner.plan.folder);
   writeFileSync(paths.starter, JSON.stringify({ v: 1, ...ownIdentity() }));
   if (!situation.isReplaced) writeFileSync(paths.file, JSON.stringify(replacement));
+}
+
+async function copyOnce(origin: Origin, home: Home): Promise<void> {
+  try {
+    await copyOrigin(origin, home);
+  } catch (error) {
+    // another `up` at the same time has already filled the home
+    if (error instanceof ServiceError && error.code === 'KeyspanRefused') return;
+    throw error;
+  }
 }
 
 /** Counts the requests that the script has sent to the outer installation. */

@@ -67,12 +67,43 @@ test('a drill repeats it, and PKCS #11 programs reach it by the inherited socket
   expect(stdout.match(/C_GenerateRandom got CKR_\w+/g), stdout).toHaveLength(2);
 });
 
+test('up with other settings keeps the inherited credentials, and gets its HSMs', async () => {
+  const script = `${ENCRYPT}; ${UP} --faults --hsms 2; ${ENCRYPT}
+    ${expectSetting('.settings.faults and (.cluster.hsms | length) == 2')}`;
+  const { code, stderr } = await runScript('check --as role/app', SEED, script);
+  expect([code, stderr]).toEqual([0, expect.stringContaining('kms:Encrypt (2)')]);
+  expect(stderr).not.toContain('Warning');
+});
+
+test('a second up keeps the keys, and applies its settings only after down', async () => {
+  const use = encryptWith('alias/own');
+  const script = `${UP}; keyspan key create --alias own; ${use}
+    ${UP} --enforce; ${expectSetting('.settings.enforce | not')}
+    keyspan down; ${UP} --enforce; ${expectSetting('.settings.enforce')}; ${use}
+    keyspan restart; ${use}`;
+  const { code, stderr } = await runScript('check', SEED, script);
+  expect(code, stderr).toBe(0);
+});
+
+const CREATE = 'keyspan key create --alias own';
+const KIT = `echo '${CREATE}' > job; node package/test/support/verdicts/starter.mjs job kit`;
+
 test.each([
-  ['an earlier up has used the outer installation', `${UP}; keyspan down; ${UP} --enforce`],
-  ['a request goes to the outer installation', `keyspan call ListKeys; ${UP} --enforce`],
-])('the verdict fails and names the option if %s', async (_, script) => {
-  const { code, stderr } = await runScript('check', SEED, `${script}; ${ENCRYPT}`);
-  expect([code, stderr]).toEqual([1, expect.stringContaining('keyspan up has --enforce')]);
+  ['with a passphrase', 'export KEYSPAN_PASSPHRASE=secret'],
+  ['after a kit', KIT],
+])('up with other settings gets no copy %s', async (_, before) => {
+  const script = `${before}; ${UP} --enforce; ${CREATE}; ${ENCRYPT}`;
+  const { code, stderr } = await runScript('check', SEED, script);
+  expect(code, stderr).toBe(0);
+});
+
+test.each([
+  ['an earlier up has used the outer installation', `${UP}; keyspan down`],
+  ['a request goes to the outer installation', 'keyspan call ListKeys'],
+])('the verdict fails and names an option that no copy can have if %s', async (_, before) => {
+  const script = `${before}; ${UP} --region eu-west-1; ${ENV}; ${ENCRYPT}`;
+  const { code, stderr } = await runScript('check', SEED, script);
+  expect([code, stderr]).toEqual([1, expect.stringContaining('keyspan up has --region')]);
 });
 
 test('after down --delete it starts empty, and each start reads its file', async () => {

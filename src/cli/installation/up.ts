@@ -207,10 +207,10 @@ async function start(
   // the foreground process must keep running with the daemon even if its output is closed
   if (!detached) ignoreOutputErrors();
   try {
-    const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
+    let status: InstallationStatus = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
     // the daemon has recorded where its sockets are
     const started = findHome(options.home);
-    await afterStart?.({ home: started, status });
+    if (afterStart) status = await afterStart({ home: started, status });
     // in the foreground, this function returns only when the daemon stops
     seed?.[Symbol.dispose]();
     if (status.settings?.['cloudhsm'] === true) await installClient(started);

@@ -17,7 +17,7 @@ import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
 import { ensureAuthorities } from '../home/authorities.js';
-import { loadAddressBlock } from '../home/installation.js';
+import { loadAddressBlock, readAddressBlock } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 import { requireMode } from '../../settings/cluster-mode.js';
@@ -60,6 +60,7 @@ export async function openClusterServices(
   const timeScale = getTimeScale(config);
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
+  const isFirstStart = (await readAddressBlock(store)) === undefined;
   const block = await loadAddressBlock(store, config, reservations);
   const subnets = new Subnets(store, block, home.root, reservations);
   await subnets.renewReservations();
@@ -88,8 +89,8 @@ export async function openClusterServices(
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
   // the default cluster of a copied home gets new addresses anyway
-  if (block.mode === 'ports' && !config.ephemeral) await moveEnis(clusters, block.bind);
-  await ensureOwn(clusters, block, options);
+  if (block.mode === 'ports' && !isFirstStart) await moveEnis(clusters, block.bind);
+  await ensureOwn(clusters, { block, isFirstStart }, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
     new BackupJobs({ backups, store, secrets, ...time, timeScale, log, clusters: all }),
@@ -140,7 +141,7 @@ async function moveEnis(clusters: Clusters, address: string): Promise<void> {
 
 async function ensureOwn(
   clusters: Clusters,
-  block: Block,
+  { block, isFirstStart }: { block: Block; isFirstStart: boolean },
   { config, store, secrets, simulated, log }: ClusterServicesOptions,
 ): Promise<void> {
   const { account, region, hsms, hsmsGiven, ownCluster, fips } = config;
@@ -152,8 +153,8 @@ async function ensureOwn(
       'the cluster already exists, so its number of HSMs is left unchanged',
     );
   }
-  // an ephemeral home has a cluster at its start only if it is a copy
-  if (own) await separateAddresses(own, clusters, { block, log, isCopy: config.ephemeral });
+  // a home has a cluster at its first start only if it is a copy
+  if (own) await separateAddresses(own, clusters, { block, log, isCopy: isFirstStart });
   if (own || !ownCluster) return;
   clusters.checkCapacity(hsms);
   const wanted = { account, region, hsms, block, taken: clusters.takenEnis(), nowMs: simulated() };

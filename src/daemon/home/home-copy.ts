@@ -1,4 +1,4 @@
-// An inner run starts with a copy of the ephemeral installation around it (src/verdicts/DESIGN.md).
+// An inner run or `up` starts with a copy of the outer installation (src/verdicts/DESIGN.md).
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
@@ -47,6 +47,23 @@ function copyAtOnce(home: Home, store: MemoryStore, copy: Home): void {
   const { content } = store;
   const entries = content.entries.filter(({ key }) => !OWN_RECORDS.includes(key));
   writeFileSync(findRecordsFile(copy), serialize({ ...content, entries }), { mode: 0o600 });
+}
+
+/**
+ * Moves the records of a persistent copy into its SQLite store, at its first start.
+ * @throws KeyspanError StoreInUse
+ */
+export async function persistCopiedRecords(home: Home): Promise<void> {
+  if (!existsSync(findRecordsFile(home))) return;
+  const { SqliteDatabase } = await import('../../store/sqlite/sqlite-database.js');
+  // the database is opened first, because its lock keeps a second daemon away from the records
+  const database = new SqliteDatabase(home.store);
+  try {
+    const content = takeCopiedRecords(home);
+    if (content) database.replace(content);
+  } finally {
+    database.close();
+  }
 }
 
 /** @returns undefined unless the home is a copy */

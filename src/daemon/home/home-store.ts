@@ -5,16 +5,17 @@ import { openStore } from '../../store/open.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
-import { takeCopiedRecords } from './home-copy.js';
+import { persistCopiedRecords, takeCopiedRecords } from './home-copy.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
 }
 
 /** Opens the home's own store. Its file is also the lock that gives a home to one daemon. */
-export function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<Store> {
-  if (!ephemeral) return openStore({ kind: 'sqlite', directory: home.store });
-  return openStore({ kind: 'memory', content: takeCopiedRecords(home) });
+export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<Store> {
+  if (ephemeral) return await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
+  await persistCopiedRecords(home);
+  return await openStore({ kind: 'sqlite', directory: home.store });
 }
 
 /**

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
+import { readVariable } from '../../core/system/environment.js';
 import {
   findOriginalHome,
   locateReplacement,
@@ -13,11 +14,11 @@ import { isRunning, signalUnlessGone } from '../../core/system/process-identity.
 import { waitForExit } from '../../installation/daemon-process.js';
 import {
   announceCommand,
-  hasGuest,
   listGaps,
   listRegistrations,
   LOST_RUN,
   readRegistration,
+  wasJoined,
   watchForLosses,
   type OuterCommand,
   type Registration,
@@ -66,7 +67,9 @@ export class RunRecording implements Disposable {
     const { role } = request.role ? await callOperator(home, 'RoleStart', { id }) : {};
     const ofRole = role && { ...(await readRoleVariables(home, role)), [OUTER_ROLE]: role };
     const userConfig = tryOr(() => newHome().config, undefined);
-    return { ...announceCommand({ plan, home: home.root, ...setUp, userConfig }), ...ofRole };
+    const hasPassphrase = readVariable('KEYSPAN_PASSPHRASE') !== undefined;
+    const command = { plan, home: home.root, ...setUp, userConfig, hasPassphrase };
+    return { ...announceCommand(command), ...ofRole };
   }
 
   /** Reads the records so far, of the installations that answer. */
@@ -139,7 +142,7 @@ export class RunRecording implements Disposable {
     const { folder } = this;
     // a WebSocket client has followed the inherited variables, or has not waited for `up`
     const { options: subject = '', earlierRequests = Infinity } = readReplacement(folder) ?? {};
-    const hasMissedUp = requests - setUpRequests > earlierRequests && !hasGuest(folder, 'run');
+    const hasMissedUp = requests - setUpRequests > earlierRequests && !wasJoined(folder);
     const all = mergeGaps([
       ...listGaps(folder),
       ...(hasMissedUp ? [{ kind: 'ignored-option', subject, count: 1 } as const] : []),
