@@ -1,6 +1,6 @@
 // The installation that a script's `keyspan up` starts in place of the outer command's. It has a
 // home in the command's folder, and keeps that place for the rest of the run.
-import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { ServiceError } from '../client/service-error.js';
 import { locateReplacement, newHome, type Home, type Replacement } from '../core/system/home.js';
 import { ownIdentity } from '../core/system/process-identity.js';
@@ -14,7 +14,7 @@ import { addSeedAndTokens, type RunningInstallation } from './joining.js';
 import type { UpSituation } from './nesting-rule.js';
 import { avoidPorts } from './nesting.js';
 import { callOperator } from './operator-client.js';
-import { copyOrigin, describeOrigin, inheritFromOrigin, type Origin } from './origin.js';
+import { copyOrigin, describeOrigin, inheritFromOrigin, resize, type Origin } from './origin.js';
 import {
   findAwsPort,
   formatLabels,
@@ -54,13 +54,16 @@ export async function replaceOuter<T extends StartOptions>(
 ): Promise<NestedUp<T>> {
   const { commands, owner, outer, hsms } = request;
   const paths = locateReplacement(owner.plan.folder);
+  const home = newHome(paths.root);
+  // an `up` that has failed, or that runs at the same time, may have made the copy
+  const isFirstStart = !existsSync(home.lastStart);
   const origin = describeOrigin(outer.home, commands, { isCopied });
   const inherited: SettingValues = { ...outer.started.file, ...inheritFlags(given, outer) };
   const settings = await mergeSettings(inherited, request);
 
   await announceReplacement(request, origin);
   await callOperator(outer.home, 'AwsListen', { ports: [] });
-  if (isCopied) await copyOnce(origin, newHome(paths.root));
+  if (isCopied) await copyOnce(origin, home);
 
   // the outer seed comes first, as it does in the outer installation
   const postponesSeed = origin.seed !== undefined;
@@ -71,7 +74,8 @@ export async function replaceOuter<T extends StartOptions>(
     seed: postponesSeed ? undefined : given.seed,
   };
   const afterStart = async (started: RunningInstallation): Promise<InstallationStatus> => {
-    await inheritFromOrigin(origin, started, hsms);
+    await inheritFromOrigin(origin, started);
+    if (isFirstStart) await applyHsms(started, hsms);
     if (postponesSeed) await addSeedAndTokens(started, { seed: given.seed });
     await takeOverEndpoints(started, outer);
     rmSync(paths.starter, { force: true });
@@ -103,6 +107,12 @@ async function copyOnce(origin: Origin, home: Home): Promise<void> {
     if (error instanceof ServiceError && error.code === 'KeyspanRefused') return;
     throw error;
   }
+}
+
+/** A copy starts with as many HSMs as the outer installation has. */
+async function applyHsms(started: RunningInstallation, hsms: number | undefined): Promise<void> {
+  // with etcd, the cluster is no copy, and may belong to other machines too
+  if (hsms !== undefined && !started.status.machine) await resize(started, hsms);
 }
 
 /** Counts the requests that the script has sent to the outer installation. */

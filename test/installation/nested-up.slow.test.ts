@@ -85,6 +85,13 @@ test('a second up keeps the keys, and applies its settings only after down', asy
   expect(code, stderr).toBe(0);
 });
 
+test('a copy gets its HSMs even if its first start has failed', async () => {
+  const script = `${UP} --faults --zone a && exit 1; ${UP} --faults --hsms 2; ${ENCRYPT}
+    ${expectSetting('.cluster.hsms | length == 2')}`;
+  const { code, stderr } = await runScript('check', SEED, script);
+  expect(code, stderr).toBe(0);
+});
+
 const CREATE = 'keyspan key create --alias own';
 const KIT = `echo '${CREATE}' > job; node package/test/support/verdicts/starter.mjs job kit`;
 

@@ -88,9 +88,7 @@ export async function openClusterServices(
     }),
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
-  // the default cluster of a copied home gets new addresses anyway
-  if (block.mode === 'ports' && !isFirstStart) await moveEnis(clusters, block.bind);
-  await ensureOwn(clusters, { block, isFirstStart }, options);
+  await placeClusters(clusters, { block, isFirstStart }, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
     new BackupJobs({ backups, store, secrets, ...time, timeScale, log, clusters: all }),
@@ -123,6 +121,23 @@ export async function openClusterServices(
   return { block, clusters, control, networks, backups: requests, jobs };
 }
 
+interface Addresses {
+  readonly block: Block;
+  /** whether this start has chosen the block */
+  readonly isFirstStart: boolean;
+}
+
+async function placeClusters(
+  clusters: Clusters,
+  addresses: Addresses,
+  options: ClusterServicesOptions,
+): Promise<void> {
+  const { block, isFirstStart } = addresses;
+  // the default cluster of a copied home gets new addresses anyway
+  if (block.mode === 'ports' && !isFirstStart) await moveEnis(clusters, block.bind);
+  await ensureOwn(clusters, addresses, options);
+}
+
 /**
  * Lets all HSMs listen on the block's address. Each keeps the `EniIp` that the API shows, because
  * clients have it in their configuration.
@@ -141,7 +156,7 @@ async function moveEnis(clusters: Clusters, address: string): Promise<void> {
 
 async function ensureOwn(
   clusters: Clusters,
-  { block, isFirstStart }: { block: Block; isFirstStart: boolean },
+  { block, isFirstStart }: Addresses,
   { config, store, secrets, simulated, log }: ClusterServicesOptions,
 ): Promise<void> {
   const { account, region, hsms, hsmsGiven, ownCluster, fips } = config;
