@@ -21,7 +21,7 @@ export class RunDirectory implements Disposable {
   readonly path = mkdtempSync(join(tmpdir(), 'r-'));
   readonly #command: string;
 
-  constructor(command: 'run' | 'check' | 'drill' = 'run') {
+  constructor(command: 'run' | 'check' | 'drill' | 'permissions' = 'run') {
     this.#command = command;
   }
 

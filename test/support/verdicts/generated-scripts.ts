@@ -1,6 +1,6 @@
 // Generates shell scripts that start installations in every way that the manual offers.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -27,6 +27,13 @@ const WAYS = {
     ${UP}; ${USE(script)})`,
 };
 type Way = keyof typeof WAYS;
+
+/** These commands print the setting that a way has asked for. */
+const PRINT_SETTING: Partial<Record<Way, string>> = {
+  region: 'echo "$AWS_REGION"',
+  token: 'echo "$KEYSPAN_P11_TOKEN $KEYSPAN_P11_PIN"',
+  role: 'echo "${AWS_SESSION_TOKEN:+has a role}"',
+};
 
 /** Each `up` on the default home, and a test of its status. */
 const DEFAULT_UPS = [
@@ -70,13 +77,15 @@ const scripts = fc.record({
   defaultUp: fc.option(fc.constantFrom(...DEFAULT_UPS), { freq: 3 }),
   /** its run cannot be seen, which must fail the verdict */
   hasOtherUser: fc.constantFrom(false, false, false, false, CAN_SWITCH),
+  /** whether the judge has `--as` */
+  hasRole: fc.constantFrom(false, false, true),
 });
 export type Script = typeof scripts extends fc.Arbitrary<infer T> ? T : never;
 
 export const sampleScripts = (count: number, seed: number): Script[] =>
   fc.sample(scripts, { numRuns: count, seed, unbiased: true });
 
-const KMS = `kms() {
+export const KMS = `kms() {
   curl -sS --fail-with-body --noproxy '*' --aws-sigv4 "aws:amz:$AWS_REGION:kms" \\
     -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \\
     \${AWS_SESSION_TOKEN:+-H "X-Amz-Security-Token: $AWS_SESSION_TOKEN"} \\
@@ -88,6 +97,35 @@ const ALLOW = {
   Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }],
 };
 const SEED = { accounts: { 123456789012: { roles: [{ name: 'admin', policies: { ALLOW } }] } } };
+
+/** The options with which an outer command runs the scripts of a folder as a role. */
+export const listRoleOptions = (folder: string): string[] => [
+  '--seed',
+  join(folder, 'seed.json'),
+  '--as',
+  'role/admin',
+];
+
+export const createAlias = (name: string): string =>
+  `key=$(kms CreateKey '{}' | jq -r .KeyMetadata.KeyId)
+  kms CreateAlias '{"AliasName":"alias/${name}","TargetKeyId":"'$key'"}'`;
+
+export const PRINT_ALIASES = `kms ListAliases '{}' |
+  jq -c '[.Aliases[] | select(.TargetKeyId) | .AliasName]'`;
+
+/** A drill repeats its command and hides the output, so the first run writes to a file. */
+const WITH_TRANSCRIPT = `[ -e "$TRANSCRIPT" ] && TRANSCRIPT=/dev/null
+  sh -e "$0" > "$TRANSCRIPT"; code=$?
+  echo "exit code $code" >> "$TRANSCRIPT"; exit $code`;
+
+/** @returns a command that writes the script's output and exit code to the file `$TRANSCRIPT` */
+export function writeMain(lines: readonly string[], folder: string): string[] {
+  const seed = join(folder, 'seed.json');
+  const main = join(folder, 'main.sh');
+  writeFileSync(seed, JSON.stringify(SEED));
+  writeFileSync(main, [`export SEED=${seed}`, ...lines].join('\n'));
+  return ['sh', '-c', WITH_TRANSCRIPT, main];
+}
 
 function plant({ judge, door, hasViolation }: Script): string {
   if (judge === 'drill') {
@@ -106,37 +144,37 @@ function plant({ judge, door, hasViolation }: Script): string {
 
 /** @returns the command, and how many keys it creates */
 export function writeScript(script: Script, folder: string) {
-  mkdirSync(folder, { recursive: true });
   const count = (steps: readonly Step[]): number =>
-    steps.reduce((sum, one) => sum + 1 + count(one.steps), 0);
+    steps.reduce((sum, inner) => sum + 1 + count(inner.steps), 0);
   const keys = count(script.steps) + (script.defaultUp ? 1 : 0);
   let written = 0;
   const combine = ({ steps, isParallel }: Omit<Step, 'way'>, depth: number): string => {
-    const commands = steps.map((one) => WAYS[one.way](write(one, depth)));
+    const commands = steps.map((inner) => WAYS[inner.way](write(inner, depth)));
     if (!isParallel) return commands.join('\n');
-    const starts = commands.map((command, at) => `{ ${command}; } & job${at}=$!`);
-    return [...starts, ...commands.map((_, at) => `wait $job${at}`)].join('\n');
+    // the jobs' output appears in a fixed order
+    const starts = commands.map((command, at) => `{ ${command}; } > "$0.job${at}" & job${at}=$!`);
+    const waits = commands.map((_, at) => `wait $job${at}; cat "$0.job${at}"`);
+    return [...starts, ...waits].join('\n');
   };
-  const write = (one: Step, depth: number): string => {
+  const write = (current: Step, depth: number): string => {
     const at = written++;
     const path = join(folder, `step-${at}.sh`);
     // each alias exists only once in an installation, and only kits may share one
-    const alias = one.way === 'kit' ? `kit-${at}` : `depth-${depth}`;
+    const alias = current.way === 'kit' ? `kit-${at}` : `depth-${depth}`;
     const lines = [
       KMS,
-      `key=$(kms CreateKey '{}' | sed 's/.*"KeyId":"\\([^"]*\\)".*/\\1/')`,
-      `kms CreateAlias '{"AliasName":"alias/${alias}","TargetKeyId":"'$key'"}'`,
+      createAlias(alias),
+      `echo step ${at}`,
+      PRINT_SETTING[current.way] ?? '',
       `rm -f ${path}.ran`,
-      at === script.place % keys ? plant(script) : '',
-      combine(one, depth + 1),
+      at === script.place % keys ? `{ ${plant(script)}; } >&2` : '',
+      combine(current, depth + 1),
       `touch ${path}.ran`,
     ];
     writeFileSync(path, lines.join('\n'));
     return path;
   };
-  writeFileSync(join(folder, 'seed.json'), JSON.stringify(SEED));
-  const main = join(folder, 'main.sh');
-  const lines = [`export SEED=${join(folder, 'seed.json')}`, combine(script, 0)];
+  const lines = [combine(script, 0)];
   if (script.hasOtherUser) lines.push(OF_OTHER_USER);
   if (script.defaultUp) {
     const [up, test] = script.defaultUp;
@@ -146,6 +184,5 @@ export function writeScript(script: Script, folder: string) {
       `sh -e ${write({ way: 'up', steps: [], isParallel: false }, 0)}`,
     );
   }
-  writeFileSync(main, lines.join('\n'));
-  return { command: ['sh', '-e', main], keys };
+  return { command: writeMain(lines, folder), keys };
 }

@@ -9,33 +9,84 @@ import { fuzzSeed } from '../../support/faults/mutation.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { sample } from '../../support/sample.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-import { sampleScripts, writeScript } from '../../support/verdicts/generated-scripts.js';
+import { sampleRestarts, writeRestarts } from '../../support/verdicts/generated-restarts.js';
+import {
+  listRoleOptions,
+  sampleScripts,
+  writeScript,
+} from '../../support/verdicts/generated-scripts.js';
 
 const COUNT = 12 * Number(process.env['FUZZ_SCALE'] ?? 1);
+
+interface Comparison {
+  readonly judge: 'run' | 'check' | 'drill' | 'permissions';
+  readonly options: readonly string[];
+  readonly command: readonly string[];
+  /** the script's own exit code */
+  readonly exitCode: number;
+  readonly variables?: NodeJS.ProcessEnv;
+}
+
+/** Runs a script alone and wrapped, and expects the same output and exit code from it. */
+async function compare(script: object, comparison: Comparison) {
+  const { judge, options, command, exitCode, variables } = comparison;
+  const folder = temporaryDirectory();
+  symlinkSync(packageFile('dist/cli/keyspan.cjs'), join(folder, 'keyspan'));
+  using directory = new RunDirectory(judge);
+  const createEnvironment = (transcript: string): NodeJS.ProcessEnv => ({
+    ...directory.environment,
+    // with SOFTHSM2_CONF, a check expects PKCS #11 calls
+    SOFTHSM2_CONF: undefined,
+    ...variables,
+    PATH: `${folder}:${process.env['PATH']}`,
+    KEYSPAN_HOME: join(folder, 'home'),
+    TRANSCRIPT: join(folder, transcript),
+  });
+  const [program = '', ...words] = command;
+  const alone = spawnSync(program, words, { env: createEnvironment('alone') });
+  expect(alone.status, `${JSON.stringify(script)}\n${alone.stderr.toString()}`).toBe(exitCode);
+
+  const only = judge === 'drill' ? ['--only', 'kms-internal-error'] : [];
+  const wrapped = ['--hsms', '1', ...only, ...options, '--', ...command];
+  const { code, stdout, stderr } = await directory.run(wrapped, createEnvironment('wrapped'));
+  const context = `${JSON.stringify(script)}\n${stdout}\n${stderr}`;
+  const read = (transcript: string): string => readFileSync(join(folder, transcript), 'utf8');
+  expect(read('wrapped'), context).toBe(read('alone'));
+  return { code, context };
+}
+
+const JUDGES = ['check', 'run', 'permissions'] as const;
+const RESTARTS = sampleRestarts(COUNT, fuzzSeed()).map((script, at) => ({
+  ...script,
+  judge: JUDGES[at % JUDGES.length],
+}));
+
+test.each(sample(RESTARTS, 2))(
+  'script %# with repeated up has the same keys and settings under $judge',
+  async (script) => {
+    const { judge, exitCode } = script;
+    const folder = temporaryDirectory();
+    const command = writeRestarts(script, folder);
+    const options = judge === 'run' ? listRoleOptions(folder) : [];
+    const { code, context } = await compare(script, { judge, options, command, exitCode });
+    expect(code === 0, context).toBe(exitCode === 0);
+  },
+  300_000,
+);
 
 test.each(sample(sampleScripts(COUNT, fuzzSeed()), 4))(
   'script %# passes its $judge only without a violation',
   async (script) => {
     const folder = temporaryDirectory();
-    symlinkSync(packageFile('dist/cli/keyspan.cjs'), join(folder, 'keyspan'));
-    // with SOFTHSM2_CONF, a check expects PKCS #11 calls
-    const token = script.door === 'softhsm' ? prepareToken(folder) : { SOFTHSM2_CONF: undefined };
-    const env = {
-      ...token,
-      PATH: `${folder}:${process.env['PATH']}`,
-      KEYSPAN_HOME: join(folder, 'home'),
-    };
-    const { command, keys } = writeScript(script, join(folder, 'scripts'));
-    using directory = new RunDirectory(script.judge);
-    const [program = '', ...words] = command;
-    const alone = spawnSync(program, words, { env: { ...directory.environment, ...env } });
-    expect(alone.status, `${JSON.stringify(script)}\n${alone.stderr.toString()}`).toBe(0);
-
+    const { command, keys } = writeScript(script, folder);
     const file = join(folder, 'report.json');
-    const only = script.judge === 'drill' ? ['--only', 'kms-internal-error'] : [];
-    const options = ['--hsms', '1', '--report', file, ...only];
-    const { code, stdout, stderr } = await directory.run([...options, '--', ...command], env);
-    const context = `${JSON.stringify(script)}\n${stdout}\n${stderr}`;
+    const { code, context } = await compare(script, {
+      judge: script.judge,
+      options: ['--report', file, ...(script.hasRole ? listRoleOptions(folder) : [])],
+      command,
+      exitCode: 0,
+      variables: script.door === 'softhsm' ? prepareToken(folder) : {},
+    });
     expect(code, context).toBe(script.hasViolation || script.hasOtherUser ? 1 : 0);
     const report = JSON.parse(readFileSync(file, 'utf8'));
     expect(
