@@ -18,7 +18,6 @@ import { checked } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson, table, printResult } from '../../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../../terminal/passphrase.js';
 import { nameLostKey } from './check-advice.js';
-import { count } from '../../record/record-text.js';
 
 export interface FileOptions extends SharedOptions {
   /** file whose first line is the passphrase; without it, the command prompts */
@@ -95,9 +94,7 @@ async function showBackup(options: SharedOptions & { readonly id: string }): Pro
   ];
   if (gains?.lost) {
     const check = line`keyspan cluster check --cluster ${cluster}`;
-    text.push(
-      `The backup also lacks ${count(gains.lost, 'lost key')}. For the names, run: ${check}`,
-    );
+    text.push(`The backup also lacks lost keys: ${gains.lost}. For the names, run: ${check}`);
   }
   if (changes?.unknownPasswords.length) {
     text.push(line`These users' passwords cannot be compared: ${join(changes.unknownPasswords)}.`);

@@ -92,7 +92,7 @@ test('a backup can leave lost keys out, and is then restored completely', async 
   expect(await failure('backup create')).toContain('--skip-lost');
   const { stdout, stderr } = await run('backup create --skip-lost');
   expect(stderr).toMatch(/^left out: .*\(alias\/lost\)$/m);
-  expect(await text(`backup show ${stdout.trim()}`)).toMatch(/keys: 0\n[^]*lacks \d+ lost keys/);
+  expect(await text(`backup show ${stdout.trim()}`)).toMatch(/keys: 0\n[^]*lacks lost keys: \d/);
   expect((await run('cluster discard-lost')).stderr).toMatch(/^kept .*\(alias\/lost\)/m);
   const restored = await text(`cluster create --from-backup ${stdout.trim()} --hsms 1`);
   const { live, lost } = JSON.parse((await run('cluster check --json')).stdout);
