@@ -11,8 +11,8 @@ interface Evidence {
   readonly hasCalls: boolean;
   /** whether it has sent AWS requests */
   readonly hasRequests: boolean;
-  /** whether a request had valid credentials, and so reached its service */
-  readonly hasAuthenticated: boolean;
+  /** whether a request had valid credentials and a known action */
+  readonly hasReachedAction: boolean;
   /** whether a request has succeeded. One that fails can break no rule */
   readonly hasAnswers: boolean;
 }
@@ -23,10 +23,11 @@ export function findEvidence(record: RunRecord): Evidence {
   const programs = calls ? Object.keys(calls.programs) : drill?.programs;
   const isTested = (name: string): boolean => !!selection || !SET_UP_PROGRAMS.includes(name);
   const counted = failures.filter(({ caller }) => caller !== UNKNOWN_CALLER);
+  const unknownActions = counted.filter(({ action }) => action.endsWith(':Unknown'));
   return {
     hasCalls: programs?.some(isTested) ?? callCount > 0,
     hasRequests: requests > setUpRequests || failures.length > 0,
-    hasAuthenticated: requests > setUpRequests,
+    hasReachedAction: requests > setUpRequests + sum(unknownActions.map(({ count }) => count)),
     hasAnswers: requests > setUpRequests + sum(counted.map(({ count }) => count)),
   };
 }
@@ -50,18 +51,20 @@ export function explainMissingEvidence(
   record: RunRecord,
   { expectsCalls, expectsRequests, expectErrors }: Expectations,
 ): string | undefined {
-  const { hasCalls, hasRequests, hasAuthenticated, hasAnswers } = findEvidence(record);
+  const { hasCalls, hasRequests, hasReachedAction, hasAnswers } = findEvidence(record);
   if (!hasCalls && !hasRequests && isEmpty(record)) return explainEmptyRecord(record);
   const lacksToken = hasCalls && Boolean(record.calls?.foundNoToken);
   if (expectsCalls && !hasCalls) return 'PKCS #11 calls were expected, but the program made none.';
-  if (expectsCalls && lacksToken) return NO_TOKEN;
+  // a TLS library may load a watched module by itself, but Keyspan's is loaded on purpose
+  const needsToken = expectsCalls === true || record.library === undefined;
+  if (lacksToken && needsToken && !expectsRequests) return NO_TOKEN;
 
   if (hasAnswers) return undefined;
-  if (hasAuthenticated && expectErrors) return undefined;
+  if (hasReachedAction && expectErrors) return undefined;
   if (hasCalls && !expectsRequests) return lacksToken ? NO_TOKEN : undefined;
 
-  if (hasAuthenticated) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
-  if (hasRequests) return `${ALL_FAILED} None of them had valid credentials.`;
+  if (hasReachedAction) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
+  if (hasRequests) return `${ALL_FAILED} Each had invalid credentials or an unknown action.`;
   return 'Only set-up commands were seen, so the program was not checked.';
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { allow, ENCRYPT, encryptWith, runScript, seedRole } from '../support/aws/role-project.js';
 import { keyspan } from '../support/daemon/command.js';
+import { curlKms } from '../support/faults/curl-kms.js';
 
 const SEED = seedRole(allow('kms:Encrypt'));
 const FAILING = `${encryptWith('alias/missing')} || true`;
@@ -46,13 +47,24 @@ test.each(['check', 'check --expect-errors'])(
   },
 );
 
+test('a request for an unknown action is no expected error', async () => {
+  const { code, stderr } = await runScript(
+    'check --expect-errors',
+    SEED,
+    `! ${curlKms('Nonsense', '{}')}`,
+  );
+  expect([code, stderr]).toEqual([1, expect.stringContaining('an unknown action')]);
+});
+
 test.each([
   { option: '--no-cluster', exitCode: 1 },
   { option: '--hsms=1', exitCode: 0 },
 ])(
   'PKCS #11 calls are evidence only if there is a token: $option',
   async ({ option, exitCode }) => {
-    const script = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots; true';
+    const script =
+      `pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots; ` +
+      `${curlKms('ListKeys', '{}')}`;
     const { code, stderr } = await keyspan(['check', option, '--', 'sh', '-c', script]);
     expect(code).toBe(exitCode);
     expect(stderr.includes('found no token')).toBe(exitCode === 1);

@@ -73,7 +73,10 @@ export async function permitCreation(
   if (!params.tags) return [creation];
   const current = { ...creation, action: 'logs:TagResource' };
   const deprecated = { ...creation, action: 'logs:TagLogGroup' };
-  const isHeld = (permission: Permission): boolean =>
-    evaluate(accessRequest(parts, permission, caller), accountPolicies(parts, caller)).allowed;
-  return [creation, [current, deprecated].find(isHeld) ?? current];
+  const decide = (permission: Permission) =>
+    evaluate(accessRequest(parts, permission, caller), accountPolicies(parts, caller));
+  const decision = decide(current);
+  // AWS does not say that the deprecated permission overrides an explicit deny
+  if (decision.allowed || decision.reason.startsWith('explicit deny')) return [creation, current];
+  return [creation, decide(deprecated).allowed ? deprecated : current];
 }

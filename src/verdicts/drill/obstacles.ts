@@ -17,7 +17,7 @@ const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing
 const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
 
 const CACHE_ADVICE = `  A cache may be answering it, such as one of data keys or TLS sessions.
-  Switch the cache off, let it expire after a few uses, or make each probe ask for something new.`;
+  Switch the cache off, let it expire after a few uses, or raise --probes until it expires.`;
 
 /** Says why there can be no drill after this normal run. */
 export function findObstacle(

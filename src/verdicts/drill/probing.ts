@@ -28,6 +28,11 @@ export interface Probes {
 
 /** A probe that fails at once must not keep the server from starting or recovering. */
 const RETRY_PAUSE_MS = 50;
+/**
+ * Throttling hits two calls, so one more probe may fail. Further failed probes show that the server
+ * still needs the operation, even if another worker answers the last ones.
+ */
+const LATE_FAILURES_MAX = 1;
 
 /** Probes one run of the server, one request after another. */
 export class Prober {
@@ -88,6 +93,7 @@ export class Prober {
   /** Only the start of the streak has a time limit, so a slow machine fails no correct server. */
   async #awaitStreak(server: Server, limitMs: number): Promise<Probes['ending']> {
     const deadline = deadlineIn(limitMs);
+    const failedBefore = this.result.failed;
     let passedInRow = 0;
     // a cache can answer a probe, so the streak begins only when the failed operation works again
     let streak = 0;
@@ -99,8 +105,12 @@ export class Prober {
         continue;
       }
       passedInRow += 1;
-      if (streak > 0 || !(await this.#awaitsRepetition(server))) streak += 1;
-      else if (passedInRow >= this.#needed && hasPassed(deadline)) return 'not repeated';
+      if (streak > 0 || !(await this.#awaitsRepetition(server))) {
+        streak += 1;
+      } else if (passedInRow >= this.#needed && hasPassed(deadline)) {
+        const lateFailures = this.result.failed - failedBefore;
+        return lateFailures > LATE_FAILURES_MAX ? 'not recovered' : 'not repeated';
+      }
     }
     return 'passed';
   }

@@ -28,7 +28,8 @@ const ENDED_EARLY =
 const OTHER_CALLS =
   'Other calls succeeded afterwards, but the program did not repeat the kind that had failed.';
 const NOT_REPEATED =
-  'The probes pass, but the operation that failed has not succeeded again in that process. ' +
+  'The last probes passed, but the operation that failed has not succeeded again in that ' +
+  'process. ' +
   'A cache may have answered them, or another worker. Make the cache expire sooner, run one ' +
   'worker, or raise --recover-within. If the row stays, the server has stopped making that call.';
 const STILL_WAITING =

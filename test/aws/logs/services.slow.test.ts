@@ -57,12 +57,16 @@ beforeAll(async () => {
     denyIf({ StringEquals: { 'aws:RequestTag/env': 'staging' } }),
     denyIf({ 'ForAnyValue:StringEquals': { 'aws:TagKeys': 'owner' } }),
   );
+  const mayNotTag = user('mayNotTag', allow('logs:*', everywhere), {
+    ...allow('logs:TagResource', everywhere),
+    Effect: 'Deny',
+  });
   const creators = ['TagResource', 'TagLogGroup', 'UntagResource'].map((name) =>
     user(`may${name}`, allow('logs:CreateLogGroup', everywhere), allow(`logs:${name}`, everywhere)),
   );
   const accounts = {
     [ACCOUNT]: { users: [user('reader', allow('logs:*Log*', groups))] },
-    '888888888888': { users: [deployer, ...creators] },
+    '888888888888': { users: [deployer, mayNotTag, ...creators] },
     '999999999999': { users: [user('stranger', allow('*', { Resource: '*' }))] },
   };
   account = CloudHsmAccount.prepare();
@@ -209,6 +213,7 @@ describe('CloudWatch Logs', () => {
       call('CreateLogGroup', { logGroupName: name, tags: { a: 'b' } }, as(name));
     await create('mayTagResource');
     await create('mayTagLogGroup');
+    await expect(create('mayNotTag')).rejects.toThrow(/^AccessDenied.*explicit deny/);
     await expect(create('mayUntagResource')).rejects.toThrow(/^AccessDenied.* logs:TagResource /);
   });
 

@@ -108,6 +108,18 @@ test.each([
   expect(code).toBe(exitCode);
 });
 
+test('a server that keeps losing requests has not recovered, even if the last probes pass', async () => {
+  const folder = temporaryDirectory();
+  const script = `cd ${folder}; trap 'rm ready; exit' TERM
+    while ${RANDOM}; do touch ready; sleep 0.05; done
+    mkdir 1 2 3 4 5; sleep 600`;
+  const probe = `cd ${folder}; sleep 0.2
+    for lost in 1 2 3 4 5; do ! rmdir $lost || exit 1; done; [ -e ready ]`;
+  const options = '--only kms-internal-error --probes 8 --recover-within 5';
+  const { report } = await drill(options, script, '--probe', probe);
+  expect(report.rows).toMatchObject([{ result: 'failed', recovery: { recovered: false } }]);
+});
+
 test("a probe's time limit survives a garbage collection", async () => {
   const folder = temporaryDirectory();
   const collector = `require('v8').setFlagsFromString('--expose-gc');
