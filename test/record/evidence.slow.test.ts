@@ -63,8 +63,7 @@ test.each([
   'PKCS #11 calls are evidence only if there is a token: $option',
   async ({ option, exitCode }) => {
     const script =
-      `pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots; ` +
-      `${curlKms('ListKeys', '{}')}`;
+      'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots; ' + curlKms('ListKeys', '{}');
     const { code, stderr } = await keyspan(['check', option, '--', 'sh', '-c', script]);
     expect(code).toBe(exitCode);
     expect(stderr.includes('found no token')).toBe(exitCode === 1);
