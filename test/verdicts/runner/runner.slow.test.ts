@@ -51,7 +51,10 @@ test('a drill whose daemon dies fails, and reports the rows that it has', async 
     script,
     env,
   );
-  expect({ code, stderr }).toEqual({ code: 1, stderr: '' });
+  expect(code).toBe(1);
+  expect(stderr).toBe(
+    '[0/?] the normal run\n[1/2] injecting session-lost\n[2/2] injecting hsms-away\n',
+  );
   expect(stdout).toContain("Keyspan's daemon stopped");
   const report = JSON.parse(readFileSync(json, 'utf8')) as DrillReport;
   expect(report).toMatchObject({ passed: false, rows: [{ result: 'passed' }] });
