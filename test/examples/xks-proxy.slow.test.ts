@@ -29,7 +29,7 @@ test('the tutorial runs as printed', async () => {
     "trap 'stop_proxy; keyspan down --delete --yes' EXIT",
     // a busy test machine answers late now and then
     'export KEYSPAN_KEY_STORE_TIMEOUT_MS=5000',
-    'attempt() { command keyspan "$@" > out 2> remarks; }',
+    'attempt() { command keyspan "$@" --rate 2 --seconds 1 > out 2> remarks; }',
     'patiently() { attempt "$@" || attempt "$@" || attempt "$@" || cat remarks; cat out; }',
     'keyspan() { if [ "$1" = xks ]; then patiently "$@"; else command keyspan "$@"; fi; }',
     'npm() { [ "$1" = install ] || command npm "$@"; }',

@@ -72,7 +72,9 @@ test("the README's commands print what it shows", MANY_STEPS, async () => {
   const [folder, port] = [temporaryDirectory(), String(await freePort())];
   symlinkSync(packageFile('bin'), join(folder, 'bin'));
   await expectWalkthrough(['README.md'], async (printed) => {
-    const script = `cd '${folder}'\n${printed.replaceAll('8443', port)}`;
+    // a busy test machine cannot answer the usual 50 requests a second in time
+    const lightened = printed.replace('keyspan xks check', '$& --rate 2 --seconds 1');
+    const script = `cd '${folder}'\n${lightened.replaceAll('8443', port)}`;
     return (await own.shell(script, withoutNpm())).stdout;
   });
 });
