@@ -44,5 +44,9 @@ export function formatFinding(finding: FindingText): string[] {
 
 /** @param reasons clauses that can follow "because", such as "2 rows failed" */
 export function explainExitCode(code: number, reasons: readonly string[]): string {
-  return printable(`The exit code is ${code} because ${reasons.join(', and because ')}.`);
+  const explanation =
+    reasons.length > 2
+      ? `for ${reasons.length} reasons: ${reasons.join('; ')}`
+      : `because ${reasons.join(', and because ')}`;
+  return printable(`The exit code is ${code} ${explanation}.`);
 }

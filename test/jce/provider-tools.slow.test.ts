@@ -121,7 +121,7 @@ test('a drill advises in the terms of Java', async () => {
     ['--cloudhsm-client', '--drill=cloudhsm-throttles', '--', ...java],
     { JAVA_TOOL_OPTIONS: QUICK_START },
   );
-  expect(stdout).toContain('What to do: After an InternalException');
+  expect(stdout).toContain('Fix:  After an InternalException');
 });
 
 test('an application shares keys with cloudhsm-cli and PKCS #11', async () => {

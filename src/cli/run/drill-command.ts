@@ -33,23 +33,25 @@ export function define(program: Command): void {
     .option('--recover-within <seconds>', 'by when those must begin; 30 by default', parseTimeout)
     .option('--probe-timeout <seconds>', 'the time limit of each; 10 by default', parseTimeout)
     .option('--must-recover', 'also fail the rows whose program never recovered')
+    .option('--all', 'on a terminal, also list the rows that passed')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the rows that failed in an earlier --report')
     .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
   const rare = ['duration', 'call', 'must-recover', 'junit', 'baseline', 'timeout'];
-  rare.push('probes', 'recover-within', 'probe-timeout', 'expect-errors');
+  rare.push('probes', 'recover-within', 'probe-timeout', 'expect-errors', 'all');
   handleRun(withWatchingOptions(command, rare), drill);
 }
 
 async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const { only, report, junit, timeout, eachCall, call, strict, baseline, ...others } = options;
-  const { mustRecover, severe, duration, program: programs, ...more } = others;
+  const { mustRecover, severe, duration, all, program: programs, ...more } = others;
   const { probe, probes, recoverWithin, probeTimeout, expectErrors, ...rest } = more;
   const probing = { probe, probes, recoverWithin, probeTimeout };
   const rows = { only, eachCall, call, severe, duration, programs, timeout };
-  const plan = { ...rows, ...probing, strict, mustRecover, baseline, report, junit, expectErrors };
+  const output = { all, report, junit };
+  const plan = { ...rows, ...probing, ...output, strict, mustRecover, baseline, expectErrors };
   const { runDrill } = await import('../../verdicts/drill/drill.js');
   return await runDrill(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }

@@ -43,7 +43,8 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
     if (plan.report !== undefined) writeReport(plan.report, report);
     if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(report));
   } finally {
-    print(formatReport(report));
+    // scripts search a pipe for the rows that passed
+    print(formatReport(report, { listsPasses: plan.all === true || !process.stdout.isTTY }));
   }
   runner.signal.throwIfAborted();
   return { code: report.passed ? EXIT.ok : EXIT.failed };

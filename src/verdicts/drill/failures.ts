@@ -21,6 +21,8 @@ type Site = Omit<PlannedFailure, 'name'>;
 
 interface Failure {
   readonly description: string;
+  /** why a program meets this failure in production */
+  readonly cause: string;
   /** what a correct application does */
   readonly advice: string;
   /** the same for the JCE provider, where `advice` is in the terms of PKCS #11 */
@@ -61,6 +63,7 @@ const JCE_SESSION_KEYS =
 export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   'hsm-dies': {
     description: 'an HSM dies',
+    cause: 'AWS replaces HSMs for maintenance and after faults, while your program is running.',
     advice:
       'Session keys die with their HSM. Create them again and repeat the operation, or use ' +
       'token keys, which every HSM has.',
@@ -68,6 +71,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'hsm-hangs': {
     description: 'an HSM hangs',
+    cause: 'An overloaded HSM or a network fault can delay a call by seconds.',
     advice:
       'Allow a call a few seconds. If it fails, create its session keys again and repeat the ' +
       'operation.',
@@ -75,6 +79,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'hsms-away': {
     description: `all HSMs are away for ${OUTAGE}`,
+    cause: 'A short network fault can cut a client off from all HSMs at once.',
     ms: LIMITS.drill_outage_ms,
     advice:
       'Keep trying for several seconds, with growing pauses: open a new session, log in, find ' +
@@ -86,6 +91,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'session-lost': {
     description: 'the session is lost',
+    cause: 'A session can end whenever the client loses its connection to the HSMs.',
     advice:
       'Discard the session. Open a new one, log in if necessary, find the key again, and ' +
       'repeat the operation from its Init call.',
@@ -94,6 +100,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'login-lost': {
     description: 'the login is lost',
+    cause: 'A login can end whenever the client loses its connection to the HSMs.',
     advice: 'Call C_Login again, find the key again, and repeat the operation from its Init call.',
     jceAdvice: JCE_SESSION_KEYS,
     findSites: (normal) =>
@@ -101,6 +108,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'cloudhsm-throttles': {
     description: 'CloudHSM throttles',
+    cause: "CloudHSM rejects requests whenever the load exceeds the cluster's capacity.",
     advice:
       'After CKR_FUNCTION_FAILED, repeat the operation from its Init call, with growing pauses.',
     jceAdvice:
@@ -110,23 +118,29 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'kms-throttles': {
     description: 'KMS throttles',
+    cause:
+      "All programs in an account and region share KMS's request quotas, so any of them can " +
+      'be throttled.',
     advice: "Leave the SDK's retries on, with at least three attempts, or retry with backoff.",
     findSites: atKms,
   },
   'kms-internal-error': {
     description: 'KMS has an internal error',
+    cause: 'KMS can fail any request with status 500, and expects its clients to retry.',
     advice: "Leave the SDK's retries on, or repeat a request that fails with status 500.",
     findSites: atKms,
   },
   'response-lost': {
     description: 'a response is lost',
+    cause: 'A connection can break after a change has been made, but before its response arrives.',
     advice:
-      'The change may have been made. Look for its result before repeating it, and accept that ' +
-      'a repetition finds it done.',
+      'The change may have been made. Before repeating the call, look for its result, such ' +
+      'as the new key. If the change is already there, go on as if the call had succeeded.',
     findSites: (normal) => [listSites(normal, PKCS11_CHANGES), listSites(normal, KMS_CHANGES)],
   },
   'key-store-unavailable': {
     description: `a key store is away for ${OUTAGE}`,
+    cause: "A custom key store's keys are unusable while KMS cannot reach its cluster or proxy.",
     ms: LIMITS.drill_outage_ms,
     advice:
       'The SDKs do not retry KMSInvalidStateException. For a key in a custom key store, retry ' +
@@ -135,6 +149,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'not-yet-visible': {
     description: 'a new resource is not visible yet',
+    cause: 'KMS is eventually consistent, so a new key, alias or grant may not work at once.',
     advice:
       'After CreateKey or CreateAlias, retry NotFoundException for several seconds. After ' +
       'ReplicateKey, wait until the replica is Enabled. After CreateGrant, pass its token in ' +
@@ -143,6 +158,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'kms-hangs': {
     description: 'KMS never answers a request',
+    cause: 'A network fault can leave a connection open without ever delivering the response.',
     ms: LIMITS.drill_kms_wait_ms,
     advice:
       'Give every request a time limit, and repeat one that reaches it. ' +
@@ -151,6 +167,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'kms-away': {
     description: 'KMS is away for a long time',
+    cause: "An outage of the network or of KMS can last longer than the SDK's retries.",
     ms: LIMITS.drill_kms_outage_ms,
     advice:
       "When the SDK's retries are used up, fail only the current request. Keep running, do not " +
@@ -159,6 +176,9 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'library-stuck': {
     description: 'the library is stuck',
+    cause:
+      "After a lost connection, some vendors' libraries fail until they are initialized " +
+      'again. This has not been reported for CloudHSM.',
     advice:
       'If a new session fails too, call C_Finalize and C_Initialize. Then open a session, ' +
       'log in, find the key again, and repeat the operation.',

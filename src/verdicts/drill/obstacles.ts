@@ -3,12 +3,14 @@ import { printable } from '../../core/text/printable-text.js';
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import { explainMissingEvidence, findEvidence, formatFailures } from '../../record/evidence.js';
 import { describeSilent } from '../../record/record-text.js';
+import { indent } from '../finding-text.js';
 import { listCausesOfSilence } from '../runner/call-advice.js';
 import { nameForJava } from '../runner/java-names.js';
 import { isForPkcs11 } from '../runner/prepared-command.js';
 import { explainIdleRole } from '../runner/role-report.js';
 import type { ObservedRun } from './observed-run.js';
-import { formatExit, formatLastProbe } from './report-text.js';
+import { formatLastProbe } from './row-finding.js';
+import { formatExit } from './row-text.js';
 import type { Drill } from './runs.js';
 
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
@@ -40,7 +42,7 @@ function explainUselessProbe(normal: ObservedRun): string | undefined {
   const { probes } = normal;
   if (!probes) return undefined;
   const stop = (why: string): string =>
-    [`${why}, so the drill stops.`, ...formatLastProbe(probes)].join('\n');
+    [`${why}, so the drill stops.`, ...indent(formatLastProbe(probes))].join('\n');
   if (probes.ending === 'server exited') {
     return stop(`The server exited (${formatExit(normal)}), but must stay in the foreground`);
   }

@@ -7,6 +7,8 @@ export interface DrillPlan {
   /** the files for the report in JSON and in JUnit's XML */
   readonly report?: string | undefined;
   readonly junit?: string | undefined;
+  /** lists the rows that passed, even on a terminal */
+  readonly all?: boolean | undefined;
   /** the time limit of each run, in seconds */
   readonly timeout?: number | undefined;
   /** injects each failure into every kind of call, and not only into the most frequent one */
@@ -106,7 +108,7 @@ interface Argument {
 
 /** Whether one of the drill's own arguments still applies when only this failure is repeated. */
 function isKept({ word, previous }: Argument, name: FailureName): boolean {
-  if (word === '--' || word === '--severe') return false;
+  if (['--', '--severe', '--all'].includes(word)) return false;
   if (REPLACED.test(word) || isValueOfReplaced({ word, previous })) return false;
   if (word.startsWith('--duration') || previous === '--duration') return takesDuration(name);
   return true;

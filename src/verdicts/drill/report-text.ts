@@ -1,14 +1,12 @@
-import { printable, printableLines } from '../../core/text/printable-text.js';
-import type { FiredFailure, LaterCalls } from '../../protocol/keyspan/drill.js';
-import { describeIgnored, formatRemark, listRemarks } from '../../record/record-text.js';
-import { table } from '../../terminal/output.js';
-import { nameForJava } from '../runner/java-names.js';
+// The report of a drill, for the terminal and for CI.
+import { count, describeIgnored, formatRemark, listRemarks } from '../../record/record-text.js';
+import { EXIT, table } from '../../terminal/output.js';
+import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
-import { listLastLines } from '../runner/output-log.js';
+import { formatDetails, formatOutput } from './row-finding.js';
+import { formatCall, formatPlace, formatResult } from './row-text.js';
 import {
-  describeLastingError,
   isNewFailure,
-  nameCall,
   needsAttention,
   showsNothing,
   type DrillReport,
@@ -16,161 +14,10 @@ import {
 } from './rows.js';
 import { hasNotRecovered } from './verdict.js';
 
-const LATER_CALLS_SHOWN = 6;
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
-const BY_CLOCK =
-  'Only its slow pace at the end speaks against it, and a busy machine can cause that too. ' +
-  'To be sure, use --probe.';
+const PASSES_HIDDEN = 'keyspan drill --all also lists the rows that passed.';
 const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
-
-const formatCall = ({ injected, java }: DrillRow): string =>
-  nameCall(injected?.call ?? '', { isJava: java });
-const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`;
-
-export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
-  signal ? `killed by ${signal}` : `exit code ${code}`;
-
-function formatPlace(row: DrillRow): string {
-  if (!row.injected) return '-';
-  const { nth, of } = row.injected;
-  // S3 calls KMS on the application's behalf
-  return nth === 0 ? formatCall(row) : `${formatCall(row)}, call ${nth} of ${Math.max(nth, of)}`;
-}
-
-function formatOutcome({ result, run, unfinished, reason }: DrillRow): string {
-  if (!run) return 'not reached: the command makes no such call';
-  switch (result) {
-    case 'hung':
-      return reason ? 'HUNG, kept waiting' : `HUNG, stopped after ${formatSeconds(run.ms)}`;
-    case 'passed':
-      return unfinished ? 'passed, but UNFINISHED' : 'passed';
-    case 'failed':
-      if (unfinished) return 'FAILED, unfinished';
-      return run.code === 0 ? 'FAILED' : `FAILED, ${formatExit(run)}`;
-    case 'not reached':
-      return run.code === 0 ? 'not reached' : `not reached, and FAILED, ${formatExit(run)}`;
-    case 'inconclusive':
-      return 'inconclusive';
-  }
-}
-
-function formatRecovery(row: DrillRow): string | undefined {
-  if (!row.recovery) return undefined;
-  // recovery is all that kms-away tests, so that row shows it even if it has passed
-  if (!needsAttention(row) && row.failure !== 'kms-away') return undefined;
-  const { recovered, restarted, failedCalls } = row.recovery;
-  if (!recovered) return 'never recovered';
-  if (row.probes) return 'recovered';
-  const calls = `${failedCalls} failed call${failedCalls === 1 ? '' : 's'}`;
-  return `recovered ${restarted ? 'in a new process ' : ''}after ${calls}`;
-}
-
-const formatResult = (row: DrillRow): string =>
-  [
-    formatOutcome(row),
-    formatRecovery(row),
-    row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,
-    row.required && 'which --strict fails',
-    row.accepted && 'as in the baseline',
-  ]
-    .filter(Boolean)
-    .join(', ');
-
-/** Merges the calls of each operation, and leaves out those that the provider makes by itself. */
-function translateForJava(later: readonly LaterCalls[]): LaterCalls[] {
-  const merged = new Map<string, LaterCalls>();
-  for (const { call: own, error, count } of later) {
-    const call = own.startsWith('C_') ? nameForJava(own) : own;
-    const id = `${call} ${error}`;
-    if (call === undefined || count <= (merged.get(id)?.count ?? 0)) continue;
-    merged.set(id, { call, error, count, sameSession: false });
-  }
-  return [...merged.values()];
-}
-
-function formatLater(row: DrillRow): string {
-  const later = row.java ? translateForJava(row.later) : row.later;
-  if (later.length === 0) return 'made no further call';
-  const parts = later.slice(0, LATER_CALLS_SHOWN).map((calls) => formatLaterCalls(calls, row));
-  if (later.length > LATER_CALLS_SHOWN) parts.push('and more');
-  return parts.join(', ');
-}
-
-function formatLaterCalls({ call, error, sameSession, count }: LaterCalls, row: DrillRow): string {
-  const name = nameCall(call);
-  const otherVerb = row.java ? 'went on to' : 'called';
-  const words = [name === formatCall(row) ? 'repeated' : otherVerb, name];
-  if (sameSession) words.push('with the same session');
-  if (count > 1) words.push(`${count} times`);
-  if (error !== undefined) words.push(`(${error})`);
-  return words.join(' ');
-}
-
-function formatOutput({ output, excerpt, outputFile }: NonNullable<DrillRow['run']>): string[] {
-  if (output.trim() === '') return ['  The command printed nothing.'];
-  const lines = excerpt?.split('\n') ?? listLastLines(output);
-  return [
-    excerpt === undefined ? '  The end of its output:' : '  Its output:',
-    ...lines.map((line) => `    ${printable(line)}`.trimEnd()),
-    ...(outputFile === undefined ? [] : [`  The whole output is in ${printable(outputFile)}`]),
-  ];
-}
-
-export function formatLastProbe({ lastFailure }: NonNullable<DrillRow['probes']>): string[] {
-  if (lastFailure === undefined) return [];
-  const lines = listLastLines(lastFailure).map((line) => `    ${printable(line)}`);
-  return ['  The last probe that failed:', ...lines];
-}
-
-function explainMiss({ run, required }: DrillRow): string[] {
-  if (!run) return [];
-  const what = required
-    ? 'made fewer calls than in the normal run'
-    : 'failed before the failure was injected';
-  return [`  The command ${what}. Can it run twice in a row?`];
-}
-
-function explainRecovery(row: DrillRow): string[] {
-  const { shortfall, isByClock } = row.recovery ?? {};
-  const language = { isJava: row.java };
-  const lines: string[] = [];
-  const lastingError = describeLastingError(row, language);
-  if (lastingError) lines.push(lastingError);
-  if (shortfall) {
-    const { call, succeeded, of } = shortfall;
-    const counts = `it succeeded ${succeeded} times, and ${of} times in the normal run`;
-    lines.push(`${nameCall(call, language)} did not keep up: ${counts}.`);
-  }
-  if (isByClock) lines.push(BY_CLOCK);
-  return lines;
-}
-
-function explainInjection(row: DrillRow, { error, program }: FiredFailure): string[] {
-  const outcome = error ? `got ${error}` : 'succeeded';
-  const place = program === undefined ? '' : ` in ${program}`;
-  const lines = [
-    `${formatCall(row)} ${outcome}${place}.`,
-    `The application then ${formatLater(row)}.`,
-  ];
-  if (row.unfinished && row.warning) lines.push(row.warning);
-  lines.push(...explainRecovery(row));
-  if (row.reason) lines.push(row.reason);
-  if (row.result !== 'inconclusive') lines.push(`What to do: ${row.advice}`);
-  return lines.map((line) => `  ${line}`);
-}
-
-function formatDetails(row: DrillRow): string {
-  const { injected, run, repeat } = row;
-  const explanation = injected ? explainInjection(row, injected) : explainMiss(row);
-  return [
-    `${row.description}: ${formatResult(row)}`,
-    ...explanation.map(printable),
-    ...(row.probes ? formatLastProbe(row.probes) : []),
-    ...(run ? formatOutput(run) : []),
-    `  To repeat: ${printableLines(repeat)}`,
-  ].join('\n');
-}
 
 function formatSummary({ rows }: DrillReport): string {
   const passed = rows.filter(({ result }) => result === 'passed');
@@ -218,26 +65,71 @@ function listUntested({ notApplicable, notHit, leftOut = [], selection }: DrillR
   return lines;
 }
 
-export function formatReport(report: DrillReport): string {
-  const { stopped, normal, rows } = report;
-  const remarks = listRemarks(report).map((remark) => formatRemark(remark).join('\n'));
-  if (stopped !== undefined && rows.length === 0)
-    return [stopped, ...formatOutput(normal), ...remarks].join('\n');
+function listFailureReasons({ stopped, rows }: DrillReport): string[] {
+  const failing = rows.filter(isNewFailure);
+  const groups = {
+    failed: failing.filter((row) => !showsNothing(row)),
+    'failed without an injected failure': failing.filter(
+      (row) => showsNothing(row) && !row.required,
+    ),
+    'showed nothing, which --strict does not allow': failing.filter(({ required }) => required),
+  };
+  const reasons: string[] = [];
+  for (const [outcome, group] of Object.entries(groups)) {
+    if (group.length === 0) continue;
+    const names = new Set(group.map(({ failure }) => failure));
+    reasons.push(`${count(group.length, 'row')} ${outcome} (${[...names].join(', ')})`);
+  }
+  if (stopped !== undefined) reasons.push('the drill stopped early, for the reason above');
+  return reasons.length > 0 ? reasons : ['no row showed how the program handles a failure'];
+}
+
+function explainFailure(report: DrillReport): string[] {
+  // an interrupted drill says so, and ends with its signal
+  if (report.passed || report.interrupted) return [];
+  return [explainExitCode(EXIT.failed, listFailureReasons(report))];
+}
+
+function formatTable(rows: readonly DrillRow[]): string | undefined {
+  if (rows.length === 0) return undefined;
   const cells = rows.map((row) => [
     row.description,
     row.injected?.program ?? '-',
     formatPlace(row),
     formatResult(row),
   ]);
+  return table(['failure', 'program', 'injected at', 'result'], cells);
+}
+
+const isPlainPass = (row: DrillRow): boolean =>
+  row.result === 'passed' && !needsAttention(row) && !row.warning;
+
+export function formatReport(report: DrillReport, { listsPasses = true } = {}): string {
+  const { stopped, normal, rows } = report;
+  const remarks = listRemarks(report).map((remark) => formatRemark(remark).join('\n'));
+  if (stopped !== undefined && rows.length === 0) {
+    return [stopped, ...indent(formatOutput(normal)), ...remarks, ...explainFailure(report)].join(
+      '\n',
+    );
+  }
+  const listed = listsPasses ? rows : rows.filter((row) => !isPlainPass(row));
+  const explained = rows.filter(needsDetails);
   // an unfinished row has its warning in its details
   const warned = rows.filter(({ warning, unfinished }) => warning && !unfinished);
+  const end = [
+    ...(listed.length < rows.length ? [PASSES_HIDDEN] : []),
+    ...listUntested(report),
+    ...explainFailure(report),
+    formatSummary(report),
+  ];
   return [
-    table(['failure', 'program', 'injected at', 'result'], cells),
-    ...rows.filter(needsDetails).map(formatDetails),
+    formatTable(listed),
+    ...explained.filter(isNewFailure).map(formatDetails),
+    ...explained.filter((row) => !isNewFailure(row)).map(formatDetails),
     ...warned.map(({ warning }) => `Warning: ${warning}`),
     ...remarks,
     explainNoPass(report),
-    [...listUntested(report), formatSummary(report)].join('\n'),
+    end.join('\n'),
   ]
     .filter(Boolean)
     .join('\n\n');

@@ -110,6 +110,19 @@ function findUnfinished(name: FailureName, { run, normal }: Runs): string | unde
   return `The command exited with 0, but never completed the ${call} that failed (${counts}).`;
 }
 
+/** Says why a program that went on after a lost response has still not recovered. */
+function explainEarlyStop(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
+  const { fired, completed, hasContinued, probes, hasStruckJce: isJava } = runs.run;
+  if (name !== 'response-lost' || !fired || !hasContinued || probes) return undefined;
+  if (!hasNotRecovered(verdict.recovery) || verdict.recovery?.shortfall) return undefined;
+  const done = countSuccesses(completed, fired.call);
+  const needed = countSuccesses(runs.normal.completed, fired.call);
+  return (
+    `Only ${done} of the normal run's ${needed} calls of ${nameCall(fired.call, { isJava })} ` +
+    'succeeded.'
+  );
+}
+
 export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { name } = failure;
   const { run, normal, repeat } = runs;
@@ -122,6 +135,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   return {
     ...describeFailure(name, repeat),
     ...verdict,
+    reason: verdict.reason ?? explainEarlyStop(name, verdict, runs),
     advice: advise(name, verdict, run),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: summarizeRun(run),

@@ -26,7 +26,8 @@ export const SERVER_EXITED = 'The server exited.';
 const ENDED_EARLY =
   'The command ended before the program had time to recover. Let it send requests for longer.';
 const OTHER_CALLS =
-  'Other calls succeeded afterwards, but the program did not repeat the kind that had failed.';
+  'Other calls succeeded afterwards, but the program did not repeat the kind that had failed. ' +
+  'Let the command use that operation again after the outage.';
 const NOT_REPEATED =
   'The last probes passed, but the operation that failed has not succeeded again in that ' +
   'process. ' +

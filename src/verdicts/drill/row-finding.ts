@@ -1,0 +1,121 @@
+// Explains a row of a drill that needs attention.
+import { printable, printableLines } from '../../core/text/printable-text.js';
+import type { FiredFailure } from '../../protocol/keyspan/drill.js';
+import { formatFinding, indent, type FindingText } from '../finding-text.js';
+import { listLastLines } from '../runner/output-log.js';
+import { FAILURES } from './failures.js';
+import { formatLaterCalls } from './later-calls.js';
+import { formatCall, formatResult } from './row-text.js';
+import { describeLastingError, hasFailed, nameCall, type DrillRow } from './rows.js';
+import { adviseOperator, describeSymptom } from './symptoms.js';
+
+type Explanation = Omit<FindingText, 'severity' | 'id'>;
+
+const BY_CLOCK =
+  "The only sign of this is the run's slow end, which a busy machine can cause too. " +
+  'To be sure, use --probe.';
+const UNTESTED = 'The drill has not shown whether the program survives this failure.';
+
+export function formatDetails(row: DrillRow): string {
+  const { title, seen, why, fix } = explainRow(row);
+  const lines = formatFinding({
+    severity: hasFailed(row) ? 'FAILED' : 'Warning',
+    id: row.failure,
+    title,
+    seen: [
+      ...seen,
+      `Result: ${formatResult(row)}.`,
+      ...(row.probes ? formatLastProbe(row.probes) : []),
+      ...(row.run ? formatOutput(row.run) : []),
+    ],
+    why,
+    fix,
+  });
+  // the command may contain a script of several lines, which must stay as it is to be copied
+  if (row.run) lines.push(`  To repeat: ${printableLines(row.repeat)}`);
+  return lines.join('\n');
+}
+
+function explainRow(row: DrillRow): Explanation {
+  const { injected, description, reason } = row;
+  if (!injected) return explainMiss(row);
+  const seen = explainInjection(row, injected);
+  const reasons = reason ? [reason] : [];
+  if (row.result === 'inconclusive') {
+    const title = `The drill cannot tell whether the program recovers when ${description}`;
+    return { title, seen, why: [UNTESTED], fix: reasons };
+  }
+  return {
+    title: describeSymptom(row),
+    seen: [...seen, ...reasons],
+    why: [FAILURES[row.failure].cause],
+    fix: [row.advice, ...adviseOperator(row)],
+  };
+}
+
+function explainMiss({ run, required, failure, probes }: DrillRow): Explanation {
+  if (!run) {
+    return {
+      title: 'The command makes no call that this failure can hit',
+      seen: [`--only names ${failure}, which applies to none of the normal run's calls.`],
+      why: [UNTESTED],
+      fix: [`Remove ${failure} from --only, or drill a command that makes such a call.`],
+    };
+  }
+  const subject = probes ? 'The server' : 'The command';
+  const outcome = required ? 'made fewer calls than in the normal run' : 'failed';
+  return {
+    title: `${subject} ${outcome}, although no failure was injected`,
+    seen: ['The normal run passed, but this run ended before the call that was to fail.'],
+    why: [UNTESTED],
+    fix: [
+      'Make the command behave the same in every run. ' +
+        'The drill resets Keyspan between runs, but not the files that the command has written.',
+    ],
+  };
+}
+
+function explainInjection(row: DrillRow, { error, program }: FiredFailure): string[] {
+  const outcome = error ? `got ${error}` : 'succeeded';
+  const place = program === undefined ? '' : ` in ${program}`;
+  return [
+    `${formatCall(row)} ${outcome}${place}.`,
+    ...formatLaterCalls(row),
+    ...(row.unfinished && row.warning ? [row.warning] : []),
+    ...explainRecovery(row),
+  ];
+}
+
+function explainRecovery(row: DrillRow): string[] {
+  const { shortfall, isByClock } = row.recovery ?? {};
+  const language = { isJava: row.java };
+  const lines: string[] = [];
+  const lastingError = describeLastingError(row, language);
+  if (lastingError) lines.push(lastingError);
+  if (shortfall) {
+    const { call, succeeded, of } = shortfall;
+    const counts = `it succeeded ${succeeded} times, and ${of} times in the normal run`;
+    lines.push(`${nameCall(call, language)} did not keep up: ${counts}.`);
+  }
+  if (isByClock) lines.push(BY_CLOCK);
+  return lines;
+}
+
+export function formatOutput({
+  output,
+  excerpt,
+  outputFile,
+}: NonNullable<DrillRow['run']>): string[] {
+  if (output.trim() === '') return ['The command printed nothing.'];
+  const lines = excerpt?.split('\n') ?? listLastLines(output);
+  return [
+    excerpt === undefined ? "The end of the command's output:" : "The command's output:",
+    ...indent(lines.map(printable)),
+    ...(outputFile === undefined ? [] : [`The whole output is in ${printable(outputFile)}`]),
+  ];
+}
+
+export function formatLastProbe({ lastFailure }: NonNullable<DrillRow['probes']>): string[] {
+  if (lastFailure === undefined) return [];
+  return ['The last probe that failed:', ...indent(listLastLines(lastFailure).map(printable))];
+}

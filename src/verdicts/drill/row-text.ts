@@ -1,0 +1,55 @@
+// The cells of a row in a drill's table. Scripts search for their words.
+import { nameCall, needsAttention, type DrillRow } from './rows.js';
+
+export const formatCall = ({ injected, java }: DrillRow): string =>
+  nameCall(injected?.call ?? '', { isJava: java });
+const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`;
+
+export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
+  signal ? `killed by ${signal}` : `exit code ${code}`;
+
+export function formatPlace(row: DrillRow): string {
+  if (!row.injected) return '-';
+  const { nth, of } = row.injected;
+  // S3 calls KMS on the application's behalf
+  return nth === 0 ? formatCall(row) : `${formatCall(row)}, call ${nth} of ${Math.max(nth, of)}`;
+}
+
+function formatOutcome({ result, run, unfinished, reason }: DrillRow): string {
+  if (!run) return 'not reached: the command makes no such call';
+  switch (result) {
+    case 'hung':
+      return reason ? 'HUNG, kept waiting' : `HUNG, stopped after ${formatSeconds(run.ms)}`;
+    case 'passed':
+      return unfinished ? 'passed, but UNFINISHED' : 'passed';
+    case 'failed':
+      if (unfinished) return 'FAILED, unfinished';
+      return run.code === 0 ? 'FAILED' : `FAILED, ${formatExit(run)}`;
+    case 'not reached':
+      return run.code === 0 ? 'not reached' : `not reached, and FAILED, ${formatExit(run)}`;
+    case 'inconclusive':
+      return 'inconclusive';
+  }
+}
+
+function formatRecovery(row: DrillRow): string | undefined {
+  if (!row.recovery) return undefined;
+  // recovery is all that kms-away tests, so that row shows it even if it has passed
+  if (!needsAttention(row) && row.failure !== 'kms-away') return undefined;
+  const { recovered, restarted, failedCalls } = row.recovery;
+  if (!recovered) return 'never recovered';
+  if (row.probes) return 'recovered';
+  const calls = `${failedCalls} failed call${failedCalls === 1 ? '' : 's'}`;
+  return `recovered ${restarted ? 'in a new process ' : ''}after ${calls}`;
+}
+
+export const formatResult = (row: DrillRow): string =>
+  [
+    formatOutcome(row),
+    formatRecovery(row),
+    row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,
+    row.required && 'which --strict fails',
+    row.accepted && 'as in the baseline',
+  ]
+    .filter(Boolean)
+    .join(', ');

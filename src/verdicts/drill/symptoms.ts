@@ -1,0 +1,74 @@
+// What a program did wrong after a failure, as someone who runs the program sees it.
+import type { FailureName } from '../../protocol/keyspan/drill.js';
+import type { DrillRow } from './rows.js';
+import { hasNotRecovered, SERVER_EXITED } from './verdict.js';
+
+interface Symptom {
+  readonly title: string;
+  /** what helps without a change to the program's code */
+  readonly workaround: string;
+}
+
+const HEALTH_CHECK = 'a health check that uses a key';
+
+const SYMPTOMS = {
+  hangs: {
+    title: 'The program hangs',
+    workaround: `Set its timeouts, if it has any, and restart it when ${HEALTH_CHECK} times out.`,
+  },
+  serverExits: {
+    title: 'The server exits',
+    workaround: "Let a supervisor restart it, for example with systemd's Restart=always.",
+  },
+  commandFails: {
+    title: 'The command fails',
+    workaround: `Repeat a job that has failed. Restart a server when ${HEALTH_CHECK} fails.`,
+  },
+  neverRecovers: {
+    title: 'The program does not recover',
+    workaround:
+      'Look for a setting to reconnect or retry, ' +
+      `or restart the program when ${HEALTH_CHECK} fails.`,
+  },
+  losesRequests: {
+    title: 'The server loses requests',
+    workaround: 'Let its clients or its load balancer repeat the requests that fail.',
+  },
+  leavesWorkUndone: {
+    title: 'The command exits with 0, but leaves work undone',
+    workaround: 'Check the results instead of the exit code, and repeat the work that is missing.',
+  },
+} satisfies Record<string, Symptom>;
+
+const SDK_RETRIES = 'Try AWS_RETRY_MODE=standard and AWS_MAX_ATTEMPTS=5, which most AWS SDKs read.';
+
+/** What to try before the symptom's workaround. */
+const FIRST_STEPS: Partial<Record<FailureName, string>> = {
+  'cloudhsm-throttles': 'Add HSMs, or send fewer requests at once.',
+  'kms-throttles': SDK_RETRIES,
+  'kms-internal-error': SDK_RETRIES,
+  'response-lost': 'Check whether the failed call has left a key or another change.',
+};
+
+function findSymptom({ result, reason, probes, failure, run, recovery }: DrillRow): Symptom {
+  if (result === 'hung') return SYMPTOMS.hangs;
+  if (reason === SERVER_EXITED) return SYMPTOMS.serverExits;
+  // these rows are not judged by their exit code
+  if (probes) return hasNotRecovered(recovery) ? SYMPTOMS.neverRecovers : SYMPTOMS.losesRequests;
+  if (failure === 'kms-away') return SYMPTOMS.neverRecovers;
+
+  if (run?.code !== 0) return SYMPTOMS.commandFails;
+  return hasNotRecovered(recovery) ? SYMPTOMS.neverRecovers : SYMPTOMS.leavesWorkUndone;
+}
+
+export function describeSymptom(row: DrillRow): string {
+  return `${findSymptom(row).title} when ${row.description}`;
+}
+
+/** Advises someone who runs the program, but did not write it. */
+export function adviseOperator(row: DrillRow): string[] {
+  const { workaround } = findSymptom(row);
+  const firstStep = FIRST_STEPS[row.failure];
+  const steps = firstStep ? [firstStep, workaround] : [workaround];
+  return ["If you cannot change the program's code:", ...steps.map((step) => `- ${step}`)];
+}

@@ -1,0 +1,77 @@
+// @module-tag python
+// Whole reports of real drills. After a change, run this file with --update and read the diff.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const KMS = `
+const { KMS } = require(${JSON.stringify(packageFile('node_modules/@aws-sdk/client-kms'))});
+const kms = new KMS({ maxAttempts: 1 });
+const random = () => kms.generateRandom({ NumberOfBytes: 1 });`;
+
+function writeProgram(body: string): string[] {
+  const path = join(temporaryDirectory(), 'app.cjs');
+  writeFileSync(path, `${KMS}\n(async () => {${body}})();`);
+  return [process.execPath, '--no-warnings', path];
+}
+
+async function expectReport(name: string, options: string, body: string): Promise<void> {
+  using directory = new RunDirectory('drill');
+  const command = writeProgram(body);
+  const { code, stdout } = await directory.run([
+    '--hsms',
+    '1',
+    ...options.split(' '),
+    '--',
+    ...command,
+  ]);
+  expect(code).toBe(1);
+  const text = stdout.replaceAll(/ -- .*/g, ' -- COMMAND');
+  await expect(text).toMatchFileSnapshot(`../snapshots/drill-${name}.txt`);
+}
+
+test('several later calls are a table, and a row without a run says what to do', async () => {
+  const body = `for (let i = 0; i < 8; i++) await random().catch(() => {});
+    await kms.listKeys();`;
+  await expectReport('unfinished', '--strict --only kms-throttles,session-lost', body);
+});
+
+test('a command that cannot run twice is told why the drill fails', async () => {
+  const body = `const fs = require('node:fs');
+    if (fs.existsSync(__filename + '.lock')) process.exit(3);
+    fs.writeFileSync(__filename + '.lock', '');
+    await random();`;
+  await expectReport('not-reached', '--only kms-throttles', body);
+});
+
+test('a program that stops creating keys is told how many it has made', async () => {
+  const body = `try { for (let i = 0; i < 12; i++) await kms.createKey(); } catch {}
+    await kms.listKeys();`;
+  await expectReport('stopped', '--must-recover --only response-lost', body);
+});
+
+test('a terminal gets the rows that passed only with --all', async () => {
+  const command = writeProgram('await random().catch(random);');
+  const drill = (...options: string[]) => {
+    const words = [
+      'drill',
+      '--hsms',
+      '1',
+      '--only',
+      'kms-internal-error',
+      ...options,
+      '--',
+      ...command,
+    ];
+    return atTerminal('dist/cli/keyspan.cjs', words, { home: temporaryDirectory(), steps: [] });
+  };
+  const row = /GenerateRandom, call 1 of 1 +passed/;
+  const { screen } = await drill();
+  expect(screen).toContain('Drill: 1 passed.');
+  expect(screen).not.toMatch(row);
+  expect((await drill('--all')).screen).toMatch(row);
+});
