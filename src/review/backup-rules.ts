@@ -71,10 +71,15 @@ export const BACKUP_RULES = {
   'no-recent-backup': {
     kind: 'fault',
     title: 'no recent backup',
-    harm: 'If the HSMs are lost, so are the keys that no backup has.',
+    problem: 'The cluster has no recent backup that can be restored',
+    expectation: 'The cluster has a current backup',
+    harm: 'If the HSMs are lost, every key that is in no backup is lost with them.',
+    example:
+      'a three-day-old backup is too old for a running cluster. It is enough for a cluster ' +
+      'without HSMs, whose keys cannot change.',
     remedy:
-      'Without an HSM, run restore-backup within seven days. Otherwise add an HSM, which ' +
-      'makes AWS take a backup.',
+      'If the cluster has no HSM and its backup is pending deletion, run restore-backup within ' +
+      'seven days. Otherwise add an HSM, which makes AWS take a backup.',
     source: `inferred from the ${guide('manage-backups')}`,
     exempt: unlessActive,
     *judge({ evidence, cluster, atMs }) {
@@ -110,8 +115,12 @@ export const BACKUP_RULES = {
   'no-remote-backup': {
     kind: 'advice',
     title: 'no backup in another region',
-    harm: 'The keys depend on one region.',
-    remedy: 'Copy a backup that is newer than your last change to keys, users or policies.',
+    problem: 'No backup of the cluster was found in another region',
+    expectation: 'Another region has a copy of a backup',
+    harm: "While the cluster's region is unavailable, you cannot restore the keys anywhere.",
+    remedy:
+      'Copy a backup to another region. It must be newer than your last change to keys, users ' +
+      'or policies.',
     source: guide('copy-backup-to-region'),
     exempt: unlessActive,
     *judge(given) {
@@ -131,10 +140,15 @@ export const BACKUP_RULES = {
   'stale-remote-backup': {
     kind: 'advice',
     title: 'a copy in another region that is older than a trust anchor',
+    problem: 'The backup in another region is older than a trust anchor of mutual TLS',
+    expectation: "The copy in another region is not older than the trust anchors' certificates",
     harm:
-      "A cluster restored from it refuses that anchor's clients, and has the users of that " +
-      'time.',
-    remedy: 'Copy a new backup, and prove it with a restore.',
+      'A cluster that is restored from this backup refuses the clients of the newer trust ' +
+      'anchor. It also gets back the users and passwords that the backup has.',
+    example:
+      'you copied a backup in March, and moved the clients to a new CA in June. The copy trusts ' +
+      'only the old CA.',
+    remedy: 'Copy a new backup to the other region, and test the copy by restoring it.',
     source: `inferred from the ${guide('backups')}`,
     exempt: (given) =>
       unlessActive(given) || unlessTypeHasMtls(given) || unlessCopyAndAnchor(given),
@@ -143,8 +157,15 @@ export const BACKUP_RULES = {
   'stale-restore': {
     kind: 'advice',
     title: 'a cluster that was restored from an old backup',
-    harm: 'It lacks the keys and users that were added in between. That can be deliberate.',
-    remedy: 'Restore the newer backup into a new cluster, and replicate what this one has gained.',
+    problem: 'The cluster was restored from an old backup, although a newer backup existed',
+    expectation: 'The cluster was restored from the newest backup of that time',
+    harm:
+      'The cluster lacks any keys and users that were added between the two backups. You may ' +
+      'have intended this.',
+    example: "on Wednesday you restored Monday's backup, although Tuesday's backup was ready.",
+    remedy:
+      'Restore the newer backup into a new cluster. Then replicate the keys and users that only ' +
+      'the present cluster has.',
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) || (!given.cluster.SourceBackupId && 'it was not made from a backup'),
@@ -160,7 +181,7 @@ export const BACKUP_RULES = {
       );
       if (newer)
         yield {
-          text: `${newer.BackupId} was newer than ${SourceBackupId}.`,
+          text: `The cluster was restored from ${SourceBackupId}, but ${newer.BackupId} was newer.`,
           repair: (plan) => restoreNewerBackup(plan, newer),
         };
     },

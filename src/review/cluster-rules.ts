@@ -49,7 +49,7 @@ function* judgeIdentity(given: Case): Iterable<Issue> {
   if (!csr?.isSigned || !hsm?.publicKey.equals(csr.key))
     yield {
       about: 'CSR',
-      text: "The CSR is not made with the key of the HSM's certificate.",
+      text: "The CSR was not signed with the key of the HSM's certificate.",
       repair,
     };
   const chains = [
@@ -102,20 +102,32 @@ export const CLUSTER_RULES = {
   'not-activated': {
     kind: 'fault',
     title: 'a cluster that is initialized, but not activated',
-    harm: "Whoever connects first chooses the admin's password.",
+    problem: 'The cluster is initialized, but nobody has activated it',
+    expectation: 'The cluster is not waiting for activation',
+    harm: "Whoever connects first chooses the admin's password, and so controls the cluster.",
     remedy: 'Run cloudhsm-cli cluster activate now.',
     source: `inferred from the ${guide('activate-cluster')}`,
     exempt: ({ cluster: { State } }) =>
       /^(?:UNINITIALIZED|CREATE_IN|INITIALIZE_IN)/.test(State) && `the cluster is ${State}`,
     judge: ({ cluster }) =>
-      cluster.State === 'INITIALIZED' ? [{ text: 'It has no admin.', repair: activate }] : [],
+      cluster.State === 'INITIALIZED'
+        ? [
+            {
+              text: `${cluster.ClusterId} is INITIALIZED, so it has no admin yet.`,
+              repair: activate,
+            },
+          ]
+        : [],
   },
   'hsm-degraded': {
     kind: 'fault',
     title: 'a degraded HSM',
-    harm: 'It serves no clients, and one whose creation has failed never recovers.',
+    problem: 'The cluster or one of its HSMs is degraded',
+    expectation: 'Neither the cluster nor an HSM is degraded',
+    harm: 'A degraded HSM serves no clients. If its creation has failed, it never recovers.',
     remedy:
-      'Unless AWS is replacing it, add another HSM, and then delete it. Never delete the last one.',
+      'Unless AWS is replacing the degraded HSM, add a new HSM and then delete the degraded ' +
+      "HSM. Never delete the cluster's last HSM.",
     source: "a user's report",
     exempt: (given) => given.cluster.State !== 'DEGRADED' && unlessHsms(given),
     *judge({ cluster }) {
@@ -134,10 +146,12 @@ export const CLUSTER_RULES = {
   'one-zone': {
     kind: 'advice',
     title: 'all HSMs in one zone',
-    harm: "That zone's outage stops every client.",
+    problem: 'The cluster depends on a single availability zone',
+    expectation: 'The cluster spans at least two availability zones',
+    harm: 'An outage of this zone stops every client.',
     remedy:
-      'Add an HSM in another zone. A cluster with one subnet must be replaced, best before ' +
-      'initialization.',
+      'Add an HSM in another zone. A cluster with only one subnet must be replaced, which is ' +
+      'easiest before initialization.',
     source: guide('bp-cluster-management'),
     exempt: (given) => given.cluster.State !== 'UNINITIALIZED' && unlessRunning(given),
     judge: judgeZones,
@@ -145,8 +159,13 @@ export const CLUSTER_RULES = {
   'no-spare-hsm': {
     kind: 'advice',
     title: 'no spare HSM',
-    harm: 'With fewer than two HSMs, clients that start cannot use keys.',
-    remedy: 'Have one HSM in each of three zones, or two in each of two.',
+    problem: 'The cluster has no HSM to spare if a zone fails',
+    expectation: 'Two HSMs remain if any one zone fails',
+    harm:
+      "By default, AWS's client uses a key only if two HSMs have it. A client that starts while " +
+      'fewer HSMs are active cannot use keys.',
+    example: 'with two HSMs in zone a and one HSM in zone b, an outage of zone a leaves one HSM.',
+    remedy: 'Have one HSM in each of three zones, or two HSMs in each of two zones.',
     source: `${guide('troubleshoot-key-availability-check')}, and users' measurements`,
     exempt: unlessRunning,
     *judge({ cluster }) {
@@ -158,8 +177,13 @@ export const CLUSTER_RULES = {
   'certificate-expiry': {
     kind: 'advice',
     title: 'a certificate that expires within a year',
-    harm: 'A cluster is initialized only once, so an expired certificate is a lasting fault.',
-    remedy: "Before initialization, sign it for ten years. Afterwards, ask AWS's support.",
+    problem: 'A certificate of the cluster has expired, or expires within a year',
+    expectation: "The cluster's certificate is valid for another year",
+    harm: 'A cluster is initialized only once, so its certificate cannot be replaced afterwards.',
+    example: 'a certificate with 200 days left is advice, and an expired certificate is a fault.',
+    remedy:
+      "Before initialization, sign a certificate that lasts ten years. Afterwards, ask AWS's " +
+      'support.',
     source: "inferred, because AWS's reaction is unknown",
     exempt: unlessHsms,
     judge: judgeExpiry,
@@ -167,9 +191,12 @@ export const CLUSTER_RULES = {
   'hsm-identity': {
     kind: 'fault',
     title: 'an HSM that cannot be verified',
+    problem: "The HSM's identity cannot be verified",
+    expectation: "The HSM's certificate matches the CSR, and chains to both roots",
     harm: 'You would entrust your keys to something that may not be a genuine HSM.',
     remedy:
-      "Do not initialize it. Download the roots for this HSM type again, or ask AWS's support.",
+      'Do not initialize the cluster. Download the root certificates for this HSM type again, ' +
+      "or ask AWS's support.",
     source: guide('verify-hsm-identity'),
     exempt: unlessUninitialized,
     judge: judgeIdentity,
@@ -177,7 +204,10 @@ export const CLUSTER_RULES = {
   'invalid-claim': {
     kind: 'fault',
     title: 'certificates that cannot initialize the cluster',
-    harm: 'InitializeCluster refuses them, or clients do afterwards.',
+    problem: 'The given certificates cannot initialize the cluster',
+    expectation: 'The given certificates can initialize the cluster',
+    harm: 'Either InitializeCluster refuses these certificates, or clients refuse them afterwards.',
+    example: 'the file of `--signed-cert` was issued for the CSR of another cluster.',
     remedy: "Sign this cluster's CSR again, with a valid CA.",
     source: guide('initialize-cluster'),
     exempt: unlessUninitialized,

@@ -23,10 +23,12 @@ export function listExpiries(
     .map(([about, pem]) => {
       const endMs = findExpiry(pem) ?? 0;
       const hasExpired = endMs < atMs;
+      // baselines match `about`, which cannot be understood alone
+      const name = about === 'Its CA' ? "The certificate of the cluster's CA" : about;
       return {
         about,
         hasExpired,
-        text: `${about} ${hasExpired ? 'expired' : 'expires'} on ${formatDate(endMs)}.`,
+        text: `${name} ${hasExpired ? 'expired' : 'expires'} on ${formatDate(endMs)}.`,
       };
     });
 }

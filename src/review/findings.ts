@@ -71,7 +71,7 @@ function planRepair(given: Case, state: PlannedState, repair: Repair): Plan {
 function referToNewCluster(plan: Plan): void {
   plan.add(
     "A remedy above replaces this cluster, so follow the new cluster's review instead. To get " +
-      'the steps for this one, accept that finding with --baseline.',
+      'the steps for this cluster, accept that finding with --baseline.',
   );
 }
 
@@ -98,6 +98,7 @@ export function listFindings(
       rule: id,
       kind,
       subject,
+      title: rule.problem,
       text,
       harm: rule.harm,
       remedy,

@@ -31,7 +31,7 @@ const judgeEach = (
     for (const key of given.evidence.listKnown('keys')) {
       const [problem, { label = '' }] = [describe(key, given), key.attributes];
       if (!problem) continue;
-      const text = `${label} (${key['key-reference']}) ${problem}.`;
+      const text = `The key "${label}" (${key['key-reference']}) ${problem}.`;
       yield { about: label, text, repair: (plan) => repair(plan, key) };
     }
     if (given.evidence.need('keys').some(({ attributes }) => attributes.class === undefined))
@@ -42,8 +42,14 @@ export const KEY_RULES = {
   'key-exportable': {
     kind: 'advice',
     title: 'a private key that its owner can export',
-    harm: "Whoever learns the owner's password can wrap it with a key of their own.",
-    remedy: 'Set wrap-with-trusted, which is permanent. Generate new keys with extractable=false.',
+    problem: 'A private key can be exported by its owner',
+    expectation: 'No listed private key can be exported with an untrusted wrapping key',
+    harm:
+      "Anyone who learns the owner's password can wrap the private key with a key of their own, " +
+      'and take it away.',
+    remedy:
+      'Set wrap-with-trusted on the key, which cannot be undone. Generate new keys with ' +
+      'extractable=false.',
     source: guide('bp-hsm-key-management'),
     exempt: unlessRunning,
     judge: judgeEach(
@@ -51,26 +57,38 @@ export const KEY_RULES = {
         is.class === 'private-key' &&
         is.extractable &&
         !is['wrap-with-trusted'] &&
-        'is extractable',
+        'has extractable=true and wrap-with-trusted=false',
       restrictExport,
     ),
   },
   'trusted-key-decrypts': {
     kind: 'fault',
     title: 'a trusted wrapping key that can decrypt',
-    harm: 'Its owner can read every key that it wraps.',
-    remedy: 'Stop trusting it, but keep it for unwrapping. Trust a new key that cannot decrypt.',
+    problem: 'A trusted wrapping key can also decrypt',
+    expectation: 'No listed key that is trusted for wrapping can decrypt',
+    harm:
+      'The owner of the wrapping key can wrap another key, decrypt the result, and so read the ' +
+      "other key's secret.",
+    remedy:
+      'Stop trusting the wrapping key, but keep it for unwrapping. Trust a new key that cannot ' +
+      'decrypt.',
     source: `inferred from the ${guide('bp-application-integration')}`,
     exempt: unlessRunning,
     judge: judgeEach(
-      ({ attributes: is }) => is.trusted && is.wrap && is.decrypt && 'can decrypt',
+      ({ attributes: is }) =>
+        is.trusted && is.wrap && is.decrypt && 'has trusted=true, wrap=true and decrypt=true',
       distrust,
     ),
   },
   'key-quorum-unreachable': {
     kind: 'advice',
     title: 'a key whose quorum cannot be reached',
-    harm: 'Nobody can use or manage the key.',
+    problem: 'Too few users of a key can approve to reach its quorum',
+    expectation: 'The quorum of each listed key can be reached',
+    harm: 'Depending on which quorum it is, nobody can use the key, or nobody can manage it.',
+    example:
+      'using a key needs 2 approvals. Its owner has registered an approval key, but the only ' +
+      'user who shares the key has not.',
     remedy: "Have more of the key's users register an approval key.",
     source: `inferred from the ${guide('quorum-auth-chsm-cli-service-names')}`,
     exempt: unlessRunning,

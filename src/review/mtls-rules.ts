@@ -15,12 +15,14 @@ export const MTLS_RULES = {
   'mtls-off': {
     kind: 'advice',
     title: 'mutual TLS that is not enforced',
-    harm: 'Reaching an HSM is enough to erase it.',
-    remedy: 'Register a trust anchor, give each client a certificate, and set the enforcement.',
+    problem: 'The cluster does not enforce mutual TLS',
+    expectation: 'The cluster enforces mutual TLS',
+    harm: 'Any host that can reach an HSM can erase it without logging in.',
+    remedy: 'Register a trust anchor, give each client a certificate, and then enforce mutual TLS.',
     source: guide('getting-started-setup-mtls'),
     exempt: (given) =>
       unlessMtlsSupported(given) || (backsKeyStore(given) && 'a key store forbids it'),
-    *judge({ evidence }) {
+    *judge({ evidence, cluster }) {
       // it cannot be enforced without a trust anchor
       const isOff = !evidence.find('enforcement') && evidence.find('anchors')?.length === 0;
       const [level] = isOff ? ['none'] : evidence.need('enforcement');
@@ -28,14 +30,22 @@ export const MTLS_RULES = {
       // enforcing it would cut off a key store
       if (evidence.listKnown('users').some(({ username }) => username === 'kmsuser'))
         evidence.need('keyStores');
-      yield { text: `The enforcement level of mutual TLS is ${level}.`, repair: enforceMtls };
+      const text = isOff
+        ? `${cluster.ClusterId} has no trust anchor, which mutual TLS needs.`
+        : `${cluster.ClusterId} has the enforcement level "${level}" instead of "cluster".`;
+      yield { text, repair: enforceMtls };
     },
   },
   'mtls-lockout': {
     kind: 'advice',
     title: 'mutual TLS that will lock everyone out',
-    harm: 'Once no client can connect, nobody can lift it, and backups have the same settings.',
-    remedy: 'Register a new trust anchor, and move all clients to it. Keep the user admin.',
+    problem: 'Mutual TLS may lock everyone out of the cluster',
+    expectation: 'A trust anchor lasts another 90 days, and the user admin exists',
+    harm:
+      'Only the user admin can switch mutual TLS off, and only from a client that can still ' +
+      'connect. A restored backup has the same settings.',
+    example: 'mutual TLS is enforced, and the only trust anchor expires next month.',
+    remedy: 'Register a new trust anchor, and move all clients to it. Never delete the user admin.',
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
       unlessMtlsSupported(given) ||
@@ -44,17 +54,22 @@ export const MTLS_RULES = {
       evidence.need('enforcement');
       const admin = evidence.need('users').find(({ username }) => username === 'admin');
       if (!admin || !(isAdmin(admin) || differs(admin.role)))
-        yield { about: 'admin', text: 'The user admin is gone.', repair: ensureDefaultAdmin };
+        yield {
+          about: 'admin',
+          text: 'The cluster has no admin with the name "admin".',
+          repair: ensureDefaultAdmin,
+        };
       const ends = evidence
         .need('anchors')
         .map(({ certificate }) => findExpiry(certificate) ?? NaN);
       const lastMs = Math.max(...ends);
       if (Number.isNaN(lastMs)) throw new Unchecked('the trust anchors cannot be read');
       if (lastMs >= atMs + ANCHOR_MARGIN_MS) return;
+      const verb = lastMs < atMs ? 'expired' : 'expires';
       const text =
         ends.length === 0
           ? 'There is no trust anchor.'
-          : `The last trust anchor ${lastMs < atMs ? 'ended' : 'ends'} on ${formatDate(lastMs)}.`;
+          : `The last trust anchor ${verb} on ${formatDate(lastMs)}.`;
       yield { about: 'anchors', text, repair: addAnchor };
     },
   },

@@ -72,12 +72,16 @@ function* findObstacles(given: Case): Iterable<readonly [string, string]> {
   const isConnected = listStores(given).some((store) => store.ConnectionState === 'CONNECTED');
   if (isConnected && countByZone(cluster).size === 0)
     yield ['hsms', 'The key store is CONNECTED, but the cluster has no active HSM.'];
-  if (evidence.find('enforcement')?.[0] === 'cluster') yield ['mtls', 'Mutual TLS is enforced.'];
+  if (evidence.find('enforcement')?.[0] === 'cluster')
+    yield ['mtls', 'The cluster enforces mutual TLS, which KMS does not support.'];
   const users = evidence.find('users');
   const user = users?.find((one) => one.username === 'kmsuser' && one.role === 'crypto-user');
-  if (users && !user) yield ['kmsuser', 'There is no crypto-user kmsuser.'];
-  if (user && isLocked(user)) yield ['locked', 'kmsuser is locked.'];
-  if (hasStrategy(user?.mfa)) yield ['mfa', 'kmsuser has a second factor.'];
+  if (users && !user)
+    yield ['kmsuser', 'The crypto-user kmsuser is missing. KMS logs in as this user.'];
+  if (user && isLocked(user))
+    yield ['locked', 'The user kmsuser is locked. KMS logs in as this user.'];
+  if (hasStrategy(user?.mfa))
+    yield ['mfa', 'The user kmsuser needs a second factor, which KMS cannot give.'];
   if (listLostRules(given).length > 0)
     yield ['group', "The cluster's security group has lost a rule for its own members."];
   for (const [zone, id] of listDeletedSubnets(given)) yield [zone, `The subnet ${id} is gone.`];
@@ -98,7 +102,11 @@ export const NETWORK_RULES = {
   'open-group': {
     kind: 'fault',
     title: 'a security group that admits every address',
-    harm: 'Anyone who reaches an HSM can lock its users, and erasing it needs no login.',
+    problem: "The cluster's security group admits every IP address",
+    expectation: "The security group does not open the HSMs' ports to every address",
+    harm:
+      'Any host that can reach an HSM can lock its users with wrong passwords, or erase the HSM ' +
+      'without logging in.',
     remedy:
       "Admit your clients, and revoke the open range. Keep the group's rule for its own members.",
     source: guide('configure-sg'),
@@ -108,9 +116,14 @@ export const NETWORK_RULES = {
   'public-subnet': {
     kind: 'advice',
     title: 'a subnet that routes to an internet gateway',
-    harm: 'The HSMs are more exposed than they need be, and KMS refuses such a cluster.',
+    problem: 'The cluster uses a public subnet',
+    expectation: 'No subnet of the cluster routes to an internet gateway',
+    harm:
+      'The HSMs are more exposed than necessary, and KMS refuses such a cluster for a key ' +
+      'store.',
     remedy:
-      'Move whatever needs the internet, and give the subnet a route table without the gateway.',
+      "Move the hosts that need the internet to another subnet. Then give the cluster's subnet " +
+      'a route table without the gateway.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge({ evidence, cluster }) {
@@ -142,9 +155,17 @@ export const NETWORK_RULES = {
   'key-store-unfit': {
     kind: 'fault',
     title: 'a key store that has failed, or could not connect again',
-    harm: 'Its KMS keys are unusable, now or after the next disconnection.',
+    problem: "The cluster's KMS key store does not work, or cannot connect again",
+    expectation: 'Nothing was found that keeps the KMS key store from connecting',
+    harm:
+      'The KMS keys in this key store are unusable, either now or after its next ' +
+      'disconnection.',
+    example:
+      'the key store is CONNECTED, but a subnet of the cluster has been deleted. The next ' +
+      'attempt to connect will fail.',
     remedy:
-      'Repair the cause. Disconnect the store only if it has failed, or before you change kmsuser.',
+      'Repair the cause. Disconnect the key store only if it has failed, or before you change ' +
+      'kmsuser.',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
     exempt: (given) =>

@@ -49,9 +49,9 @@ export interface ReviewPlan {
 }
 
 async function apply(rule: ReviewRule, given: Case): Promise<[Issue[], Omit<ReviewedRule, 'id'>]> {
-  const { title, kind } = rule;
+  const { title, expectation, kind } = rule;
   const exemption = rule.exempt(given);
-  if (exemption) return [[], { title, result: 'not applicable', reason: exemption }];
+  if (exemption) return [[], { title, expectation, result: 'not applicable', reason: exemption }];
   const issues: Issue[] = [];
   let reason: string | undefined;
   try {
@@ -62,7 +62,7 @@ async function apply(rule: ReviewRule, given: Case): Promise<[Issue[], Omit<Revi
   }
   const found = issues.some(({ isFault }) => isFault) ? 'fault' : kind;
   const result = issues.length > 0 ? found : reason === undefined ? 'passed' : 'not checked';
-  return [issues, { title, result, reason }];
+  return [issues, { title, expectation, result, reason }];
 }
 
 /** Without these, `--production` would pass a cluster of which almost nothing is known. */

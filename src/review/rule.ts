@@ -12,8 +12,15 @@ export interface Issue {
 
 export interface ReviewRule {
   readonly kind: 'fault' | 'advice';
+  /** its short name in JSON and JUnit reports */
   readonly title: string;
+  /** the title of its findings */
+  readonly problem: string;
+  /** what a pass has shown, and no more than that */
+  readonly expectation: string;
   readonly harm: string;
+  /** for the manual, where it follows "For example," */
+  readonly example?: string;
   /** a summary for the manual; a finding has the steps of its `repair` instead */
   readonly remedy: string;
   readonly source: string;

@@ -85,7 +85,11 @@ export const USER_RULES = {
   'one-admin': {
     kind: 'advice',
     title: 'fewer than two admins',
-    harm: 'AWS cannot reset a password or unlock an admin, so losing this one is permanent.',
+    problem: 'The cluster has fewer than two admins who can log in',
+    expectation: 'The cluster has at least two unlocked admins',
+    harm:
+      'AWS cannot reset a password or unlock an admin. Once the last admin is locked out, ' +
+      'nobody can manage the users.',
     remedy: 'Unlock or create another admin.',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
@@ -101,20 +105,38 @@ export const USER_RULES = {
   'no-quorum': {
     kind: 'advice',
     title: 'no quorum for managing users',
-    harm: "One admin alone can reset any key owner's password.",
-    remedy: 'Register three approvers. Then set the quorum values to 2, beginning with quorum.',
+    problem: "One admin can manage users without anyone's approval",
+    expectation: 'Managing users needs a quorum of admins',
+    harm: "One admin alone can reset the password of a key's owner, and then use the key.",
+    remedy:
+      'Have three admins register an approval key. Then set the quorum values to 2, beginning ' +
+      'with the service "quorum".',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     judge: ({ evidence }) =>
       (needValues(evidence)['user'] ?? 1) <= 1
-        ? [{ text: 'The service user has the quorum value 1.', repair: requireQuorum }]
+        ? [
+            {
+              text: 'The quorum value for managing users (service "user") is 1.',
+              repair: requireQuorum,
+            },
+          ]
         : [],
   },
   'quorum-bypass': {
     kind: 'fault',
     title: 'a quorum that fewer admins can lower',
-    harm: 'The higher value protects nothing, because the lower one decides on changing it.',
-    remedy: 'First have one approver more than the highest value. Then raise quorum to that value.',
+    problem: 'A quorum can be lowered by fewer admins than it requires',
+    expectation: 'Lowering a quorum needs at least as many admins as the quorum itself',
+    harm:
+      'The higher quorum protects nothing, because fewer admins can lower it first and then act ' +
+      'alone.',
+    example:
+      'the service "user" has the value 3, and the service "quorum" has 2. Two admins can lower ' +
+      '"user" to 2, and then manage users.',
+    remedy:
+      'First make sure that there is one more approver than the highest quorum value. Then ' +
+      'raise the service "quorum" to this value.',
     source: `${guide('quorum-auth-chsm-cli-min-value')}; inferred for the service cluster`,
     exempt: unlessQuorum,
     *judge({ evidence }) {
@@ -123,7 +145,9 @@ export const USER_RULES = {
         if (quorum < value)
           yield {
             about,
-            text: `The service ${about} has the value ${value}, but quorum has only ${quorum}.`,
+            text:
+              `The commands of the service "${about}" need ${value} approvals, but changing ` +
+              `a quorum value (service "quorum") needs only ${quorum}.`,
             repair: closeBypass,
           };
     },
@@ -131,8 +155,17 @@ export const USER_RULES = {
   'too-few-approvers': {
     kind: 'fault',
     title: 'fewer approvers than a quorum needs',
-    harm: 'Its commands are blocked, and for good if changing quorums is blocked too.',
-    remedy: 'Have more admins register a key, or lower the value. A backup is the last resort.',
+    problem: 'Too few admins can approve to reach a quorum',
+    expectation: 'Enough admins can approve to reach each quorum',
+    harm:
+      'The commands that need this quorum are blocked. If the quorum for changing quorums ' +
+      'cannot be reached either, they may be blocked for good.',
+    example:
+      'a quorum has the value 3. The cluster has four admins, but only two have registered an ' +
+      'approval key.',
+    remedy:
+      'Have more admins register an approval key, or lower the quorum value. Restoring a backup ' +
+      'is the last resort.',
     source: `${guide('best-practices')} of 2023; counting the keys is inferred`,
     exempt: unlessQuorum,
     judge: compareApprovers((approvers, needed) => approvers < needed, restoreApprovers),
@@ -140,8 +173,12 @@ export const USER_RULES = {
   'no-spare-approver': {
     kind: 'advice',
     title: 'no spare approver',
-    harm: "If one approver's key is lost, the quorum's commands are blocked.",
-    remedy: 'Have another admin register a key.',
+    problem: 'A quorum needs every admin who can approve',
+    expectation: 'Each quorum can be reached without one of its approvers',
+    harm:
+      'If one approver leaves or loses the approval key, the commands that need this quorum are ' +
+      'blocked.',
+    remedy: 'Have another admin register an approval key.',
     source: `${guide('best-practices')} of 2023`,
     exempt: unlessQuorum,
     judge: compareApprovers((approvers, needed) => approvers === needed, ensureSpareApprover),
@@ -149,10 +186,16 @@ export const USER_RULES = {
   inconsistent: {
     kind: 'fault',
     title: 'HSMs that disagree',
-    harm: 'Logins fail at random, and AWS never repairs it.',
+    problem: 'The HSMs disagree on a user or a setting',
+    expectation: 'The HSMs agree on the users and settings that were listed',
+    harm:
+      'Logins and commands fail at random, depending on which HSM answers. AWS does not repair ' +
+      'such a difference.',
+    example:
+      'a user was created while an HSM was joining the cluster, so the new HSM lacks the user.',
     remedy:
-      'Finish the creation or deletion, reset the password, or create the user again, by ' +
-      'what differs.',
+      'Depending on what differs, finish creating or deleting the user, reset the password, ' +
+      'create the user again, or repeat the setting.',
     source: guide('troubleshoot-sdk5-inconsistent-value'),
     exempt: unlessRunning,
     judge: findDisagreements,
@@ -160,16 +203,18 @@ export const USER_RULES = {
   'user-locked': {
     kind: 'fault',
     title: 'a locked user',
-    harm: 'The user cannot log in.',
+    problem: 'An HSM user is locked',
+    expectation: 'No HSM user is locked',
+    harm: 'A locked user cannot log in until an admin resets the password.',
     remedy:
-      'Stop what uses the wrong password, and reset it. For kmsuser, disconnect the key ' +
-      'store first.',
+      'Stop the program that uses a wrong password, and then reset the password. For kmsuser, ' +
+      'disconnect the key store first.',
     source: guide('cloudhsm_cli-login'),
     exempt: unlessRunning,
     judge: ({ evidence }) =>
       adminsFirst(needUsers(evidence).filter(isLocked)).map((user) => ({
         about: user.username,
-        text: `${user.username} is locked.`,
+        text: `The user ${user.username} is locked.`,
         repair: (plan) => repairAnyUser(plan, user),
       })),
   },

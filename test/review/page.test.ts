@@ -1,11 +1,6 @@
 import { test } from 'vitest';
 import { REVIEW_RULES } from '../../src/review/review.js';
-import {
-  capitalize,
-  expectCurrentPage,
-  fillSections,
-  wrap,
-} from '../support/manual/generated-page.js';
+import { expectCurrentPage, fillSections, wrap } from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/review-rules.md';
 
@@ -13,14 +8,12 @@ test('the manual is generated from the rules', async () => {
   const page = fillSections(PAGE, (wanted) =>
     Object.entries(REVIEW_RULES)
       .filter(([, { kind }]) => kind === wanted)
-      .map(([id, { title, harm, remedy, source }]) =>
-        [
-          `- **${capitalize(title)}** (\`${id}\`).`,
-          harm,
-          remedy,
-          wrap(`*Source: ${source}.*`, { indent: 2, columns: 135 }),
-        ].join('\n  '),
-      ),
+      .map(([id, { problem, harm, example, remedy, source }]) => {
+        const examples = example ? [`For example, ${example}`] : [];
+        const parts = [harm, ...examples, `**Fix:** ${remedy}`, `*Source: ${source}.*`];
+        const lines = parts.map((part) => wrap(part, { indent: 2, columns: 135 }));
+        return [`- **${problem}** (\`${id}\`).`, ...lines].join('\n  ');
+      }),
   );
   await expectCurrentPage(PAGE, page);
 });

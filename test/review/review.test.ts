@@ -5,45 +5,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Review } from '../../src/protocol/cloudhsm/review.js';
-import { REVIEW_RULES, reviewCluster } from '../../src/review/review.js';
+import { REVIEW_RULES } from '../../src/review/review.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { REPAIR_ORDER } from '../../src/review/findings.js';
+import {
+  admin,
+  BACKUP,
+  cli,
+  CLUSTER,
+  hsms,
+  ID,
+  NOW,
+  review,
+  SOUND,
+  withCluster,
+} from '../support/review/saved-outputs.js';
 
-const NOW = Date.parse('2027-03-01T00:00:00Z');
-const ID = 'cluster-aaaaaaaaaaa';
-const hsms = (...zones: string[]) =>
-  zones.map((zone, at) => ({
-    HsmId: `hsm-${at}`,
-    State: 'ACTIVE',
-    AvailabilityZone: `r-1${zone}`,
-  }));
-const CLUSTER = { ClusterId: ID, State: 'ACTIVE', Hsms: hsms('a', 'b', 'c') };
-const BACKUP = { BackupId: 'b', BackupState: 'READY', ClusterId: ID, CreateTimestamp: NOW / 1_000 };
-const cli = (data: object) => ({ error_code: 0, data });
-const admin = (username: string, more = {}) => ({
-  username,
-  role: 'admin',
-  locked: 'false',
-  quorum: [{ strategy: 'token-sign', status: 'enabled' }],
-  ...more,
-});
-const SOUND = {
-  clusters: { Clusters: [CLUSTER] },
-  backups: { Backups: [BACKUP] },
-  users: cli({ users: [admin('admin'), admin('carol'), admin('dave')] }),
-  values: cli({ user: 2, quorum: 2 }),
-};
-
-const review = (changes: object, plan = {}): Promise<Review> => {
-  const files = Object.entries({ ...SOUND, ...changes }).flatMap(([name, content]) => {
-    const text = typeof content === 'string' ? content : JSON.stringify(content, null, 2);
-    return content === undefined ? [] : { name, text, atMs: NOW };
-  });
-  return reviewCluster({ files, nowMs: NOW, production: true, ...plan });
-};
 const listFound = ({ findings }: Review): string[] => findings.map(({ rule }) => rule);
 const getResult = ({ rules }: Review, id: string) => rules.find((one) => one.id === id)?.result;
-const withCluster = (fields: object) => ({ clusters: { Clusters: [{ ...CLUSTER, ...fields }] } });
 
 test('a missing input is not checked, and only the four main ones are required', async () => {
   const whole = await review({});

@@ -35,6 +35,7 @@ type Words = 'target' | 'cluster' | 'save' | 'at' | 'report' | 'junit' | 'baseli
 interface ReviewOptions extends SharedOptions, NamedCertificates, Partial<Record<Words, string>> {
   readonly production?: boolean;
   readonly strict?: boolean;
+  readonly all?: boolean;
   readonly commands?: boolean;
 }
 
@@ -74,7 +75,7 @@ export async function review(options: ReviewOptions): Promise<number> {
     certificates,
     accepted,
   });
-  const formatted = formatReview(result);
+  const formatted = formatReview(result, options);
   printResult(options, result, formatted);
   addTextToJobSummary('Cluster review', formatted);
   if (report !== undefined) writeReport(report, result);

@@ -51,13 +51,14 @@ export function define(program: Command): void {
 
 function defineReview(cluster: Command): void {
   const isTime = (text: string): boolean => /^\d{4}-/.test(text) && !Number.isNaN(Date.parse(text));
-  const others = 'production strict save at report junit baseline';
+  const others = 'production strict all save at report junit baseline';
   const certificates = 'awsRoot manufacturerRoot signedCert trustAnchor';
   cluster
     .add('review', "judge a cluster's zones, users, quorums and backups; exit code 1 for a fault")
     .argument('[target]', "cluster-…, or a folder with the output of AWS's tools")
     .option('--production', 'also fail for advice, and if a main input is missing')
     .option('--strict', 'also fail if a rule could not be checked')
+    .option('--all', 'also list the rules that have passed or do not apply')
     .option('--save <folder>', 'keep the evidence, as JSON files')
     .addOption(
       new Option('--commands', 'print a script that fills a folder for a real cluster').conflicts(

@@ -13,6 +13,8 @@ export interface EvidenceFile {
 export interface ReviewedRule {
   readonly id: string;
   readonly title: string;
+  /** what a pass of this rule shows */
+  readonly expectation: string;
   readonly result: 'passed' | 'fault' | 'advice' | 'not checked' | 'not applicable';
   /** why it does not apply, or why all or a part of it was not checked */
   readonly reason?: string | undefined;
@@ -35,6 +37,8 @@ export interface ReviewFinding {
   readonly kind: 'fault' | 'advice';
   /** baselines match it, so its spelling must not change */
   readonly subject: string;
+  /** the problem, in words that can be understood alone */
+  readonly title: string;
   readonly text: string;
   readonly harm: string;
   /** the texts of the steps */

@@ -58,7 +58,8 @@ export function runAsAdmin(
   const needed = service === undefined ? 1 : plan.state.quorums[service];
   if (needed === undefined) {
     plan.add(
-      `Look up the quorum value of the service ${service}. Above 1, the next command needs ` +
+      `Look up the quorum value of the service "${service}". If it is above 1, the next ` +
+        'command needs ' +
         '--approval.',
       [plan.cli(LIST_VALUES)],
     );
@@ -150,7 +151,7 @@ function raiseQuorums(plan: Plan, services: readonly Service[], value: number): 
   for (const service of lower) {
     const isFirst = (plan.state.quorums[service] ?? 1) === 1;
     const cost = isFirst ? 'AWS documents no way back to 1.' : 'Only a quorum can lower it again.';
-    const text = `Raise the value of the service ${service} to ${value}. ${cost}`;
+    const text = `Raise the value of the service "${service}" to ${value}. ${cost}`;
     setQuorum(plan, service, value, { text, irreversible: true });
   }
 }
@@ -165,7 +166,7 @@ export function restoreApprovers(plan: Plan): void {
   const wanted = findHighestQuorum(plan);
   if (canApprove(plan, 'quorum')) {
     plan.add(
-      'Leave the value of the service quorum as it is for now, so that ' +
+      'Leave the value of the service "quorum" as it is for now, so that ' +
         `${count(quorum, 'admin')} can still lower the others.`,
     );
   }
@@ -188,12 +189,12 @@ export function restoreApprovers(plan: Plan): void {
 export function repeatQuorumValue(plan: Plan, service: string): void {
   const approvers = listSureApprovers(plan).length;
   plan.add(
-    `Look up in the HSMs' audit logs which value was meant for the service ${service}. It must ` +
+    `Look up in the HSMs' audit logs which value was meant for the service "${service}". It must ` +
       `not be above the number of approvers, which is ${approvers}.`,
   );
   const command = sh`quorum token-sign set-quorum-value --service ${service} --value VALUE`;
   runAsAdmin(plan, 'quorum', {
-    text: 'Set it again. Replace the word VALUE with that number.',
+    text: 'Set the quorum value again. Replace the word VALUE with that number.',
     command,
     irreversible: true,
   });

@@ -28,11 +28,11 @@ export function takeBackup(plan: Plan): Word {
   const zone = findEmptiestZone(plan);
   makeRoom(plan, zone);
   plan.add("Note the cluster's newest backup.", [`BEFORE=$(${findNewest(plan)})`]);
-  createHsm(plan, 'Add an HSM for a moment, which makes AWS take a backup.', zone);
+  createHsm(plan, 'Add a temporary HSM, which makes AWS take a backup.', zone);
   const isNew = { quoted: `"Backups[0] | BackupId != '$BEFORE' && BackupState == 'READY'"` };
   const list = describeBackups('clusterIds', plan.clusterId);
-  plan.add('Wait for that backup.', [plan.query(list, isNew)], { until: 'True' });
-  plan.add('Note its id.', [`BACKUP=$(${findNewest(plan)})`]);
+  plan.add('Wait for the new backup.', [plan.query(list, isNew)], { until: 'True' });
+  plan.add('Note the id of the new backup.', [`BACKUP=$(${findNewest(plan)})`]);
   deleteHsm(plan, 'Delete the HSM that you have just added.');
   return variable('BACKUP');
 }
@@ -204,10 +204,13 @@ const NEEDS_BOTH = 'For that, give the CLI both clusters, with configure-cli add
 export function restoreNewerBackup(plan: Plan, newer: Backup): void {
   plan.add(
     'If you chose the older backup on purpose, accept this finding with --baseline. ' +
-      'Otherwise look up what this cluster has gained since, because the new one will lack that.',
+      'Otherwise look up what this cluster has gained since, because a new cluster will ' +
+      'lack those keys and users.',
   );
   restoreCluster(plan, fetchBackup(plan, newer));
-  plan.add(`Copy what it lacks with user replicate, and then key replicate. ${NEEDS_BOTH}`);
+  plan.add(
+    `Copy what the new cluster lacks with user replicate, and then key replicate. ${NEEDS_BOTH}`,
+  );
 }
 
 /** For a cluster in which nobody can change users any more. */

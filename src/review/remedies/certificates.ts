@@ -34,7 +34,8 @@ export function signAgain(plan: Plan, { needsNewCa }: { readonly needsNewCa: boo
     ? createAuthority(plan, 'cluster')
     : { certificate: variable('CLUSTER_CA'), key: variable('CLUSTER_CA_KEY') };
   plan.add(
-    'Sign it for ten years with your CA, and review the cluster again with these two certificates.',
+    'Sign the CSR for ten years with your CA, and review the cluster again with these two ' +
+      'certificates.',
     [
       sh`openssl x509 -req -days 3652 -in ${csr} -CA ${ca.certificate} -CAkey ${ca.key}
       -CAcreateserial -out ${signed}`,
@@ -46,11 +47,11 @@ export function signAgain(plan: Plan, { needsNewCa }: { readonly needsNewCa: boo
 export function prepareForExpiry(plan: Plan): void {
   plan.add(
     "Ask AWS's support what happens at the expiry, because its guide has no way to renew " +
-      'the certificate. A restored cluster has the same one.',
+      'the certificate. A restored cluster has the same certificate.',
   );
   plan.add(
-    'Look up which keys are extractable. Only those can move to a newly initialized ' +
-      'cluster, so keep this one.',
+    'Look up which keys are extractable. Only those keys can move to a newly initialized ' +
+      'cluster, so keep this cluster.',
   );
 }
 
@@ -59,8 +60,9 @@ export function verifyAgain(plan: Plan): void {
   const type = plan.given.cluster.HsmType ?? 'this HSM type';
   plan.add('Do not initialize the cluster, because its HSM cannot be verified afterwards.');
   plan.add(
-    "Download both roots again from the links in AWS's guide. The manufacturer's must be " +
-      `the one for ${type}.`,
+    "Download both roots again from the links in AWS's guide. The manufacturer's root must " +
+      'be the root ' +
+      `for ${type}.`,
   );
   plan.add("Collect the evidence again, and review it. If this finding stays, ask AWS's support.");
 }

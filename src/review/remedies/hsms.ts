@@ -111,7 +111,7 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
     );
   }
   plan.add(
-    'AWS replaces an unhealthy HSM by itself. Look whether that has begun, and go on only ' +
+    'AWS replaces an unhealthy HSM by itself. Check whether that has begun, and go on only ' +
       'if it has not.',
     [plan.describeCluster('Clusters[0].Hsms[].[HsmId,State,StateMessage]')],
   );

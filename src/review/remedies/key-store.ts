@@ -164,7 +164,8 @@ export function repairKeyStore(plan: Plan): void {
   // another attempt with a wrong password would count toward the lockout
   if (!renewsPassword && PASSWORD_ERRORS.includes(error ?? '')) {
     return plan.add(
-      'Add this output to the evidence, and review it again, because kmsuser needs repair.',
+      'Add the output of this command to the evidence, and review the cluster again, ' +
+        'because kmsuser needs repair.',
       [plan.cli('user list')],
     );
   }

@@ -54,12 +54,13 @@ export function restrictExport(plan: Plan, key: Key): void {
     throw cannotChange('The attributes of this key cannot be changed.');
   }
   plan.add(
-    'Look up whether an application exports this key. It will need a wrapping key that an ' +
+    'Look up whether an application exports this key. Such an application will need a ' +
+      'wrapping key that an ' +
       'admin trusts.',
   );
   const command = `key set-attribute ${select(key)} --name wrap-with-trusted --value true`;
   runAsOwner(plan, key, {
-    text: 'As its owner, let only trusted keys wrap it.',
+    text: 'As the owner of the key, allow only trusted keys to wrap it.',
     command,
     irreversible: true,
   });

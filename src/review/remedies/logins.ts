@@ -86,7 +86,8 @@ export function registerApprovalKey(plan: Plan, user: PlannedUser): void {
   ];
   const care = user.hasMfa
     ? 'It must be the key of their second factor.'
-    : 'They run this on their own machine, keep the key there, and must not lose it.';
+    : 'The approver runs these commands on their own machine, and keeps the private key safe ' +
+      'there.';
   plan.add(`Have ${user.name} register an approval key. ${care}`, [
     ...(user.hasMfa ? [] : [generate]),
     sh`openssl rsa -in ${privateKey} -pubout -out ${publicKey}`,

@@ -62,7 +62,8 @@ function moveClients(plan: Plan, ca: Record<'certificate' | 'key', Word>): void 
     ],
   );
   plan.add(
-    'As root, give it to the CLI, and likewise to configure-pkcs11, -jce and -dyn. Restart ' +
+    'As root, give the key and the certificate to the CLI, and likewise to ' +
+      'configure-pkcs11, -jce and -dyn. Restart ' +
       'the applications, and make sure that each still connects.',
     [
       'configure-cli --client-cert-hsm-tls-file "$PWD/hsm-client.pem" ' +
@@ -90,7 +91,7 @@ export function addAnchor(plan: Plan): void {
   }
   const ca = createAuthority(plan, 'clients');
   const command = sh`cluster mtls register-trust-anchor --path ${ca.certificate}`;
-  runAsAdmin(plan, 'cluster', { text: 'Register it as a trust anchor.', command });
+  runAsAdmin(plan, 'cluster', { text: 'Register the CA as a trust anchor.', command });
   moveClients(plan, ca);
   if (listCopies(plan.given).length === 0) return;
   plan.add(
@@ -132,7 +133,8 @@ export function repeatRegistration(plan: Plan, reference: string): void {
         'listed-anchor.crt',
     ],
   );
-  const text = 'Register it again. The HSMs that have it already may report an error.';
+  const text =
+    'Register the trust anchor again. The HSMs that have it already may report an error.';
   runAsAdmin(plan, 'cluster', {
     text,
     command: 'cluster mtls register-trust-anchor --path listed-anchor.crt',

@@ -90,7 +90,7 @@ export function makePrivate(plan: Plan, subnet: string, table: Item<'routeTables
     ? sh`replace-route-table-association
       --association-id ${association.RouteTableAssociationId ?? variable('ASSOCIATION')}`
     : sh`associate-route-table --subnet-id ${subnet}`;
-  plan.add(`Give it to ${subnet}.`, [
+  plan.add(`Associate the new route table with ${subnet}.`, [
     plan.aws(`ec2 ${associate} ${sh`--route-table-id ${variable('TABLE')}`}`),
   ]);
 }

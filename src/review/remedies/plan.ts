@@ -71,7 +71,8 @@ export class Obstacle extends Error {
 export const needsLookup = (what: string, command: string): Obstacle =>
   new Obstacle((plan) => {
     plan.add(
-      `The safe steps depend on ${what}. Add this output to the evidence, and review it again.`,
+      `The safe steps depend on ${what}. Add the output of this command to the evidence, ` +
+        'and review the cluster again.',
       [command],
     );
   });

@@ -80,7 +80,7 @@ export function repairUser(plan: Plan, listed: User): void {
   const isLocked = String(listed.locked) !== 'false';
   if (isLocked) {
     plan.add(
-      `Stop the programs that log in as ${name}. One has a wrong password, and would lock ` +
+      `Stop the programs that log in as ${name}. A program with a wrong password would lock ` +
         'the user again.',
     );
   }
@@ -91,7 +91,8 @@ export function repairUser(plan: Plan, listed: User): void {
     resetPassword(
       plan,
       user,
-      `Set the password of ${name}. If you choose a new one, all their programs need it.`,
+      `Set the password of ${name}. If you choose a new password, give it to all programs ` +
+        'of this user.',
     );
   }
   user.canLogIn = true;

@@ -9,6 +9,8 @@ import {
 } from '../../protocol/cloudhsm/review.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
+import { explainExitCode, formatFinding } from '../finding-text.js';
+import { EXIT } from '../../terminal/output.js';
 
 const NAME_COLUMNS = 15;
 const UNCHECKED = 'Not checked, or only in part';
@@ -17,20 +19,22 @@ const UNCHECKED = 'Not checked, or only in part';
 const REMEDIES_SHOWN_MAX = 10;
 
 const HOW_TO_FOLLOW = [
-  'Follow the remedies from the top, because each builds on those above it. "${NAME:?}" is a shell',
-  'variable that you set, unless an earlier step has. Stop and review the cluster again after any',
-  'unexpected error, or if a wait shows DEGRADED or FAILED, or lasts an hour.',
+  'Apply the fixes from the top, because each builds on the fixes above it. "${NAME:?}" is a shell',
+  'variable that you set, unless an earlier step has set it. Stop and review the cluster ' +
+    'again after',
+  'any unexpected error, or if a wait shows DEGRADED or FAILED, or lasts an hour.',
 ];
 const HOW_TO_APPROVE =
   `Type "${CLI_PROMPT.trim()}" lines into cloudhsm-cli, and the lines between them into ` +
   'another shell.';
 
 function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
-  const number = `${index + 1}.`.padStart(6);
+  const number = `${index + 1}. `;
+  const margin = ' '.repeat(number.length);
   return [
-    line`${number} ${irreversible ? 'CANNOT BE UNDONE: ' : ''}${text}`,
-    ...commands.map((command) => line`         ${command}`),
-    ...(until === undefined ? [] : [`       Repeat the last command until it prints ${until}.`]),
+    `${number}${irreversible ? 'CANNOT BE UNDONE: ' : ''}${text}`,
+    ...commands.map((command) => `${margin}  ${command}`),
+    ...(until === undefined ? [] : [`${margin}Repeat the last command until it prints ${until}.`]),
   ];
 }
 
@@ -39,23 +43,25 @@ function formatRemedies(findings: readonly ReviewFinding[]): string[] {
   const shown = open
     .slice(0, REMEDIES_SHOWN_MAX)
     .flatMap(({ text, steps }) => [
-      findings.length > 1 ? line`  Remedy for "${text}"` : '  Remedy:',
+      ...(findings.length > 1 ? [text] : []),
       ...steps.flatMap(formatStep),
     ]);
   const hidden = open.length - REMEDIES_SHOWN_MAX;
-  return hidden > 0 ? [...shown, `  --json has the remedies for the other ${hidden}.`] : shown;
+  return hidden > 0 ? [...shown, `--json has the fixes for the other ${hidden}.`] : shown;
 }
 
+/** @param findings all of one rule */
 function formatFindings(findings: readonly ReviewFinding[]): string {
   const [first] = findings;
   if (!first) return '';
-  const kind = findings.some((one) => one.kind === 'fault') ? 'FAULT' : 'Advice';
-  return [
-    `${kind} [${first.rule}]`,
-    ...findings.map(({ text, accepted }) => line`  ${text}${accepted ? ' (accepted)' : ''}`),
-    `  Harm: ${first.harm}`,
-    ...formatRemedies(findings),
-  ].join('\n');
+  return formatFinding({
+    severity: findings.some(({ kind }) => kind === 'fault') ? 'FAULT' : 'Advice',
+    id: first.rule,
+    title: first.title,
+    seen: findings.map(({ text, accepted }) => (accepted ? `${text} (accepted)` : text)),
+    why: [first.harm],
+    fix: formatRemedies(findings),
+  }).join('\n');
 }
 
 function explainRemedies({ findings }: Review): string[] {
@@ -104,7 +110,35 @@ function formatVerdict(review: Review): string {
   ].join('');
 }
 
-export function formatReview(review: Review): string {
+/** The rules that only `--all` lists. */
+function listQuietRules({ rules }: Review): Remark[] {
+  const passed = rules.filter(({ result }) => result === 'passed');
+  const exempt = rules.filter(({ result }) => result === 'not applicable');
+  return [
+    { title: 'Passed', lines: passed.map(({ id, expectation }) => `${expectation} [${id}]`) },
+    { title: 'Not applicable', lines: exempt.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
+  ].filter(({ lines }) => lines.length > 0);
+}
+
+function explainFailure(review: Review): string {
+  const nameFailing = (wanted: ReviewFinding['kind']): string => {
+    const failing = review.findings.filter(({ fails, kind }) => fails && kind === wanted);
+    return [...new Set(failing.map(({ rule }) => rule))].join(', ');
+  };
+  const faults = nameFailing('fault');
+  const advice = nameFailing('advice');
+  const reasons: string[] = [];
+  if (faults) reasons.push(`faults fail the review (${faults})`);
+  if (advice) reasons.push(`advice fails the review with --production (${advice})`);
+  if (review.missing.length > 0) reasons.push('an input that --production needs is missing');
+  if (review.strict && review.rules.some(isUnchecked)) {
+    reasons.push('--strict requires every rule to be checked');
+  }
+  if (failsForInput(review)) reasons.push('--strict allows no problem with the input');
+  return explainExitCode(EXIT.failed, reasons);
+}
+
+export function formatReview(review: Review, { all = false } = {}): string {
   const entries = Object.entries(review.summary).map(
     ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );
@@ -113,8 +147,14 @@ export function formatReview(review: Review): string {
     ...explainRemedies(review),
     ...[...ids].map((id) => formatFindings(listOf(review, id))),
   ];
-  const remarks = listRemarks(review).map((one) => formatRemark(one).join('\n'));
-  return [entries.join('\n'), ...findings, ...remarks, formatVerdict(review)].join('\n\n');
+  const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];
+  const end = [...(review.passed ? [] : [explainFailure(review)]), formatVerdict(review)];
+  return [
+    entries.join('\n'),
+    ...findings,
+    ...remarks.map((remark) => formatRemark(remark).join('\n')),
+    end.join('\n'),
+  ].join('\n\n');
 }
 
 export function formatJunit(review: Review): string {
