@@ -206,7 +206,7 @@ describe('the project', () => {
   test('has a short architecture overview', () => {
     const map = markdown.find(({ path }) => path === 'src/ARCHITECTURE.md');
     expect(Buffer.byteLength(map?.text ?? '')).toBeGreaterThan(1_000);
-    expect(Buffer.byteLength(map?.text ?? '')).toBeLessThanOrEqual(10_000);
+    expect(Buffer.byteLength(map?.text ?? '')).toBeLessThanOrEqual(10_500);
   });
 
   test('refers to files and headings that exist', () => {

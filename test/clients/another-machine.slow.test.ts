@@ -32,3 +32,16 @@ test("the guide and the reference's Python client work from another host", MANY_
   // the daemon sees the real peer through the tunnel
   expect(await server.run('grep Encrypt home/audit/audit.jsonl')).toContain('"10.77.0.2"');
 });
+
+test("the README's three lines work from another host", MANY_STEPS, async () => {
+  const { server, client } = await connectTwoHosts();
+  const [up, issue, encrypt] = blocks('README.md', 'bash')[0].split('\n');
+  await server.run(`export KEYSPAN_ACCESS_KEY_ID=AKIDTEAM KEYSPAN_SECRET_ACCESS_KEY=only-for-tests
+    ${up}
+    keyspan aws iam create-user --user-name orders
+    keyspan key create --alias orders --user orders
+    ${issue}`);
+  await client.run(`cp -r ../server/orders .; echo sales > report.pdf; ${encrypt}`);
+  const decrypt = 'KEYSPAN_CLIENT_DIR=orders keyspan decrypt report.pdf.enc -o -';
+  expect(await client.run(decrypt)).toBe('sales\n');
+});

@@ -100,15 +100,15 @@ export class StoreComparer {
     const list = (materials: readonly HeldMaterial[]): string =>
       listKeyNames(this.#nameKeys(materials)).join(', ');
     const which = recovered.length < lost.length ? ` for only these keys: ${list(recovered)}` : '';
-    const sentences = [`${id} has the material${which}.`];
+    const remarks = [`${id} has the material${which}.`];
     if (dropped.length > 0) {
-      sentences.push(
+      remarks.push(
         `But these keys would stop working there: ${list(dropped)}.`,
         'A store has only one cluster, so first re-encrypt their data under a key outside it.',
         `Keep ${cluster.id}, so that you can move back.`,
       );
     }
-    return { advice: [...sentences, remedy.advice].join(' '), commands: remedy.commands };
+    return { advice: [...remarks, remedy.advice].join(' '), commands: remedy.commands };
   }
 
   #searchClusters(contents: Contents): Source[] {
