@@ -56,6 +56,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^KeyspanUsage: (?:unknown|there is no) HSM/, '`keyspan hsm list` shows the HSMs.'],
   [/^KeyspanUsage: there is no cluster/, '`keyspan cluster list` shows the clusters.'],
   [/^HsmMtlsRequired/, 'Use the cloudhsm-cli of `keyspan cloudhsm-client`, with a certificate.'],
+  [/The seed has keys, but/, 'Remove the keys from the seed, or start without --no-cluster.'],
   [/no cluster of its own/, 'Name a cluster with --cluster; `keyspan cluster list` shows them.'],
   [/^(?:CloudHsmInvalidRequest|KeyspanRefused: cluster-)/, '`keyspan status` shows its next step.'],
   [

@@ -64,6 +64,12 @@ describe('an error', () => {
   });
 });
 
+test('a seed with keys and no cluster gets a hint that can be followed', () => {
+  const message = 'The seed has keys, but this installation has no cluster of its own.';
+  const shown = formatError(undefined, { code: 'KeyspanConfig', message }, 'keyspan run');
+  expect(shown).toContain('without --no-cluster');
+});
+
 test('start -d and stop work like up --detach and down', async () => {
   const daemon = DaemonFixture.ofTest();
   const run = async (line: string) =>
