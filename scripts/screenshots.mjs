@@ -231,6 +231,9 @@ async function showOperations(page, keyspan) {
     .first()
     .click();
   await shoot('backup');
+  await go(`review?cluster=${id}`);
+  await sees('The review found');
+  await shoot('review');
   await go(`cluster?id=${id}`);
   await press('Delete cluster');
   await shoot('cluster-deletion');

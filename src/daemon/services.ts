@@ -1,3 +1,4 @@
+import { ResourceTags } from '../cluster/records/resource-tags.js';
 import type { AwsServer } from '../aws/endpoint/server.js';
 import { DataPlane } from '../hsm-users/data-plane.js';
 import type { LoginSessions } from '../hsm-users/login-sessions.js';
@@ -111,7 +112,8 @@ export async function startServices(
       listKeyStores: () => summarizeKeyStores(served.kms, hsms, context),
     });
   if (!context.isUnlisted) {
-    context.endpoints.push(await prepareConsole({ ...parts, pkcs11, loadViews }));
+    const tags = new ResourceTags(context.store);
+    context.endpoints.push(await prepareConsole({ ...parts, tags, pkcs11, loadViews }));
     // first, while the watcher can still read what programs have sent
     cleanup.use(recorder);
   }

@@ -88,7 +88,7 @@ export interface Remark {
 }
 
 /** A runbook has many slow steps, and one option covers them all. */
-function joinWaits(gaps: readonly Gap[]): Gap[] {
+export function joinWaits(gaps: readonly Gap[]): Gap[] {
   const waits = gaps.filter(({ kind }) => kind === 'unscaled-wait');
   const subject = waits.map((gap) => gap.subject.replace(/.*:/, '')).join(', ');
   const others = gaps.filter((gap) => !waits.includes(gap));

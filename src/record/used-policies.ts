@@ -1,9 +1,6 @@
 // The policies that an installation's callers have used. Pure.
-import type { OwnRecord, RecordSummary } from '../protocol/keyspan/record.js';
 import type { PermissionUse } from '../protocol/keyspan/role-actions.js';
 import { buildPolicy, groupBy, nameUses } from './learned-policy.js';
-import { findEvidence, formatFailures } from './evidence.js';
-import { describeGap } from './record-text.js';
 
 export const isRoot = (arn: string): boolean => arn.endsWith(':root');
 
@@ -14,14 +11,3 @@ export const listUsedPolicies = (all: readonly PermissionUse[]) =>
     const holder = isRoot(uses[0].holder) ? 'root' : uses[0].holder;
     return { holder, uses, needed, policy: buildPolicy(needed) };
   });
-
-export const summarize = ({ record, permissions }: OwnRecord): RecordSummary => ({
-  record,
-  gaps: record.gaps.map(describeGap),
-  failures: formatFailures(record.requests),
-  hasSeen: findEvidence(record).hasCalls || findEvidence(record).hasRequests,
-  isTruncated: permissions.isTruncated,
-  policies: listUsedPolicies(permissions.isTruncated ? [] : permissions.uses).map(
-    ({ holder, policy }) => ({ holder, text: JSON.stringify(policy, null, 2) }),
-  ),
-});

@@ -78,7 +78,7 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
   }
 
   async summarize(): Promise<RecordSummary> {
-    const { summarize } = await import('../record/used-policies.js');
+    const { summarize } = await import('../record/record-summary.js');
     return summarize(await this.read());
   }
 

@@ -45,6 +45,13 @@ export const PAGES: readonly [PageEntry, ...PageEntry[]] = [
     load: async () => (await import('./backups/backups-page.js')).BackupsPage,
   },
   {
+    path: 'review',
+    title: 'Review',
+    group: 'HSMs',
+    icon: 'M12 7A5 5 0 1 1 2 7a5 5 0 0 1 10 0zM10.6 10.6L14 14M5 7l1.5 1.5L9 5.5',
+    load: async () => (await import('./review/review-page.js')).ReviewPage,
+  },
+  {
     path: 'keys',
     title: 'Keys',
     group: 'KMS',

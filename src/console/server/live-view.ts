@@ -1,4 +1,5 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
+import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
@@ -12,7 +13,8 @@ import { withNewest } from './request-sampler.js';
 import { NO_ACTIVITY, type TrafficReading } from './traffic-meter.js';
 
 export interface LiveSources {
-  readonly clusters: Pick<ClusterSet, 'get'>;
+  readonly clusters: Pick<ClusterSet, 'get' | 'all'>;
+  readonly tags: Pick<ResourceTags, 'of'>;
   readonly readTraffic: () => TrafficReading;
   readonly status: () => Promise<InstallationStatus>;
   readonly load: () => LoadStatus | undefined;
@@ -25,6 +27,9 @@ export class LiveView {
   #changes: readonly StateChange[] = [];
   #status: InstallationStatus | undefined;
   #refreshing: Promise<void> | undefined;
+  /** the `Name` tags, by cluster id */
+  #names = new Map<string, string | undefined>();
+  #isReadingNames = false;
 
   constructor(sources: LiveSources) {
     this.#sources = sources;
@@ -36,6 +41,7 @@ export class LiveView {
 
   /** Asks the HSMs for their status. Frames do not wait for this, because an HSM may hang. */
   refresh(): Promise<void> {
+    void this.#readNames();
     return (this.#refreshing ??= this.#sources
       .status()
       .then((status) => void (this.#status = status))
@@ -71,6 +77,22 @@ export class LiveView {
     };
   }
 
+  /** The status does not wait for this, because a machine may be cut off from the store. */
+  async #readNames(): Promise<void> {
+    if (this.#isReadingNames) return;
+    this.#isReadingNames = true;
+    const { tags, clusters } = this.#sources;
+    const names = clusters.all.map(async ({ id }) => {
+      const name = await tags.of(id).then(
+        (all) => all.find(({ key }) => key === 'Name')?.value,
+        () => this.#names.get(id),
+      );
+      return [id, name] as const;
+    });
+    this.#names = new Map(await Promise.all(names));
+    this.#isReadingNames = false;
+  }
+
   #describe(
     status: ClusterStatus & { isOwn: boolean },
     { hsms: loads, clusters }: TrafficReading,
@@ -89,6 +111,8 @@ export class LiveView {
         ...status,
         ...activity,
         isForKms: cluster.holdsKmsKeys,
+        name: this.#names.get(status.id),
+        sourceBackup: cluster.record.sourceBackupId ?? undefined,
         keyStore,
         zones: [...zones].sort(),
         hsms,

@@ -5,6 +5,7 @@ import type { S3 } from '../../aws/s3/s3.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
 import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../../cluster/control-plane/control-plane.js';
+import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import type { TrafficReading } from '../server/traffic-meter.js';
@@ -33,6 +34,7 @@ export interface ConsoleParts {
   > & { readonly home: Home };
   readonly simulated: () => number;
   readonly events: Events;
+  readonly tags: Pick<ResourceTags, 'of'>;
   readonly log: Logger;
   readonly cleanup: Cleanup;
   readonly kms: Kms;

@@ -1,5 +1,6 @@
 import { toClusterView } from '../../cluster/clusters.js';
 import type { ClusterView } from '../../cluster/records/api-description.js';
+import { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { operationsAt } from '../../aws/endpoint/audited-operations.js';
 import type { AwsServerOptions } from '../../aws/endpoint/server.js';
 import type { AwsOperations, AwsService } from '../../aws/endpoint/service.js';
@@ -47,10 +48,7 @@ export function createCloudHsmService(options: AwsOptions): AwsService {
   const { store, callers, simulated, steady, rewound, events, log } = options;
   const { control, backups } = options.hsms;
   const open = async (): Promise<AwsOperations> => {
-    const [{ cloudHsmService }, { ResourceTags }] = await Promise.all([
-      import('../../aws/cloudhsm/cloudhsm.js'),
-      import('../../cluster/records/resource-tags.js'),
-    ]);
+    const { cloudHsmService } = await import('../../aws/cloudhsm/cloudhsm.js');
     const clusters = (): ClusterView[] =>
       control.present().map((cluster) => toClusterView(cluster));
     const tags = new ResourceTags(store);

@@ -1,3 +1,4 @@
+import { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { EventEmitter } from 'node:events';
 import { pickSimulatedTime } from '../../core/clock.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
@@ -100,7 +101,8 @@ export async function startFollower(
   });
   await listenForAws(aws, { ...context, callers, store: local });
   enis.admit({ kms, callers, revocations, faults: context.faults }, pkcs11.endpoint);
-  const shown = { ...context, kms, hsms, pkcs11, operator, status };
+  const tags = new ResourceTags(context.store);
+  const shown = { ...context, tags, kms, hsms, pkcs11, operator, status };
   context.endpoints.push(
     await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) }),
   );

@@ -40,6 +40,10 @@ export interface LiveCluster extends Omit<ClusterStatus, 'hsms'>, ClusterActivit
   readonly isOwn: boolean;
   /** whether KMS keeps its own keys in it, which is also true of another region's cluster */
   readonly isForKms: boolean;
+  /** its `Name` tag */
+  readonly name?: string | undefined;
+  /** the id of the backup that it was restored from */
+  readonly sourceBackup?: string | undefined;
   /** the name of the custom key store that it backs */
   readonly keyStore?: string | undefined;
   readonly zones: readonly string[];

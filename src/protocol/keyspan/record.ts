@@ -57,13 +57,22 @@ export interface OwnRecord {
 
 /** The same for the console, with policies in place of their uses. */
 export interface RecordSummary extends Pick<OwnRecord, 'record'> {
-  readonly policies: readonly { readonly holder: string; readonly text: string }[];
+  readonly policies: readonly {
+    readonly holder: string;
+    readonly text: string;
+    /** lines of text; the indented ones belong to the heading above them */
+    readonly remarks: readonly string[];
+  }[];
   readonly isTruncated: boolean;
   /** those of the record, in words */
   readonly gaps: readonly string[];
   readonly failures: readonly string[];
   /** whether the record has more than set-up */
   readonly hasSeen: boolean;
+  /** why the report would fail even without findings */
+  readonly obstacle?: string | undefined;
+  /** what was checked and what was not, in words */
+  readonly coverage: readonly string[];
 }
 
 export interface RunRecord {

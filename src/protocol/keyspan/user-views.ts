@@ -5,7 +5,7 @@ import type { ListedUser } from '../hsm/session-results.js';
 import { action, returns } from '../action.js';
 import { object, text } from '../schema.js';
 
-/** The console's view of who may use a cluster. Like `user list`, it needs no login. */
+/** The console's view of who may use a cluster. It needs no login or client certificate. */
 export const USER_VIEWS = {
   UserReport: action(object({ cluster: text({ max: 64 }) }), returns<UserReport>()),
 };
@@ -31,7 +31,7 @@ export interface MtlsReport {
 
 export interface UserReport {
   readonly mtls: MtlsReport;
-  /** both are absent if no HSM is active, or if mutual TLS shuts the operator out */
+  /** both are absent if no HSM is active */
   readonly users?: readonly ReportedUser[];
   readonly quorum?: Answers<HsmQuorumValues>;
 }

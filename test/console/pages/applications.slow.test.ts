@@ -151,6 +151,8 @@ test('a SoftHSM2 user creates a token, sees why a call fails, and finds the obje
   await tab.expectAccessible();
   await link(/^CloudHSM check/).click();
   await tab.sees('RSA takes 2048 to 4096 bits', tab.panel('Findings'));
+  const labels = tab.panel('Findings').getByRole('listitem').first().locator('dt');
+  expect(await labels.allInnerTexts()).toEqual(['Seen', 'Why', 'Fix']);
   await tab.sees('the token label "payroll"', tab.panel('Token set-up'));
   await tab.expectAccessible();
 

@@ -40,10 +40,12 @@ describe('the cluster', () => {
   test('is reviewed on request', async () => {
     await tab.go('cluster');
     await tab.press('Review the cluster');
-    await tab.sees('Advice (one-admin)', tab.panel('Review'));
-    for (const remedy of await tab.page.getByText('Remedy, after').all()) await remedy.click();
-    await tab.sees('user create --username admin2', tab.panel('Review'));
+    await tab.sees('The review found 0 faults', tab.panel('Review'));
     await tab.expectAccessible();
+    await link('Open the full review').click();
+    await tab.sees('user create --username admin2', tab.panel('Findings'));
+    await tab.page.goBack();
+    await tab.sees('The review found 0 faults', tab.panel('Review'));
   });
 
   test('works by keyboard alone', async () => {
@@ -156,7 +158,7 @@ describe('initialization', () => {
     await tab.page.getByLabel('Password for the admin').fill(PASSWORDS.ADMIN_PASSWORD);
     await tab.press('Activate the cluster');
     await link('add an HSM in a second zone').click();
-    await tab.sees(`Your own cluster (${cluster})`);
+    await tab.sees(`${cluster}, us-east-1, created by you`);
     await tab.press('Add HSM');
   });
 

@@ -385,7 +385,7 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     expect(await whyBlocked('Create the user')).toContain('needs 2 approvals');
   });
 
-  await job('sees that mutual TLS is enforced, which shuts the console out too', async () => {
+  await job('sees that mutual TLS is enforced, which shuts the key store out', async () => {
     using authorities = new OpensslAuthorities();
     const root = authorities.certify('clients', { extensions: CA, key: 'P-256' });
     const certificate = authorities.certify('app', { issuer: 'clients', key: 'P-256' }) + root;
@@ -403,9 +403,8 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
 
     await tab.go(`cluster?id=${scene.cluster}`);
     await follow('Mutual TLS enforced');
-    await tab.sees('Mutual TLS shuts the console out');
+    await tab.sees('deputy', tab.panel('Users'));
     await tab.sees('CN=clients', tab.panel('Mutual TLS'));
-    expect(await tab.page.getByText('deputy').count()).toBe(0);
     await tab.expectAccessible();
     await tab.go('key-stores');
     await tab.sees('Shut out by mutual TLS', row('<b>ours</b>'));

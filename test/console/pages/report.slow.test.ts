@@ -19,10 +19,16 @@ test('the report shows a finding and the used policy, until a new record begins'
   await tab.comeBack();
   await tab.sees(/missing role\/nobody/, tab.panel('Findings'));
   await tab.sees(/"kms:CreateGrant"/, tab.panel('The policy that root has used'));
+  await tab.sees('allows every key', tab.panel('The policy that root has used'));
   await tab.button('Copy the policy').click();
-  await tab.sees(/^Copied/);
+  await expect
+    .poll(() => tab.page.evaluate('navigator.clipboard.readText()'), { timeout: 60_000 })
+    .toContain('kms:CreateGrant');
   await tab.expectAccessible();
   await tab.press('Begin a new record');
   await tab.sees('No application has been seen yet');
+  await expect(scene.kms.describeKey({ KeyId: 'alias/none' })).rejects.toThrow('not found');
+  await tab.comeBack();
+  await tab.sees('Every AWS request failed');
   expect(tab.problems).toEqual([]);
 });

@@ -28,8 +28,8 @@ const COLUMNS: readonly Column<BackupStatus>[] = [
   { title: 'State', value: ({ state }) => state, cell: ({ state }) => <Status state={state} /> },
   {
     title: 'Cluster',
-    class: 'wide fill',
-    value: ({ cluster }) => cluster,
+    class: 'wide fill wrap',
+    value: ({ cluster }) => nameCluster(cluster),
     cell: ({ cluster }) => <Source id={cluster} />,
   },
   { title: 'Region', class: 'wide muted', value: formatRegion, cell: formatRegion },

@@ -1,10 +1,12 @@
+import { printableName } from '../../../core/text/printable-text.js';
 import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-frames.js';
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
-import { Empty, Notice, Page, Tabs } from '../components/layout.js';
+import { Empty, Notice, Page } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
 import { Mark, Status } from '../components/status.js';
 import { FailedStores } from '../components/failed-stores.js';
-import { nameCluster } from '../state/cluster-name.js';
+import { ClusterTabs } from '../components/cluster-tabs.js';
+import { describeCluster } from '../state/cluster-name.js';
 import { frame } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
@@ -56,16 +58,11 @@ export function ClusterPage() {
     >
       <FailedStores stores={failedKeyStores} />
       <KeyTroubles troubles={latest.keyTroubles} />
-      {clusters.length > 1 && (
-        <Tabs
-          label="Clusters"
-          tabs={clusters.map(({ id }) => [
-            nameCluster(id),
-            link('cluster', { id }),
-            id === cluster.id,
-          ])}
-        />
-      )}
+      <ClusterTabs
+        clusters={clusters}
+        current={cluster.id}
+        linkTo={(id) => link('cluster', { id })}
+      />
       {cluster.nextStep && (
         <Notice tone="warn">
           {cluster.nextStep.text}{' '}
@@ -98,11 +95,11 @@ const Badges = ({ cluster: { id, state, mtlsEnforced } }: { cluster: LiveCluster
   </>
 );
 
-const describe = ({ id, region, isForKms, keyStore }: LiveCluster) => (
+const describe = (cluster: LiveCluster) => (
   <>
-    <span class="mono">{id}</span> in {region}
-    {isForKms && ', which holds the keys of KMS'}
-    {keyStore !== undefined && `, which backs the key store ${keyStore}`}
+    {cluster.name && <strong>{printableName(cluster.name)}: </strong>}
+    <span class="mono">{cluster.id}</span>, {describeCluster(cluster)}
+    {cluster.isOwn && ', which holds the keys of KMS'}
   </>
 );
 

@@ -1,5 +1,6 @@
 import type { LiveCluster } from '../../../protocol/keyspan/console-frames.js';
 import { ActionButton } from '../components/action-button.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { plural } from '../state/format.js';
 import { link } from '../state/route.js';
 import { changeHsm, deleteCluster, removeLastHsm } from './cluster-actions.js';
@@ -53,7 +54,7 @@ export function DeleteCluster({ cluster }: { cluster: LiveCluster }) {
       }
       confirm={[
         `Delete ${id}?`,
-        `This deletes the cluster and ${plural(hsms.length, 'HSM')}.${kept}`,
+        `This deletes ${nameCluster(id)} and ${plural(hsms.length, 'HSM')}.${kept}`,
       ]}
       onDone={() => (location.hash = link('cluster'))}
     >

@@ -26,6 +26,7 @@ export function CopyButton({
 }) {
   const [outcome, setOutcome] = useState<string>();
   useEffect(() => {
+    if (outcome === undefined) return undefined;
     const timer = setTimeout(() => setOutcome(undefined), 1_500);
     return () => clearTimeout(timer);
   }, [outcome]);
@@ -42,10 +43,11 @@ export function CopyButton({
   );
 }
 
-/** A shell command to copy. */
-export const Command = ({ text }: { text: string }) => (
+/** A shell command to copy. A prompt is shown before it, but is not copied. */
+export const Command = ({ text, prompt }: { text: string; prompt?: string }) => (
   <div class="command">
     <code tabIndex={0}>
+      {prompt && <span class="prompt">{prompt}</span>}
       {/* a line may break between words, but not at the hyphens inside them */}
       {reveal(text)
         .split(/(\s+)/)

@@ -1,7 +1,7 @@
-import { Page, Tabs } from '../components/layout.js';
+import { Page } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
-import { nameCluster } from '../state/cluster-name.js';
+import { ClusterTabs } from '../components/cluster-tabs.js';
 import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { Steps } from './steps.js';
@@ -12,9 +12,6 @@ export function InitializationPage() {
   if (chosen && !clusters.value.some(({ id }) => id === chosen))
     return <ClusterNotFound id={chosen} />;
   const cluster = customers.find(({ id }) => id === chosen);
-  const tabs = customers.map(
-    ({ id }) => [nameCluster(id), link('initialization', { cluster: id }), id === chosen] as const,
-  );
   const summary = (
     <>
       From CreateCluster to ACTIVE, with the commands for each step. Run{' '}
@@ -27,12 +24,17 @@ export function InitializationPage() {
       badge={cluster && <Status state={cluster.state} />}
       summary={summary}
     >
-      {tabs.length > 0 && (
-        <Tabs
-          label="Clusters"
-          tabs={[['New cluster', link('initialization'), !cluster], ...tabs]}
-        />
-      )}
+      <ClusterTabs
+        clusters={customers}
+        current={chosen}
+        linkTo={(id) => link('initialization', { cluster: id })}
+        first={{
+          title: 'New cluster',
+          detail: 'Start at the first step',
+          href: link('initialization'),
+          isCurrent: !cluster,
+        }}
+      />
       <Steps key={cluster?.id} cluster={cluster} />
     </Page>
   );

@@ -51,9 +51,9 @@ export function CreateStore(props: {
 function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: readonly Cluster[] }) {
   const [chosen, admin, kmsuser] = [useField(), useField(), useField()];
   const cluster = free.find(({ id }) => id === chosen.value) ?? free[0];
-  const { data } = useQuery('UserList', cluster && { cluster: cluster.id });
+  const { data } = useQuery('UserReport', cluster && { cluster: cluster.id });
   if (!cluster) return <NoFreeCluster />;
-  const needsUser = !data?.users.some(({ username }) => username === 'kmsuser');
+  const needsUser = !data?.users?.some(({ username }) => username === 'kmsuser');
   const passwords = { admin: needsUser ? admin.value : undefined, kmsuser: kmsuser.value };
   return (
     <ActionForm

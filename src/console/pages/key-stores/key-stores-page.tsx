@@ -7,6 +7,7 @@ import { NewButton } from '../components/new-button.js';
 import { NotFound } from '../components/not-found.js';
 import { Mark, Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { formatRegion } from '../state/callers.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
@@ -26,9 +27,9 @@ const COLUMNS: readonly Column<KeyStoreSummary>[] = [
   { title: 'Kind', class: 'wide', value: describeKind, cell: describeKind },
   {
     title: 'Backed by',
-    class: 'wide fill mono',
-    value: ({ cluster, proxy = '' }) => cluster ?? proxy,
-    cell: ({ cluster, proxy }) => cluster ?? proxy,
+    class: 'wide fill',
+    value: ({ cluster, proxy = '' }) => (cluster ? nameCluster(cluster) : proxy),
+    cell: ({ cluster, proxy }) => (cluster ? nameCluster(cluster) : proxy),
   },
   { title: 'Region', class: 'wide muted', value: formatRegion, cell: formatRegion },
   {

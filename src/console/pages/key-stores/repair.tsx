@@ -9,6 +9,8 @@ import { changeHsm } from '../cluster/cluster-actions.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Notice, Panel } from '../components/layout.js';
+import { explainMtls } from '../state/callers.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { inOrder, type Action } from '../state/actions.js';
 import { clusters } from '../state/live.js';
 import { link } from '../state/route.js';
@@ -69,7 +71,11 @@ function ChangeKmsUser(props: { store: KeyStoreSummary; verb: 'create' | 'change
     reconnect(store, setStorePassword(store, kmsuser.value)),
   );
   return (
-    <ActionForm submit={SUBMIT} action={ifUpdatable(store, store.cluster ?? '', action)}>
+    <ActionForm
+      submit={SUBMIT}
+      action={ifUpdatable(store, store.cluster ?? '', action)}
+      blocked={explainMtls(store.cluster ?? '')}
+    >
       <div class="fields">
         <TextField label="Password of the admin" type="password" required {...admin} />
         <TextField label="New password of kmsuser" type="password" required {...kmsuser} />
@@ -96,7 +102,12 @@ function ChangeCluster({ store }: { store: KeyStoreSummary }) {
           submit={SUBMIT}
           action={ifUpdatable(store, chosen, reconnect(store, setStoreCluster(store, chosen)))}
         >
-          <Choice label="New cluster" choices={choices} {...field} value={chosen} />
+          <Choice
+            label="New cluster"
+            choices={choices.map((id) => [id, nameCluster(id)])}
+            {...field}
+            value={chosen}
+          />
         </ActionForm>
       )}
     </>

@@ -7,6 +7,7 @@ import { NewButton } from '../components/new-button.js';
 import { Status } from '../components/status.js';
 import { CreateKey } from '../keys/create-key.js';
 import { KmsKeys } from '../keys/key-list.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
@@ -105,7 +106,7 @@ function Overview({ store }: { store: KeyStoreSummary }) {
   const cluster = clusters.value.find((one) => one.id === clusterId);
   const active = cluster?.hsms.filter(({ state }) => state === 'ACTIVE');
   const backing = cluster ? (
-    <a href={link('cluster', { id: cluster.id })}>{cluster.id}</a>
+    <a href={link('cluster', { id: cluster.id })}>{nameCluster(cluster.id)}</a>
   ) : (
     clusterId && `${clusterId}, which no longer exists`
   );

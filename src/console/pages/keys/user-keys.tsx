@@ -10,6 +10,7 @@ import { List } from '../components/list.js';
 import { ClusterNotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import type { Column } from '../components/table.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { defineAction } from '../state/actions.js';
 import { cloudhsmCli } from '../state/callers.js';
 import { formatCount } from '../state/format.js';
@@ -70,7 +71,7 @@ export function UserKeys({ tabs }: { tabs: ComponentChildren }) {
       title="Keys"
       summary={
         current
-          ? `Logged in to ${current.user.cluster} as ${current.user.username}.`
+          ? `Logged in to ${nameCluster(current.user.cluster)} as ${current.user.username}.`
           : 'The keys that applications create through PKCS #11 or cloudhsm-cli.'
       }
       actions={current && <LogOut login={current} />}

@@ -3,7 +3,7 @@ import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Empty, Panel } from '../components/layout.js';
 import { defineAction } from '../state/actions.js';
-import { cloudhsmCli, type HsmUser } from '../state/callers.js';
+import { cloudhsmCli, explainMtls, type HsmUser } from '../state/callers.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
@@ -26,10 +26,10 @@ export function UserLogin() {
     useField(),
   ];
   const cluster = active.find((id) => id === clusterField.value) ?? active[0];
-  const { data } = useQuery('UserList', cluster === undefined ? undefined : { cluster });
+  const { data } = useQuery('UserReport', cluster === undefined ? undefined : { cluster });
   if (cluster === undefined) return <NoActiveCluster />;
   const names = data?.users
-    .filter(({ role }) => role === 'crypto-user')
+    ?.filter(({ role }) => role === 'crypto-user')
     .map(({ username }) => username);
   const user = { cluster, username: name.value.trim(), role: 'crypto-user' } as const;
   const command = cloudhsmCli({ ...user, username: user.username || 'NAME' }, 'key list --verbose');
@@ -43,6 +43,7 @@ export function UserLogin() {
       <ActionForm
         submit="Log in"
         action={defineAction(command, 'UserLogin', { ...user, password: password.value })}
+        blocked={explainMtls(cluster)}
         onDone={({ session }) => (login.value = { user, session })}
       >
         <div class="fields">

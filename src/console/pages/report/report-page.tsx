@@ -1,17 +1,19 @@
 import { shortenArn } from '../../../core/arn.js';
 import type { Denial, RecordSummary } from '../../../protocol/keyspan/record.js';
 import { ActionButton } from '../components/action-button.js';
+import { CheckFindings } from '../components/check-findings.js';
 import { CopyButton } from '../components/command.js';
 import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { Table, type Column } from '../components/table.js';
 import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
 import { useQuery, type Query } from '../state/query.js';
-import { FindingList } from '../trace/findings.js';
+import { OtherMachines } from '../tokens/other-machines.js';
 
 const DENIALS: readonly Column<Denial>[] = [
   { title: 'Action', class: 'mono', cell: ({ action }) => action },
   { title: 'Caller', class: 'wide', cell: ({ caller }) => shortenArn(caller) },
+  { title: 'Resource', class: 'wide', cell: ({ resource }) => resource && shortenArn(resource) },
   { title: 'Why', class: 'fill wrap', cell: ({ reason }) => reason },
   { title: 'Times', class: 'wide end', cell: ({ count }) => count },
 ];
@@ -32,39 +34,41 @@ export function ReportPage() {
       actions={reset}
     >
       <ErrorNotice error={error} />
+      <OtherMachines />
       {data && <Findings {...data} />}
+      {data && <Coverage {...data} />}
       {data && <Policies {...data} />}
     </Page>
   );
 }
 
-function Findings({
-  record: { requests, calls, denials },
-  gaps,
-  failures,
-  hasSeen,
-}: RecordSummary) {
-  const ofCalls = calls?.findings.filter(({ kind }) => kind !== 'token') ?? [];
-  const findings = [...requests.findings, ...ofCalls];
+function Findings({ record, gaps, hasSeen, obstacle }: RecordSummary) {
+  const { requests, calls, denials } = record;
+  const ofRequests = plural(requests.requests, 'AWS request');
+  const empty = (
+    <Empty title={hasSeen ? 'No findings so far' : 'No application has been seen yet'}>
+      In CI, use <code>keyspan report</code>.
+    </Empty>
+  );
   return (
     <>
-      <Panel title="Findings" aside={`${plural(requests.requests, 'AWS request')} checked`} flush>
-        {findings.length > 0 ? (
-          <FindingList findings={findings} />
-        ) : (
-          <Empty title={hasSeen ? 'No findings so far' : 'No application has been seen yet'}>
-            In CI, use <code>keyspan report</code>.
-          </Empty>
-        )}
-      </Panel>
+      {hasSeen && obstacle && (
+        <Notice tone="bad">
+          <code>keyspan report</code> would fail. {obstacle}
+        </Notice>
+      )}
+      <CheckFindings
+        findings={[...requests.findings, ...(calls?.findings ?? [])]}
+        notes={[...requests.notes, ...(calls?.notes ?? [])]}
+        omitted={requests.omitted + (calls?.omitted ?? 0)}
+        checked={
+          calls?.calls ? `${plural(calls.calls, 'PKCS #11 call')} and ${ofRequests}` : ofRequests
+        }
+        empty={empty}
+      />
       {gaps.map((text) => (
         <Notice key={text} tone="warn">
           Not judged: {text}
-        </Notice>
-      ))}
-      {failures.map((text) => (
-        <Notice key={text} tone="warn">
-          {text}
         </Notice>
       ))}
       {denials.length > 0 && (
@@ -81,6 +85,14 @@ function Findings({
   );
 }
 
+const Coverage = ({ coverage }: RecordSummary) => (
+  <Panel title="Coverage">
+    {coverage.map((text) => (
+      <p key={text}>{text}</p>
+    ))}
+  </Panel>
+);
+
 function Policies({ policies, isTruncated }: RecordSummary) {
   if (isTruncated) {
     return (
@@ -91,17 +103,21 @@ function Policies({ policies, isTruncated }: RecordSummary) {
   }
   return (
     <>
-      {policies.map(({ holder, text }) => (
+      {policies.map(({ holder, text, remarks }) => (
         <Panel
           key={holder}
           title={`The policy that ${shortenArn(holder)} has used`}
           aside={<CopyButton text={text} what="the policy" isNamed />}
         >
           <div class="stack">
-            <p class="muted">
-              It was not proved by a replay, and code that did not run may need more.
-            </p>
             <CodeBlock label={`The policy of ${shortenArn(holder)}`} text={text} />
+            <div>
+              {remarks.map((remark, at) => (
+                <p key={at} class={remark.startsWith(' ') ? 'remark-item' : 'remark'}>
+                  {remark}
+                </p>
+              ))}
+            </div>
           </div>
         </Panel>
       ))}

@@ -1,6 +1,6 @@
 import { defineAction, type Action } from './actions.js';
 import { call } from './api.js';
-import { installation } from './live.js';
+import { clusters, installation } from './live.js';
 import { options, sh } from './shell-words.js';
 
 /** The account and region of a resource. */
@@ -66,3 +66,8 @@ export async function withLogin<T>(
     await call('UserLogout', { session }).catch(() => undefined);
   }
 }
+
+/** @returns why the console cannot log in to a cluster, if mutual TLS prevents it */
+export const explainMtls = (id: string): string | false =>
+  clusters.value.some((cluster) => cluster.id === id && cluster.mtlsEnforced) &&
+  'The cluster enforces mutual TLS, and the console has no client certificate. Use cloudhsm-cli.';

@@ -8,7 +8,7 @@ import { List } from '../components/list.js';
 import type { Column } from '../components/table.js';
 import { formatDateTime, plural } from '../state/format.js';
 import { link } from '../state/route.js';
-import { nameApplication } from './application-name.js';
+import { nameApplication } from '../state/application-name.js';
 import { OtherMachines } from './other-machines.js';
 
 const formatUse = ({ label, sessions, login }: TokenUse): string =>

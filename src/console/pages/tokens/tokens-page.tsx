@@ -5,6 +5,7 @@ import { Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js
 import { List } from '../components/list.js';
 import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { formatCount } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
@@ -101,7 +102,8 @@ function Tokens() {
 }
 
 const SLOT_COLUMNS: readonly Column<ApplicationList['slots'][number]>[] = [
-  { title: 'Label', class: 'fill mono', cell: ({ cluster }) => cluster },
+  { title: 'Label', class: 'mono', cell: ({ cluster }) => cluster },
+  { title: 'Cluster', class: 'wide fill wrap', cell: ({ cluster }) => nameCluster(cluster) },
   { title: 'Slot', class: 'mono', cell: ({ slot }) => slot },
   {
     title: 'Objects',

@@ -7,7 +7,7 @@ import { Mark } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { plural } from '../state/format.js';
 import { link } from '../state/route.js';
-import { nameApplication } from '../tokens/application-name.js';
+import { nameApplication } from '../state/application-name.js';
 import type { CallRow } from './trace-feed.js';
 
 interface CallsProps {

@@ -4,6 +4,7 @@ import type { UserReport } from '../../../protocol/keyspan/user-views.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
+import { explainMtls } from '../state/callers.js';
 import type { Action } from '../state/actions.js';
 import type { Cluster } from '../state/live.js';
 import { AdminHint } from './admin-hint.js';
@@ -89,6 +90,7 @@ function AdminForm({ cluster, report, change, blocked, children, ...form }: Admi
       {...form}
       action={change({ cluster: cluster.id, username, password: password.value })}
       blocked={
+        explainMtls(cluster.id) ||
         (approvals > 1 && `This needs ${approvals} approvals. Use cloudhsm-cli with --approval.`) ||
         (admin?.mfa.length ? `${username} has a second factor. Use cloudhsm-cli.` : blocked)
       }

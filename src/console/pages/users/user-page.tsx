@@ -1,5 +1,6 @@
 import type { ReportedUser } from '../../../protocol/keyspan/user-views.js';
 import { Details, Notice, Page, Panel } from '../components/layout.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { ChangePassword, CreateUser, DeleteUser, type FormProps } from './user-forms.js';
@@ -27,6 +28,7 @@ export function UserPage(props: FormProps & { user: ReportedUser }) {
         <Panel title="Overview">
           <Details
             items={[
+              ['Cluster', nameCluster(cluster.id)],
               ['Role', describeRole(user.role)],
               ['Second factor', <KeyState strategies={user.mfa} />],
               ['Quorum key', <KeyState strategies={user.quorum} />],

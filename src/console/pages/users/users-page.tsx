@@ -1,11 +1,12 @@
 import { useState } from 'preact/hooks';
 import type { ReportedUser, UserReport } from '../../../protocol/keyspan/user-views.js';
-import { Empty, ErrorNotice, Page, Tabs } from '../components/layout.js';
+import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
 import { ClusterNotFound, NotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import type { Column } from '../components/table.js';
+import { ClusterTabs } from '../components/cluster-tabs.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { clusters, type Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
@@ -50,23 +51,15 @@ function ClusterUsers({ cluster, all }: { cluster: Cluster; all: readonly Cluste
     </NewButton>
   );
   const summary = (
-    <>
-      Who may use <span class="mono">{cluster.id}</span>. Each HSM keeps its own users, so they can
-      disagree.
-    </>
+    <>Who may use {nameCluster(cluster.id)}. Each HSM keeps its own users, so they can disagree.</>
   );
   return (
     <Page title="HSM users" summary={summary} actions={create}>
-      {all.length > 1 && (
-        <Tabs
-          label="Clusters"
-          tabs={all.map(({ id }) => [
-            nameCluster(id),
-            link('users', { cluster: id }),
-            id === cluster.id,
-          ])}
-        />
-      )}
+      <ClusterTabs
+        clusters={all}
+        current={cluster.id}
+        linkTo={(id) => link('users', { cluster: id })}
+      />
       <ErrorNotice error={error} />
       {report?.users && isCreating && (
         <CreateUser cluster={cluster} report={report} onDone={() => setCreating(false)} />
@@ -115,7 +108,7 @@ const listColumns = (cluster: string): Column<ReportedUser>[] => [
   },
 ];
 
-function Users({ cluster, report: { users, mtls } }: { cluster: Cluster; report: UserReport }) {
+function Users({ cluster, report: { users } }: { cluster: Cluster; report: UserReport }) {
   if (users) {
     return (
       <List
@@ -132,19 +125,12 @@ function Users({ cluster, report: { users, mtls } }: { cluster: Cluster; report:
   }
   return (
     <div class="panel">
-      {mtls.level === 'cluster' ? (
-        <Empty title="Mutual TLS shuts the console out">
-          Only a client with a certificate from a trust anchor can list or change this cluster's
-          users.
-        </Empty>
-      ) : (
-        <Empty
-          title="No HSM is active"
-          action={<a href={link('cluster', { id: cluster.id })}>Start or add an HSM</a>}
-        >
-          The users are kept on the HSMs.
-        </Empty>
-      )}
+      <Empty
+        title="No HSM is active"
+        action={<a href={link('cluster', { id: cluster.id })}>Start or add an HSM</a>}
+      >
+        The users are kept on the HSMs.
+      </Empty>
     </div>
   );
 }
@@ -153,7 +139,7 @@ const NoActiveCluster = ({ id }: { id: string | undefined }) => (
   <Page title="HSM users">
     <div class="panel">
       <Empty
-        title={id ? `${id} is not active` : 'No cluster is active'}
+        title={id ? `${nameCluster(id)} is not active` : 'No cluster is active'}
         action={<a href={link('initialization', { cluster: id })}>Initialize a cluster</a>}
       >
         HSM users exist only in an active cluster.

@@ -1,0 +1,89 @@
+import { printable } from '../../../core/text/printable-text.js';
+import type { RemedyStep, Review } from '../../../protocol/cloudhsm/review.js';
+import { CLI_PROMPT } from '../../../protocol/review-terms.js';
+import { Command } from '../components/command.js';
+import { FindingItem } from '../components/finding-item.js';
+import { Panel } from '../components/layout.js';
+import { Mark } from '../components/status.js';
+
+const MARKS = {
+  fault: { tone: 'bad', kind: 'Fault' },
+  advice: { tone: 'warn', kind: 'Advice' },
+} as const;
+
+/** An old AWS CLI ignores the endpoint in the environment, and would reach the real AWS. */
+const USE_THIS_INSTALLATION = `eval "$(keyspan env)"; alias aws='keyspan aws'`;
+
+export function Findings({ findings }: Review) {
+  if (findings.length === 0) return null;
+  const commands = findings.flatMap(({ steps }) => steps).flatMap((step) => step.commands);
+  return (
+    <Panel title="Findings" flush>
+      {commands.length > 0 && <Instructions commands={commands} />}
+      <ul class="findings">
+        {findings.map(({ subject, kind, rule, title, text, harm, steps }) => (
+          <FindingItem
+            key={subject}
+            {...MARKS[kind]}
+            title={title}
+            rule={rule}
+            seen={printable(text)}
+            why={harm}
+            fix={<Steps steps={steps} />}
+          />
+        ))}
+      </ul>
+    </Panel>
+  );
+}
+
+const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
+  <div class="panel-body review-instructions">
+    <ul class="bulleted muted">
+      <li>
+        Follow the fixes from the top, because each builds on those above it. Stop and review again
+        after an unexpected error, or if a wait shows DEGRADED or FAILED, or lasts an hour.
+      </li>
+      <li>
+        <code>{'"${NAME:?}"'}</code> is a shell variable that you set, unless an earlier step has.
+      </li>
+      {commands.some((command) => command.startsWith(CLI_PROMPT)) && (
+        <li>
+          Type the <code>{CLI_PROMPT.trim()}</code> lines into cloudhsm-cli, and the lines between
+          them into another shell.
+        </li>
+      )}
+    </ul>
+    <p>The commands are written for AWS. First point your shell at this installation:</p>
+    <Command text={USE_THIS_INSTALLATION} />
+  </div>
+);
+
+const Steps = ({ steps }: { steps: readonly RemedyStep[] }) => (
+  <ol class="review-steps">
+    {steps.map((step, at) => (
+      <Step key={at} {...step} />
+    ))}
+  </ol>
+);
+
+const Step = ({ text, commands, until, irreversible }: RemedyStep) => (
+  <li>
+    <p>
+      {irreversible && <Mark tone="bad">Cannot be undone</Mark>} {printable(text)}
+    </p>
+    {commands.map((command, at) => (
+      <StepCommand key={at} command={command} />
+    ))}
+    {until !== undefined && (
+      <p>
+        Repeat the last command until it prints <code>{until}</code>.
+      </p>
+    )}
+  </li>
+);
+
+function StepCommand({ command }: { command: string }) {
+  if (!command.startsWith(CLI_PROMPT)) return <Command text={command} />;
+  return <Command prompt={CLI_PROMPT} text={command.slice(CLI_PROMPT.length)} />;
+}

@@ -1,0 +1,19 @@
+import { signal } from '@preact/signals';
+import type { Review } from '../../../protocol/cloudhsm/review.js';
+import type { Action } from '../state/actions.js';
+import { call } from '../state/api.js';
+import { sh } from '../state/shell-words.js';
+
+/**
+ * This tab's latest review of each cluster. A review is not a query, because its requests are
+ * audited, and because its steps must not change while someone follows them.
+ */
+export const reviews = signal<Readonly<Record<string, Review>>>({});
+
+export const reviewCluster = (cluster: string): Action<void> => ({
+  command: sh`keyspan cluster review ${cluster}`,
+  run: async () => {
+    const review = await call('ClusterReview', { cluster });
+    reviews.value = { ...reviews.value, [cluster]: review };
+  },
+});

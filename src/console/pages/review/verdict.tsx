@@ -1,0 +1,43 @@
+import type { ComponentChildren as Children } from 'preact';
+import type { Review } from '../../../protocol/cloudhsm/review.js';
+import { isUnchecked } from '../../../protocol/review-terms.js';
+import { ActionButton } from '../components/action-button.js';
+import { Notice } from '../components/layout.js';
+import type { Tone } from '../components/status.js';
+import { plural } from '../state/format.js';
+import { reviewCluster, reviews } from './reviews.js';
+
+export const ReviewButton = ({ cluster }: { cluster: string }) => (
+  <ActionButton action={reviewCluster(cluster)}>
+    {reviews.value[cluster] ? 'Review again' : 'Review the cluster'}
+  </ActionButton>
+);
+
+/** Only a review that has checked every applicable rule is green. */
+function chooseTone({ passed, findings, problems, rules }: Review): Tone {
+  if (!passed) return 'bad';
+  if (findings.length > 0 || problems.length > 0) return 'warn';
+  const hasPasses = rules.some(({ result }) => result === 'passed');
+  return hasPasses && !rules.some(isUnchecked) ? 'yes' : 'off';
+}
+
+export function Verdict({ review, children }: { review: Review; children?: Children }) {
+  const { findings, rules, summary } = review;
+  const faults = findings.filter(({ kind }) => kind === 'fault').length;
+  const advice = findings.length - faults;
+  const passed = rules.filter(({ result }) => result === 'passed').length;
+  const unchecked = rules.filter(isUnchecked).length;
+  return (
+    <Notice tone={chooseTone(review)} role="status">
+      <p class="review-verdict">
+        The review found {plural(faults, 'fault')} and {plural(advice, 'piece')} of advice.
+      </p>
+      <p>
+        {plural(passed, 'rule')} passed.{' '}
+        {unchecked > 0 && `${plural(unchecked, 'rule')} could not be checked, or only in part. `}
+        This was the cluster's state at {summary['as of']}.
+      </p>
+      {children}
+    </Notice>
+  );
+}
