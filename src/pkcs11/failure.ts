@@ -26,7 +26,7 @@ export class RuleFailure extends P11Failure {}
 export class LimitFailure extends P11Failure {
   readonly breach: Breach;
 
-  /** The message is `subject; limit`, like "CKA_VALUE_LEN is 20; AES takes 16, 24 or 32". */
+  /** The message is `subject; limit`, like "CKA_VALUE_LEN is 20; AES takes 16, 24 or 32 bytes". */
   constructor(name: keyof typeof CKR, why: { rule: RuleId; subject: string; limit: string }) {
     const { rule, subject, limit } = why;
     super(CKR[name], `${subject}; ${limit}`);

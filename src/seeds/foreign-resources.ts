@@ -43,7 +43,7 @@ export function findForeignResources(
     const list = foreign.map((part) => `the ${part} ${[...new Set(named[part])].join(' or ')}`);
     const flags = foreign.map((part) => `--${part} ${named[part][0]}`).join(' ');
     const subject = `its policies name only ${list.join(' and ')}`;
-    const advice = `Add ${flags}, or no statement with such an ARN applies here, not even a Deny.`;
+    const advice = `Start Keyspan with ${flags}, or these ARNs match nothing, even in a Deny.`;
     return { place, breaches: [...breaches, { rule: 'foreign-resources', subject, advice }] };
   });
 }

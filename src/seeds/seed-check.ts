@@ -43,7 +43,7 @@ export async function checkSeed(
       check({ caller: { principal: parsePrincipal(rootArn(account)) }, call, isSeeded: true });
     } catch (error) {
       if (!(error instanceof Error && 'code' in error)) throw error;
-      const advice = `Correct it: ${error.message}`;
+      const advice = `Correct the policy: ${error.message}`;
       noteBreach(call, { rule: 'seeded-policy', subject: 'a policy is invalid', advice });
     }
     return { place, breaches: call.breaches ?? [] };
@@ -62,7 +62,7 @@ function listIdentityPolicies({ accounts }: Seed, directory: Identities): Seeded
     check: (request) => {
       checkUnsentPolicy({ directory }, request, text);
       if (policyLength(text) <= max) return;
-      const advice = `Shorten or split it. It may have ${max} characters.`;
+      const advice = `Shorten the policy to ${max} characters, or split it.`;
       noteBreach(request.call, { rule: 'seeded-policy', subject: 'a policy is too long', advice });
     },
   });

@@ -50,7 +50,7 @@ test('a Deny for another account and region gets a warning, whose options make i
   const seed = seedRole(allow('kms:*'), denyOn('arn:aws:kms:eu-west-1:444455556666:key/*'));
   const flags = '--account 444455556666 --region eu-west-1';
   const first = await runScript('run --as role/app', seed, ENCRYPT);
-  expect(first).toMatchObject({ code: 0, stderr: expect.stringContaining(`Add ${flags},`) });
+  expect(first).toMatchObject({ code: 0, stderr: expect.stringContaining(`with ${flags},`) });
 
   const moved = JSON.parse(JSON.stringify(seed).replace('123456789012', '444455556666'));
   const second = await runScript(`run --as role/app ${flags}`, moved, `! ${ENCRYPT}`);

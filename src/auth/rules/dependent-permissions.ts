@@ -57,8 +57,17 @@ export function requireDependent(
     throw refuse(first.check, first.reason);
   const lacking = missing.map(({ check }) => check.request.action).join(', ');
   const verb = isInDoubt ? 'may lack' : 'lacks';
-  noteBreach(call, { rule, subject: `the caller of ${action} ${verb} ${lacking}` });
+  const subject = `the caller of ${action} ${verb} ${lacking}`;
+  const advice = `Add ${lacking} to the caller's policy.`;
+  noteBreach(call, { rule, subject, ...(WITH_VARYING_ACTIONS.has(rule) && { advice }) });
 }
+
+/** The rules whose own advice cannot name the actions that are missing. */
+const WITH_VARYING_ACTIONS: ReadonlySet<AwsRuleId> = new Set([
+  'key-store-permission',
+  'network-permission',
+  'ec2-permission',
+]);
 
 const RESOURCE_KEY = / (?:ec2:(?!Region$)|kms:|aws:(?:ResourceTag|RequestTag|TagKeys))/i;
 

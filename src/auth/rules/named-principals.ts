@@ -68,7 +68,7 @@ function judge(
   if (principal.type === 'Account') return undefined;
   const subject = naming(`the missing ${shortenArn(name)}`);
   const namesake = identities.findNamesake?.(principal);
-  const advice = namesake ? `Use its exact path and name: ${namesake}` : adviseDeclaring(principal);
+  const advice = namesake ? `Use the exact path and name: ${namesake}` : adviseDeclaring(principal);
   return { rule: RULE_BY_PLACE[place], subject, advice };
 }
 
@@ -85,12 +85,13 @@ function judgeService(service: string, naming: (what: string) => string): AwsBre
 function adviseDeclaring({ type, account, arn, names }: Principal): string {
   const resource = shortenArn(names.at(-1) ?? arn);
   const path = resource.slice(resource.indexOf('/'), resource.lastIndexOf('/') + 1);
-  if (!isSeedPath(path)) return 'Check its path, and create it first.';
+  if (!isSeedPath(path)) return `Check the path of ${resource}, and create it first.`;
   const name = `name: ${JSON.stringify(lastPart(resource))}`;
   const fields = path === '/' ? name : `${name}, path: ${JSON.stringify(path)}`;
   const entry = `${type === 'User' ? 'users' : 'roles'}: [{ ${fields} }]`;
   return (
-    'Create it first. If it exists on AWS, add this to a file for --seed: ' +
+    `Create ${resource} first, or correct its name. ` +
+    'If it already exists on AWS, put this in a YAML file and pass the file to --seed: ' +
     `accounts: { "${account}": { ${entry} } }`
   );
 }

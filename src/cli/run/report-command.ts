@@ -14,7 +14,7 @@ interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly reset?: boolean;
 }
 
-const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors'];
+const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors', 'all'];
 
 /** `keyspan report` */
 export function define(program: Command): void {
@@ -25,6 +25,7 @@ export function define(program: Command): void {
     .argument('[dir]', 'judge the records in this folder of --reports instead')
     .addOption(policy.conflicts(OF_CHECK))
     .option('--as <who>', 'only the requests of role/NAME, a user, an ARN, or root')
+    .option('--all', 'print the whole report on a terminal too, instead of one screen')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the findings of an earlier --report')

@@ -39,7 +39,7 @@ function checkUse(key: KnownObject | undefined, use: MechanismUse): Breach[] {
       rule: 'default-use',
       subject: `using a key that was created without CKA_${use}=true`,
       reason: `CKA_${use} is false by default on CloudHSM`,
-      advice: `Set CKA_${use} in the key's template.`,
+      advice: `Set CKA_${use} to true in the template that creates the key.`,
     },
   ];
 }

@@ -156,6 +156,7 @@ export class CloudHsmCheck {
           isFips: this.#target === 'cloudhsm-fips',
           isSoftHsm: findAnsweringProfile(application) === 'softhsm',
           hasClient: application.options.cloudHsm !== undefined,
+          isJava: application.options.cloudHsm?.component === 'jce',
         }),
       );
       const firstCall = { ...describeCall(finished), ...(test !== undefined && { test }) };

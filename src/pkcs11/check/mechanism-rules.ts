@@ -16,7 +16,7 @@ import {
   listCounterWidths,
 } from '../server/operations/parameters.js';
 import { IV_BYTES } from '../server/token-view.js';
-import { adviseOnMechanism } from './advice.js';
+import { adviseOnMechanism, adviseOnParameter, adviseOnUse } from './advice.js';
 import { attempt, explainFailure } from './attempt.js';
 
 interface MechanismCall extends P11Mechanism {
@@ -48,8 +48,9 @@ export function checkMechanism(call: MechanismCall): {
     type === CKM.AES_CBC && use === 'UNWRAP' && rules.has('cbc-unwrap-zero-iv');
   const failure = !unwrapsWithCbc && attempt(() => requireMechanismFlag(info, use));
   if (failure instanceof P11Failure) {
-    const detail = { subject: `${name} to ${use.toLowerCase()}`, reason: explainFailure(failure) };
-    return { breaches: [{ rule: 'mechanism-use', ...detail, ...adviseOnMechanism(name) }] };
+    const subject = `${name} to ${use.toLowerCase()}`;
+    const reason = `on CloudHSM, ${explainFailure(failure)}`;
+    return { breaches: [{ rule: 'mechanism-use', subject, reason, ...adviseOnUse(info, use) }] };
   }
   const breaches = [
     ...rules.find(PARAMETER_DETECTORS, { ...call, info }).slice(0, 1),
@@ -72,7 +73,7 @@ const PARAMETER_DETECTORS: Detectors<MechanismCall & { readonly info: MechanismI
     const result = call.use !== 'DERIVE' && attempt(() => frameMechanism(call, call.info));
     if (!(result instanceof P11Failure)) return false;
     const subject = `the parameter of ${nameMechanism(call.type)}`;
-    return { subject, reason: explainFailure(result) };
+    return { subject, reason: explainFailure(result), ...adviseOnParameter(call.info) };
   },
   'kdf-counter': ({ type, parameter, rules }) => {
     const widths: readonly number[] = listCounterWidths(rules);

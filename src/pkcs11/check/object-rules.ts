@@ -79,6 +79,7 @@ export const checkSearch = (template: readonly P11Attribute[]): Breach[] =>
     .map(({ type }) => ({
       rule: 'attribute-unknown',
       subject: `${nameAttribute(type)} in a search`,
+      advice: `Remove ${nameAttribute(type)} from the search.`,
     }));
 
 /** @param answer the attributes that C_GetAttributeValue returned */

@@ -8,6 +8,7 @@ import { nameMechanism } from '../../protocol/p11/names.js';
 import { SIGNING_DETECTORS } from '../server/cloudhsm/fips-rules.js';
 import { cipherOverhead } from '../server/operations/cipher-operation.js';
 import type { FinishedCall } from '../trace/tracer.js';
+import { adviseOnDataSize } from './advice.js';
 
 interface Operation {
   readonly info: MechanismInfo;
@@ -49,7 +50,7 @@ export class OperationCheck {
     const name = nameMechanism(info.type);
     if (step === 'Update' && info.pieces === 'never') {
       const reason = `${name} is single-part only on CloudHSM`;
-      const advice = `Pass all the data to C_${kind}.`;
+      const advice = `Pass all the data to C_${kind} in one call.`;
       return [{ rule: 'single-part', subject: `${call} with ${name}`, reason, advice }];
     }
     // block modes have no size limit in multi-part operations
@@ -57,7 +58,8 @@ export class OperationCheck {
     const before = operation.bytes;
     if (step !== 'Final') operation.bytes += data?.length ?? 0;
     if (max && before <= max && operation.bytes > max) {
-      return [{ rule: 'data-size', subject: `more than ${max} bytes with ${name}` }];
+      const subject = `more than ${max} bytes with ${name}`;
+      return [{ rule: 'data-size', subject, advice: adviseOnDataSize(info, { kind, max }) }];
     }
     if (kind !== 'Sign' || !(output instanceof Uint8Array)) return [];
     // the signature tells the size of the key

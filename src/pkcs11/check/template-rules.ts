@@ -17,7 +17,7 @@ import { PUBLIC_PARTS, readPairSpec, readSecretSpec } from '../server/calls/gene
 import { readDerivedType, VALUE_LENGTH } from '../server/calls/derivation-calls.js';
 import { findColumn } from '../server/cloudhsm/attribute-tables.js';
 import { listDefaults, listNewObjects, type NewObject } from '../server/cloudhsm/creation.js';
-import { TEMPLATE_DETECTORS } from '../server/cloudhsm/template-rules.js';
+import { adviseRemoving, TEMPLATE_DETECTORS } from '../server/cloudhsm/template-rules.js';
 import { importedObject } from '../server/key-material.js';
 import {
   newObjectAttributes,
@@ -115,7 +115,7 @@ function checkAttributes(
     const reason = computeFlags([attribute], object.class);
     if (typeof reason === 'number') return true;
     const given = `${nameAttribute(type)}${typeof value === 'boolean' ? `=${value}` : ''}`;
-    const advice = 'Leave it out of the template.';
+    const advice = adviseRemoving(type);
     breaches.push({ rule: 'attribute-value', subject: `${given} on a ${kind}`, reason, advice });
     return false;
   });

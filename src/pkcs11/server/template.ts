@@ -390,12 +390,12 @@ export function checkSecretLength(
   type: ReturnType<typeof readSecretType>,
   bytes: number,
 ): string | undefined {
-  if (type === 'des3') return bytes === DES3_BYTES ? undefined : `3DES takes ${DES3_BYTES}`;
+  if (type === 'des3') return bytes === DES3_BYTES ? undefined : `3DES takes ${DES3_BYTES} bytes`;
   if (type === 'aes') {
-    return AES_LENGTHS.some((one) => one === bytes) ? undefined : 'AES takes 16, 24 or 32';
+    return AES_LENGTHS.some((one) => one === bytes) ? undefined : 'AES takes 16, 24 or 32 bytes';
   }
   const isValid = bytes >= 1 && bytes <= SECRET_LENGTH_MAX;
-  return isValid ? undefined : `a generic secret takes 1 to ${SECRET_LENGTH_MAX}`;
+  return isValid ? undefined : `a generic secret takes 1 to ${SECRET_LENGTH_MAX} bytes`;
 }
 
 /** @returns the sizes that an RSA key can have, if `bits` is not one of them */

@@ -1,7 +1,7 @@
 // CloudHSM's rules about keys, certificates and their attributes.
 import { ALL_CLIENTS, COMPONENTS, LIBRARY, type RuleTable } from './rule.js';
 
-const LEAVE_OUT = 'Leave it out of the template.';
+const LEAVE_OUT = 'Remove the attribute from the template.';
 const ATTRIBUTE = { kind: 'attribute', clients: LIBRARY } as const;
 const INVALID = { ...ATTRIBUTE, rv: 'ATTRIBUTE_VALUE_INVALID' } as const;
 const SIZE = { ...INVALID, kind: 'key-size', clients: ALL_CLIENTS } as const;
@@ -10,6 +10,7 @@ export const TEMPLATE_RULES = {
   'object-class': {
     ...ATTRIBUTE,
     title: 'an object that is neither a key nor a certificate',
+    problem: 'CloudHSM cannot store this class of object',
     rv: 'TEMPLATE_INCOMPLETE',
     reason: 'CloudHSM stores only keys and certificates',
     advice: 'Keep the data outside the HSM, encrypted with a key that is inside it.',
@@ -18,6 +19,7 @@ export const TEMPLATE_RULES = {
   'key-type': {
     ...INVALID,
     title: 'a type of key that the call does not take',
+    problem: 'CloudHSM refuses this type of key',
     reason: 'CloudHSM does not take such a key in this call',
     advice: 'Use CKK_RSA, CKK_EC, CKK_AES or, for an HMAC, CKK_GENERIC_SECRET.',
     source:
@@ -27,15 +29,17 @@ export const TEMPLATE_RULES = {
   'always-private': {
     ...INVALID,
     title: 'a key with CKA_PRIVATE=false',
-    reason: 'CloudHSM allows only true',
-    advice: LEAVE_OUT,
+    problem: 'CloudHSM refuses keys that are visible without a login',
+    reason: 'on CloudHSM, CKA_PRIVATE is true for every key, even a public key',
+    advice: "Set CKA_PRIVATE to true in the key's template.",
     source: 'guide; the code by the probe for public keys, inferred for others',
   },
   'always-sensitive': {
     ...INVALID,
     title: 'a key with CKA_SENSITIVE=false',
-    reason: 'CloudHSM allows only true',
-    advice: 'Leave it out, and export the key with C_WrapKey.',
+    problem: 'CloudHSM refuses keys whose value can be read',
+    reason: 'on CloudHSM, CKA_SENSITIVE is true for every secret or private key',
+    advice: 'Remove CKA_SENSITIVE from the template. To export the key, use C_WrapKey.',
     source:
       'guide for key pairs, Besu for deriving, inferred elsewhere. That deriving accepts true is ' +
       'inferred from the probe; the guide says read-only',
@@ -43,6 +47,7 @@ export const TEMPLATE_RULES = {
   'attribute-misplaced': {
     ...ATTRIBUTE,
     title: 'an attribute that does not belong to the call or the kind of key',
+    problem: 'CloudHSM refuses an attribute for this call or this kind of key',
     rv: 'TEMPLATE_INCONSISTENT',
     reason: 'CloudHSM does not take this attribute here, whatever its value',
     advice: LEAVE_OUT,
@@ -53,6 +58,7 @@ export const TEMPLATE_RULES = {
   'attribute-unknown': {
     ...ATTRIBUTE,
     title: 'an attribute that keys do not have',
+    problem: 'CloudHSM refuses an attribute that it does not support',
     rv: 'ATTRIBUTE_TYPE_INVALID',
     reason: 'keys on CloudHSM do not have this attribute',
     advice: LEAVE_OUT,
@@ -61,6 +67,7 @@ export const TEMPLATE_RULES = {
   'attribute-read-only': {
     ...ATTRIBUTE,
     title: 'a read-only attribute in a template',
+    problem: 'CloudHSM refuses a template that sets a read-only attribute',
     rv: 'ATTRIBUTE_READ_ONLY',
     reason: 'CloudHSM sets this attribute itself',
     advice: LEAVE_OUT,
@@ -69,38 +76,43 @@ export const TEMPLATE_RULES = {
   'attribute-missing': {
     ...ATTRIBUTE,
     title: 'a template without a required attribute',
+    problem: 'CloudHSM refuses a template that lacks a required attribute',
     rv: 'TEMPLATE_INCOMPLETE',
     reason: 'CloudHSM requires this attribute',
-    advice: 'Add it to the template.',
+    advice: 'Add the attribute to the template.',
     source: 'guide, which calls the code `CKR_ATTRIBUTE_INCOMPLETE`',
   },
   'attribute-value': {
     ...ATTRIBUTE,
     clients: COMPONENTS,
     title: 'a value that an attribute cannot have',
+    problem: 'CloudHSM refuses the value of an attribute',
     reason: 'CloudHSM does not accept this template',
-    advice: 'Correct the template.',
+    advice: "Correct this attribute in the call's template.",
     source: 'guide and PKCS #11; the codes are inferred',
   },
   'label-length': {
     ...INVALID,
     clients: ['pkcs11', 'jce'],
     title: 'a label of more than 127 characters',
-    reason: 'CloudHSM allows at most 127',
-    advice: 'Use a shorter label.',
+    problem: 'CloudHSM refuses a key label this long',
+    reason: 'CloudHSM allows at most 127 characters',
+    advice: 'Shorten the label to 127 characters or fewer.',
     source: "inferred from the guide's limit for `cloudhsm-cli`",
   },
   'ecdh-secret-extractable': {
     ...INVALID,
     title: 'CKA_EXTRACTABLE=false in ECDH without a KDF',
-    reason: 'CloudHSM allows only true',
-    advice: 'Set CKA_EXTRACTABLE to true.',
+    problem: 'CloudHSM refuses to derive a non-extractable secret without a KDF',
+    reason: 'on CloudHSM, a secret that ECDH derives with CKD_NULL must be extractable',
+    advice: 'Set CKA_EXTRACTABLE to true, or use a KDF if the secret must stay in the HSM.',
     source: 'probe',
   },
   'certificate-flags': {
     ...INVALID,
     title: 'a certificate that is not a public, modifiable token object',
-    reason: 'CloudHSM fixes the flags of certificates',
+    problem: "CloudHSM refuses a flag in a certificate's template",
+    reason: 'on CloudHSM, every certificate is a public, modifiable token object',
     advice: LEAVE_OUT,
     source: 'guide; the code is inferred',
   },
@@ -108,16 +120,20 @@ export const TEMPLATE_RULES = {
     ...ATTRIBUTE,
     clients: COMPONENTS,
     title: 'a certificate without certificate storage',
+    problem: 'CloudHSM refuses certificates, unless its client is configured for them',
     rv: 'FUNCTION_FAILED',
     liftedBy: 'certificateStorage',
     reason: 'CloudHSM has certificates only after configure-pkcs11 --enable-certificate-storage',
-    advice: 'Add that option to your setup, or keep certificates in files.',
+    advice:
+      'Keep certificates in files, or run configure-pkcs11 --enable-certificate-storage on each ' +
+      'client.',
     source: 'probe',
   },
   'default-use': {
     ...ATTRIBUTE,
     clients: COMPONENTS,
     title: 'using a key whose template did not allow that use',
+    problem: 'CloudHSM refuses to use a key in a way that its template did not allow',
     rv: 'KEY_FUNCTION_NOT_PERMITTED',
     reason: 'uses are false by default, except that a generated secret key can sign and verify',
     advice: "Set each use in the key's template.",
@@ -126,43 +142,52 @@ export const TEMPLATE_RULES = {
   'default-extractable': {
     ...ATTRIBUTE,
     title: 'a template without CKA_EXTRACTABLE',
+    problem: 'CloudHSM makes a key exportable unless its template says otherwise',
     outcome: 'different',
-    reason: 'it is false by default here, but true on CloudHSM, so the key could be exported',
-    advice: 'Set CKA_EXTRACTABLE in the template.',
+    reason: 'CKA_EXTRACTABLE was false by default in this run, but is true by default on CloudHSM',
+    advice:
+      "Set CKA_EXTRACTABLE in the key's template: false to keep the key in the HSM, or true to " +
+      'allow its export.',
     source: 'guide',
   },
   'default-no-use': {
     ...ATTRIBUTE,
     title: 'a template without any use',
+    problem: 'CloudHSM creates an unusable key if the template allows no operation',
     outcome: 'different',
-    reason: 'its uses are false by default on CloudHSM, so the key could do nothing',
-    advice: 'Set CKA_SIGN, CKA_DECRYPT, CKA_UNWRAP or CKA_DERIVE in the template.',
+    reason: 'flags such as CKA_SIGN and CKA_DECRYPT are false by default on CloudHSM',
+    advice:
+      "In the key's template, set the flags that it needs to true, such as CKA_SIGN, " +
+      'CKA_DECRYPT, CKA_UNWRAP or CKA_DERIVE.',
     source: 'guide',
   },
   'default-search': {
     ...ATTRIBUTE,
     title: "a search by a flag that a key's template left out",
+    problem: 'CloudHSM returns different keys for this search',
     outcome: 'different',
-    reason: 'CloudHSM has another default for the flag or lacks it, so the search finds other keys',
-    advice: "Set the flag in the key's template, or search by label or id.",
+    reason: "a key's template left out this flag, which CloudHSM lacks or gives another default",
+    advice: 'Search by CKA_LABEL or CKA_ID instead, or set the flag when you create the key.',
     source: 'guide',
   },
   'read-value': {
     ...ATTRIBUTE,
     clients: COMPONENTS,
     title: "reading a key's value",
+    problem: 'CloudHSM refuses to reveal the value of a secret or private key',
     rv: 'ATTRIBUTE_SENSITIVE',
     reason: 'secret and private keys are always sensitive on CloudHSM',
-    advice: 'Export the key with C_WrapKey.',
+    advice: 'Use the key inside the HSM, or export it in encrypted form with C_WrapKey.',
     source: 'guide',
   },
   'read-attribute': {
     ...ATTRIBUTE,
     title: 'reading an attribute that CloudHSM lacks',
+    problem: 'CloudHSM cannot return an attribute that the program reads',
     outcome: 'tolerated',
     rv: 'ATTRIBUTE_TYPE_INVALID',
     reason: 'CloudHSM does not have it for this kind of key',
-    advice: 'Make sure that the program goes on without it, as most do.',
+    advice: 'Make sure that the program continues without the attribute, as most do.',
     source: 'guide; the probe for `CKA_KEY_GEN_MECHANISM`',
   },
 } as const satisfies RuleTable;
@@ -171,8 +196,9 @@ export const SIZE_RULES = {
   'key-size': {
     ...SIZE,
     title: 'a key size that CloudHSM does not have',
+    problem: 'CloudHSM refuses keys of this size',
     reason: 'RSA takes 2048 to 4096 bits in steps of 256, and a generic secret up to 800 bytes',
-    advice: 'Use a size from this range.',
+    advice: 'Use a key of a supported size, such as RSA with 2048 bits or AES with 32 bytes.',
     source:
       'probe; inferred for deriving. For importing a private RSA key, the probe got ' +
       '`CKR_FUNCTION_FAILED`, and so does Keyspan',
@@ -180,7 +206,8 @@ export const SIZE_RULES = {
   curve: {
     ...SIZE,
     title: 'a curve that CloudHSM does not have',
-    reason: 'it has P-224, P-256, P-384, P-521, secp256k1 and Ed25519',
+    problem: 'CloudHSM refuses keys on this elliptic curve',
+    reason: 'CloudHSM has only P-224, P-256, P-384, P-521, secp256k1 and Ed25519',
     advice: 'Use P-256, P-384 or P-521.',
     source: 'guide and probe',
   },
@@ -188,8 +215,9 @@ export const SIZE_RULES = {
     kind: 'call',
     clients: ALL_CLIENTS,
     title: 'more keys than a cluster holds',
+    problem: 'CloudHSM refuses new keys when a cluster is full',
     rv: 'FUNCTION_FAILED',
-    reason: 'hsm2m.medium holds 16,666 keys, of which 3,333 may be asymmetric',
+    reason: 'a cluster of hsm2m.medium holds 16,666 keys, of which 3,333 may be asymmetric',
     advice: 'Delete unused keys, or store them wrapped outside the HSM.',
     source: "the guide's quotas. The code is inferred, and so is that a pair counts as two keys",
   },
@@ -197,8 +225,9 @@ export const SIZE_RULES = {
     kind: 'call',
     clients: COMPONENTS,
     title: 'more certificates than a cluster holds',
+    problem: 'CloudHSM refuses to store this many certificates',
     rv: 'FUNCTION_FAILED',
-    reason: 'hsm2m.medium holds 60 certificates, and hsm1.medium holds none',
+    reason: 'a cluster of hsm2m.medium holds 60 certificates, and one of hsm1.medium holds none',
     advice: 'Delete unused certificates, or keep them in files.',
     source: 'guide',
   },

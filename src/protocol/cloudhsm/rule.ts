@@ -13,8 +13,10 @@ export type LiftingOption = 'certificateStorage' | 'ecdhWithoutKdf' | 'ecdsaWith
 
 /** One way in which CloudHSM is stricter than SoftHSM2, or differs from it. */
 export interface Rule {
-  /** what breaks it; a heading in reports and in the manual */
+  /** what breaks it; a heading in the manual. Baselines and JUnit files contain it */
   readonly title: string;
+  /** the heading of a finding: who refuses what, in a sentence that can be understood alone */
+  readonly problem: string;
   /** `token` is about setting up a token, and never fails a check */
   readonly kind: 'mechanism' | 'key-size' | 'attribute' | 'call' | 'iv' | 'data' | 'token';
   readonly clients: readonly Client[];

@@ -8,9 +8,9 @@ import { EXIT, note, printError } from '../../terminal/output.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { listRunInputs, type RunPlan } from '../runner/plan.js';
 import { addToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
-import type { AttachedRun } from '../runner/runner.js';
-import { runOnce } from '../runner/single-run.js';
+import { runOnce, type FinishedRun } from '../runner/single-run.js';
 import { keepPatterns, readBaseline } from './baseline.js';
+import { explainEnding, listCauses } from './exit-text.js';
 import { toReport, type WholeReport } from './report.js';
 import { isClean, judgeRecord, type Demands, type Verdict } from './verdict.js';
 
@@ -43,7 +43,7 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
 
 /** @returns how the run ends; the command's own failure takes precedence over the check's */
 async function conclude(
-  { ended, record, loss }: AttachedRun,
+  { ended, record, loss, failure }: FinishedRun,
   plan: CheckPlan,
   demands: Demands,
 ): Promise<ExitStatus> {
@@ -52,23 +52,28 @@ async function conclude(
     if (!record) {
       const { formatLostJunit, formatLostSummary } = await import('./report-markup.js');
       const message = `The check has no result, because ${loss}.`;
-      note(message);
+      note([message, ...explainEnding(['the check has no result'], failure)].join('\n'));
       addToJobSummary(() => formatLostSummary(message));
       if (plan.junit !== undefined) writeOutputFile(plan.junit, formatLostJunit(message));
       return failed;
     }
     const report = keepPatterns(toReport(record), demands.baseline);
     const verdict = judgeRecord(record, demands);
-    const { calls, requests, failures = [], gaps, selection, running, findings, notes } = report;
-    const lists = [failures, gaps, running, findings, notes];
-    if (calls + requests > 0 || lists.some(({ length }) => length > 0) || selection)
-      await printReport(verdict, plan);
+    const ending = explainEnding(plan.fails ? listCauses(verdict) : [], failure);
+    if (hasContent(report)) await printReport(verdict, ending, plan);
+    else if (ending.length > 0) note(ending.join('\n'));
     await writeReports({ report, verdict, ended }, plan);
     return plan.fails && !isClean(verdict) ? failed : ended;
   } catch (error) {
     printError(error);
     return failed;
   }
+}
+
+function hasContent(report: WholeReport): boolean {
+  const { calls, requests, failures = [], gaps, selection, running, findings, notes } = report;
+  if (calls + requests > 0 || selection) return true;
+  return [failures, gaps, running, findings, notes].some(({ length }) => length > 0);
 }
 
 /** Writes the files for CI. */
@@ -82,12 +87,17 @@ export async function writeReports(
   if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(verdict, ended));
 }
 
-async function printReport(verdict: Verdict, { all, report }: CheckPlan): Promise<void> {
-  const { formatReport, formatSummary } = await import('./report-text.js');
-  if (all) return note(formatReport(verdict));
-  const { text, isWhole } = formatSummary(verdict);
+async function printReport(
+  verdict: Verdict,
+  ending: readonly string[],
+  { all, report }: CheckPlan,
+): Promise<void> {
+  const { formatReport } = await import('./report-text.js');
+  if (all) return note(formatReport(verdict, ending));
+  const { formatSummary } = await import('./summary-text.js');
+  const { text, isWhole } = formatSummary(verdict, ending);
   if (isWhole) return note(text);
-  const path = report ?? keepFile('check.txt', `${formatReport(verdict)}\n`);
+  const path = report ?? keepFile('check.txt', `${formatReport(verdict, ending)}\n`);
   const place = path === undefined ? '' : line`The whole report is in ${path}, and `;
   note(`${text}\n${place}keyspan check --all prints it.`);
 }

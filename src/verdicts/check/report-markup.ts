@@ -5,17 +5,11 @@ import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { listRemarks } from '../../record/record-text.js';
 import { nameCurves } from './curve-names.js';
-import {
-  formatBlock,
-  formatGroup,
-  formatHeadline,
-  listAllRemarks,
-  listCoverage,
-  listSections,
-  nameCaller,
-  nameFunction,
-  nameOutcome,
-} from './report-text.js';
+import { capitalize, formatFinding } from '../finding-text.js';
+import { listCoverage } from './coverage-text.js';
+import { describeGroup, formatMessage, nameCaller, nameFunction } from './group-text.js';
+import { formatBlock, formatHeadline } from './report-text.js';
+import { listAllRemarks, listSections } from './sections.js';
 import { findObstacle, groupByRule, type Verdict } from './verdict.js';
 
 /** Markdown's punctuation, and what makes GitHub turn an address into a link. */
@@ -30,12 +24,12 @@ const formatList = (lines: readonly string[]): string =>
   lines.map((line) => `- ${escapeMarkdown(line)}`).join('\n');
 
 function formatTable(findings: readonly Finding[]): string {
-  const heading = ['Outcome', 'Finding', 'Times', 'Why', 'Instead', 'First call'];
+  const heading = ['Outcome', 'Finding', 'Times', 'Why', 'Fix', 'First call'];
   const rows = findings.map((finding) => {
     const { subject, count, reason, advice, firstCall } = finding;
     const test = firstCall.test === undefined ? '' : ` in ${firstCall.test}`;
     const first = `${nameCaller(finding)} ${nameFunction(firstCall.function)}${test}`;
-    return [nameOutcome(finding), subject, String(count), reason, advice, first].map(
+    return [capitalize(finding.outcome), subject, String(count), reason, advice, first].map(
       escapeMarkdown,
     );
   });
@@ -45,7 +39,7 @@ function formatTable(findings: readonly Finding[]): string {
 export function formatJobSummary(verdict: Verdict): string {
   const blocks = [
     `### ${escapeMarkdown(formatHeadline(verdict))}`,
-    escapeMarkdown(findObstacle(verdict) ?? ''),
+    escapeMarkdown(findObstacle(verdict)?.message ?? ''),
     verdict.fresh.length > 0 && formatTable(groupByRule(verdict.fresh).flat()),
     ...[...listAllRemarks(verdict), ...listSections(verdict)].flatMap(({ title, lines }) => [
       `${title}:`,
@@ -63,21 +57,21 @@ export const formatLostJunit = (message: string): string =>
 
 /** Each broken rule is a test case. So is the command, so that a check of nothing does not pass. */
 export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
-  const message = code === 0 ? findObstacle(verdict) : `The command exited with ${code}.`;
+  const message = code === 0 ? findObstacle(verdict)?.message : `The command exited with ${code}.`;
   const command = {
     name: 'command',
     failure: message === undefined ? undefined : { message, text: message },
     output: formatBlock(listCoverage(verdict)),
   };
   const failed = groupByRule(verdict.fresh).map((group): TestCase => {
-    const text = formatBlock(formatGroup(group));
-    return { name: group[0].rule, failure: { message: text.split('\n', 1).join(), text } };
+    const text = formatBlock(formatFinding(describeGroup(group)));
+    return { name: group[0].rule, failure: { message: formatBlock([formatMessage(group)]), text } };
   });
   const skipped = listSections(verdict).flatMap(({ title, findings }) =>
     groupByRule(findings).map((group) => ({
       name: `${group[0].rule} (not failing)`,
       skipped: title,
-      output: formatBlock(formatGroup(group)),
+      output: formatBlock(formatFinding(describeGroup(group))),
     })),
   );
   const remarks = listRemarks(verdict).map(toSkippedCase);

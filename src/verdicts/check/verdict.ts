@@ -51,14 +51,28 @@ export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demand
   };
 }
 
+interface Obstacle {
+  readonly message: string;
+  /** the same in short, as a clause that can follow "because" */
+  readonly cause: string;
+}
+
 /** Says why a check cannot pass even without findings. */
-export function findObstacle(verdict: Verdict): string | undefined {
+export function findObstacle(verdict: Verdict): Obstacle | undefined {
   const { selection, missingEvidence, omitted } = verdict;
-  const known = describeFatalGaps(verdict) ?? describeSilent(selection) ?? missingEvidence;
-  if (known) return known;
+  const gaps = describeFatalGaps(verdict);
+  if (gaps) return { message: gaps, cause: 'part of the run could not be checked' };
+  const silent = describeSilent(selection);
+  if (silent) return { message: silent, cause: 'a program that --program names made no call' };
+  if (missingEvidence) {
+    return { message: missingEvidence, cause: 'Keyspan saw too little of the program to check it' };
+  }
+  if (omitted === 0) return undefined;
   // a finding that did not fit into the list may be a new one
-  if (omitted > 0) return `The list is full, so ${count(omitted, 'more finding')} went unlisted.`;
-  return undefined;
+  return {
+    message: `The list is full, so ${count(omitted, 'more finding')} went unlisted.`,
+    cause: 'some findings did not fit into the report',
+  };
 }
 
 export const isClean = (verdict: Verdict): boolean =>

@@ -12,9 +12,11 @@ import { findEvidence } from '../../record/evidence.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { keepPatterns, readBaseline } from '../check/baseline.js';
 import { writeReports, type CheckPlan } from '../check/check.js';
+import { explainEnding, listCauses } from '../check/exit-text.js';
 import { formatReport } from '../check/report-text.js';
 import { toReport } from '../check/report.js';
-import { isClean, judgeRecord } from '../check/verdict.js';
+import { formatSummary } from '../check/summary-text.js';
+import { isClean, judgeRecord, type Verdict } from '../check/verdict.js';
 import { listKeyStatements, listUnknowns, reviewPolicy, section } from '../permissions/remarks.js';
 import { mergeRecords } from '../runner/merge-records.js';
 import { refuse } from '../runner/plan.js';
@@ -26,7 +28,7 @@ import { listUsedPolicies } from '../../record/used-policies.js';
 
 export interface ReportPlan extends Pick<
   CheckPlan,
-  'report' | 'junit' | 'baseline' | 'expectErrors'
+  'report' | 'junit' | 'baseline' | 'expectErrors' | 'all'
 > {
   /** the folder of `--reports`, or else a running installation */
   readonly source: string | Home;
@@ -52,9 +54,17 @@ export async function reportFindings(plan: ReportPlan): Promise<number> {
   const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
   const verdict = judgeRecord(record, { baseline, expectsCalls, expectErrors: plan.expectErrors });
   if (plan.json) printJson(report);
-  else print(formatReport(verdict));
+  else printVerdict(verdict, plan);
   await writeReports({ report, verdict, ended: { code: EXIT.ok } }, plan);
   return isClean(verdict) ? EXIT.ok : EXIT.failed;
+}
+
+/** Scripts search the report, so only a terminal gets the summary. */
+function printVerdict(verdict: Verdict, { all }: ReportPlan): void {
+  const ending = explainEnding(listCauses(verdict));
+  if (all || !process.stdout.isTTY) return print(formatReport(verdict, ending));
+  const { text, isWhole } = formatSummary(verdict, ending);
+  print(isWhole ? text : `${text}\nAdd --all to see the whole report.`);
 }
 
 /** @returns the exit code */

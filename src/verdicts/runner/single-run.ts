@@ -11,13 +11,24 @@ import { explainIdleRole, warnOfOtherCallers } from './role-report.js';
 import type { RecordRequest } from './run-recording.js';
 import { Runner, type AttachedRun } from './runner.js';
 
+/** Why a run does not exit with 0, whatever a check finds. */
+export interface RunFailure {
+  readonly code: number;
+  /** a clause that can follow "because" */
+  readonly cause: string;
+}
+
+export interface FinishedRun extends AttachedRun {
+  readonly failure: RunFailure | undefined;
+}
+
 /** What turns a plain run into a check. */
 export interface Judge {
   readonly request: RecordRequest;
   /** whether something besides the options says that the command makes PKCS #11 calls */
   readonly expectsCalls: boolean;
   /** @returns how the run ends */
-  readonly conclude: (run: AttachedRun, expectsCalls: boolean) => Promise<ExitStatus>;
+  readonly conclude: (run: FinishedRun, expectsCalls: boolean) => Promise<ExitStatus>;
 }
 
 /** Runs the command once, and explains a failure. */
@@ -49,7 +60,17 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
     isCheck: judge !== undefined,
     expectsCalls,
   });
-  return judge ? await judge.conclude(run, expectsCalls) : run.ended;
+  if (!judge) return run.ended;
+  const { code } = run.ended;
+  const failure = code === 0 ? undefined : { code, cause: explainFailure(given.ended) };
+  return await judge.conclude({ ...run, failure }, expectsCalls);
+}
+
+/** Takes the command's own status. If that is 0, then `judgeRole` has failed the run. */
+function explainFailure({ code, signal }: ExitStatus): string {
+  if (signal !== undefined) return `your command was ended by ${signal}`;
+  if (code !== 0) return `your command itself exited with ${code}`;
+  return 'the run did not test the role or user of --as';
 }
 
 /** Fails a command that has passed without using the role. */

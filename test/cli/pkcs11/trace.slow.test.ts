@@ -161,7 +161,7 @@ test('a suite that sets up its token passes, and with a baseline only new findin
   const hash = `${tool} --hash -m MD5 -i /dev/null >/dev/null`;
   const first = await run('cloudhsm', hash, '--check-report', report);
   expect(first.stderr).toMatch(
-    /: 1 finding in [^]*Refused: CKM_MD5[^]*Token set-up.*\n  C_InitToken/,
+    /: 1 finding in [^]*Refused \[mechanism\].*\n  Seen: CKM_MD5[^]*Token set-up.*\n  C_InitToken/,
   );
   expect(first.code).toBe(1);
   const weak = `${hash}; ${tool} --pin 1234 --keypairgen --key-type EC:prime256v1 --private;

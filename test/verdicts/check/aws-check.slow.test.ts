@@ -76,7 +76,7 @@ const oldBaseline = (calls: number): string[] => [
 test('against a baseline of 0.5.0, findings about requests are listed but do not fail', async () => {
   const script = `${WRONG}; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L`;
   const { code, stderr } = await run('check', oldBaseline(3), script);
-  expect(stderr).toMatch(/calls and 1 AWS request\.[^]*update the baseline.*\n.*team\/absent/);
+  expect(stderr).toMatch(/calls and 1 AWS request\.[^]*update the baseline.*\n.*\n.*team\/absent/);
   expect(code).toBe(0);
 });
 

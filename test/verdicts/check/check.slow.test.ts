@@ -74,13 +74,12 @@ test('many findings fit on one screen, with the names of their curves', async ()
   expect(code).toBe(0);
   const lines = stderr.slice(stderr.indexOf('CloudHSM check')).trimEnd().split('\n');
   expect(lines.length).toBeLessThanOrEqual(40);
-  expect(lines).toContain(
-    '  CKA_EC_PARAMS is secp192r1, secp192k1, brainpoolP224r1, brainpoolP320r1',
-  );
+  expect(stderr).toMatch(/is secp192r1[^]*secp192k1[^]*brainpoolP224r1[^]*brainpoolP320r1/);
+  expect(stderr).not.toContain('The exit code');
   expect(report.findings.map(({ subject }) => subject)).toContain(
     'CKA_EC_PARAMS is 0x06052b8104001f',
   );
-  expect(stderr.lastIndexOf('\nRefused: ')).toBeLessThan(stderr.indexOf('\nDifferent: '));
+  expect(stderr.lastIndexOf('\nRefused [')).toBeLessThan(stderr.indexOf('\nDifferent ['));
   expect(lines.at(-1)).toContain(json);
 });
 
@@ -101,7 +100,7 @@ test('an uncertain rule is mentioned, and fails nothing', async () => {
     pkcs11-tool --module ${findModuleLibrary()} --read-object --type privkey --id 01 || true`;
   const { code, stderr, rules } = await check('', search);
   expect({ code, rules }).toEqual({ code: 0, rules: [] });
-  expect(stderr).toMatch(/Uncertain.*\n {2}a search for private keys before the login/);
+  expect(stderr).toMatch(/Uncertain.*\n +Seen: a search for private keys before the login/);
 });
 
 test("a check without calls fails, names the caches, and changes the key of Go's", async () => {

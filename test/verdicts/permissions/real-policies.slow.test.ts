@@ -85,7 +85,7 @@ describe("a role's session token", () => {
 
   test('may be left out, which is a finding', async () => {
     const { code, stderr } = await runScript('check --as role/app', seed, `${ENCRYPT}; ${WITHOUT}`);
-    expect(stderr).toContain('has no session token (1 time) [session-token]');
+    expect(stderr).toMatch(/\[session-token\].*\n.*has no session token \(1 time\)/);
     expect(code).toBe(1);
   });
 

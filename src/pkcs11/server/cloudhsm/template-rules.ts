@@ -38,19 +38,35 @@ const isCertificate = ({ call, class: of }: NewObject): boolean =>
 const namePlace = ({ call, kind }: NewObject): string =>
   `in ${kind ? `${call} for ${KIND_NAMES[kind]}` : 'a certificate'}`;
 
+export const adviseRemoving = (type: number): string =>
+  `Remove ${nameAttribute(type)} from the template.`;
+
 /** Lists the attributes of a template that have this cell in the call's table. */
 function findInCell(object: NewObject, cell: Cell): (Detail & { attribute: number })[] {
   const column = findColumn(object.call, object.kind);
   return [...object.template.types]
     .filter((type) => column && getCell(column, type) === cell)
-    .map((type) => ({ subject: `${nameAttribute(type)} ${namePlace(object)}`, attribute: type }));
+    .map((type) => ({
+      subject: `${nameAttribute(type)} ${namePlace(object)}`,
+      advice: adviseRemoving(type),
+      attribute: type,
+    }));
 }
 
 function findFlag({ class: of, template }: NewObject, type: number, only: boolean): Detail[] {
   if (template.flag(type) !== !only) return [];
   const subject = `${nameAttribute(type)}=${!only} on a ${of.replace('-', ' ')}`;
-  return [{ subject, reason: `CloudHSM allows only ${only}`, attribute: type }];
+  return [{ subject, attribute: type }];
 }
+
+const findCertificateFlags = (object: NewObject): Detail[] =>
+  CERTIFICATE_FLAGS.flatMap(([type, only]) =>
+    findFlag(object, type, only).map((found) => ({
+      ...found,
+      reason: `on CloudHSM, ${nameAttribute(type)} is ${only} for every certificate`,
+      advice: `Set ${nameAttribute(type)} to ${only} in the certificate's template.`,
+    })),
+  );
 
 const findFalse = (object: NewObject, type: number): Detail[] =>
   findColumn(object.call, object.kind)?.get(type) === 'true-only'
@@ -62,7 +78,10 @@ function findMissing(object: NewObject): Detail[] {
   const required = cells.flatMap(([type, cell]) => (cell === 'required' ? type : []));
   return (isCertificate(object) ? [CKA.SUBJECT] : required)
     .filter((type) => !object.template.has(type))
-    .map((type) => ({ subject: `no ${nameAttribute(type)} ${namePlace(object)}` }));
+    .map((type) => ({
+      subject: `no ${nameAttribute(type)} ${namePlace(object)}`,
+      advice: `Add ${nameAttribute(type)} to the template.`,
+    }));
 }
 
 /** The library leaves the size of an imported private key to the HSM, which has only one error. */
@@ -103,9 +122,7 @@ export const TEMPLATE_DETECTORS: Detectors<NewObject> = {
         ? { ...found, rv: 'ATTRIBUTE_TYPE_INVALID' }
         : found,
     ),
-  'certificate-flags': (object) =>
-    isCertificate(object) &&
-    CERTIFICATE_FLAGS.flatMap(([type, only]) => findFlag(object, type, only)),
+  'certificate-flags': (object) => isCertificate(object) && findCertificateFlags(object),
   'attribute-missing': findMissing,
   'label-length': (object) => isKeyClass(object.class) && LABEL_DETECTORS['label-length'](object),
   'ecdh-secret-extractable': ({ mechanism, template }) =>

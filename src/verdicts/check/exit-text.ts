@@ -1,0 +1,27 @@
+// Says why a check or a report does not exit with 0.
+import { count } from '../../record/record-text.js';
+import { EXIT } from '../../terminal/output.js';
+import { explainExitCode } from '../finding-text.js';
+import type { RunFailure } from '../runner/single-run.js';
+import { findObstacle, type Verdict } from './verdict.js';
+
+/** Lists why a verdict is no pass, in clauses that can follow "because". */
+export function listCauses(verdict: Verdict): string[] {
+  const { fresh, hasBaseline } = verdict;
+  const causes: string[] = [];
+  if (fresh.length > 0) {
+    const findings = `the check has ${count(fresh.length, 'finding')}`;
+    causes.push(hasBaseline ? `${findings} that the baseline does not accept` : findings);
+  }
+  const obstacle = findObstacle(verdict);
+  if (obstacle) causes.push(obstacle.cause);
+  return causes;
+}
+
+/** The failure of the run takes precedence over the check's own causes. */
+export function explainEnding(causes: readonly string[], failure?: RunFailure): string[] {
+  if (!failure) return causes.length > 0 ? [explainExitCode(EXIT.failed, causes)] : [];
+  const explanation = explainExitCode(failure.code, [failure.cause]);
+  if (causes.length === 0) return [explanation];
+  return [explanation, `In addition, ${causes.join(', and ')}.`];
+}

@@ -1,0 +1,105 @@
+// The words for the findings of one rule.
+import { AWS_RULES } from '../../protocol/aws/rules.js';
+import { RULES } from '../../protocol/cloudhsm/rules.js';
+import {
+  isAboutRequest,
+  isAboutSeed,
+  type AnyFinding as Finding,
+} from '../../protocol/keyspan/request-check.js';
+import { count } from '../../record/record-text.js';
+import { formatCall, formatCaller } from '../../terminal/trace-text.js';
+import { capitalize, indent, type FindingText } from '../finding-text.js';
+import { nameForJava } from '../runner/java-names.js';
+import { nameCurves } from './curve-names.js';
+import { countTimes, type Group } from './verdict.js';
+
+const ALL_RULES = { ...RULES, ...AWS_RULES };
+
+/** Only the JCE provider makes these, and PKCS #11 does not have them. */
+const JAVA_ONLY = /^C_(?:DeriveSecret|ExtractKey)/;
+
+export const nameFunction = (text: string): string =>
+  text.replace(JAVA_ONLY, (name) => nameForJava(name) ?? name);
+
+export const nameCaller = (finding: Finding): string =>
+  isAboutRequest(finding) ? finding.firstCall.caller : formatCaller(finding.firstCall);
+
+function formatExample(finding: Finding): string {
+  if (!isAboutRequest(finding)) {
+    return `${nameCaller(finding)} ${nameFunction(formatCall(finding.firstCall))}`;
+  }
+  const { function: action, caller, resource } = finding.firstCall;
+  return `${action} by ${caller}${resource === undefined ? '' : ` on ${resource}`}`;
+}
+
+export const countSubject = (finding: Finding): string =>
+  `${finding.subject} (${count(finding.count, 'time')})`;
+
+/** Joins subjects, without repeating a beginning such as "CKA_EC_PARAMS is". */
+export function joinSubjects(findings: readonly Finding[]): string {
+  const [first = '', ...others] = findings.map(({ subject }) => nameCurves(subject));
+  const [prefix = ''] = /^\S+ (?:is|has) /.exec(first) ?? [];
+  const shared = others.every((subject) => subject.startsWith(prefix)) ? prefix.length : 0;
+  return [first, ...others.map((subject) => subject.slice(shared))].join(', ');
+}
+
+/** The message of a failure in JUnit. CI systems compare it between runs, so it must not change. */
+export function formatMessage(group: Group): string {
+  const [{ outcome, rule, subject }] = group;
+  const title = group.length === 1 ? subject : ALL_RULES[rule].title;
+  return `${capitalize(outcome)}: ${title} (${count(countTimes(group), 'time')}) [${rule}]`;
+}
+
+function listOrigin(finding: Finding, earlier: readonly Group[]): string[] {
+  if (isAboutSeed(finding)) return [];
+  const { function: name, test } = finding.firstCall;
+  const example = formatExample(finding);
+  const isRepeated = earlier.some(([first]) => formatExample(first) === example);
+  const call = isRepeated ? `the ${nameFunction(name)} of ${nameCaller(finding)} above` : example;
+  const lines = [`First ${isAboutRequest(finding) ? 'request' : 'call'}: ${nameCurves(call)}`];
+  return test === undefined ? lines : [...lines, `In the test: ${test}`];
+}
+
+/** Gives a line to each sentence, and to a seed that is meant to be copied. */
+const splitAdvice = (advice: string): string[] => advice.split(/(?<=\.) (?=[A-Z])|(?<=--seed:) /);
+
+/** Whether the advice shows by itself which attribute, user or role it is about. */
+function namesItsSubject({ subject, advice }: Finding): boolean {
+  const [name] = /CKA_\w+|(?:role|user)\/\S+$/.exec(subject) ?? [];
+  return name !== undefined && advice.includes(`${name} `);
+}
+
+function listFixes(findings: readonly Finding[]): string[] {
+  const fixes = [...new Set(findings.map(({ advice }) => advice))];
+  if (fixes.length === 1 || findings.every(namesItsSubject)) return fixes.flatMap(splitAdvice);
+  return fixes.flatMap((fix) => [
+    `For "${joinSubjects(findings.filter(({ advice }) => advice === fix))}":`,
+    ...indent(splitAdvice(fix)),
+  ]);
+}
+
+interface GroupOptions {
+  /** the groups that are printed above this one, whose calls need not be repeated */
+  readonly earlier?: readonly Group[];
+  /** further subjects are only counted */
+  readonly subjectsMax?: number;
+}
+
+export function describeGroup(
+  group: Group,
+  { earlier = [], subjectsMax }: GroupOptions = {},
+): FindingText {
+  const [first] = group;
+  const shown = group.slice(0, subjectsMax);
+  const subjects = shown.map(countSubject);
+  if (shown.length < group.length) subjects.push(`… and ${group.length - shown.length} more`);
+  return {
+    severity: capitalize(first.outcome),
+    id: first.rule,
+    // a record from a newer version may have a rule that this version lacks
+    title: first.rule in ALL_RULES ? ALL_RULES[first.rule].problem : first.subject,
+    seen: [...subjects, ...listOrigin(first, earlier)],
+    why: [...new Set(shown.map(({ reason }) => `${capitalize(reason)}.`))],
+    fix: listFixes(shown),
+  };
+}

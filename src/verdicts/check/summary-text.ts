@@ -1,0 +1,90 @@
+// Shortens the report of a check to one screen. A Why or a Fix that is shown is always complete.
+import { LIMITS } from '../../core/limits.js';
+import { count, formatRemark, type Remark } from '../../record/record-text.js';
+import { formatFinding } from '../finding-text.js';
+import { listCoverage } from './coverage-text.js';
+import { describeGroup, joinSubjects } from './group-text.js';
+import { listOpening, listReport, toLines, type Block } from './report-text.js';
+import { listAllRemarks, listSections } from './sections.js';
+import { groupByRule, type Group, type Verdict } from './verdict.js';
+
+const REMARK_LINES_SHOWN = 2;
+const SUBJECTS_SHOWN = 4;
+
+/** The arguments of a call, and these lists, can have any length. */
+const CALL_LINE = /^ +First call: /;
+const LIST_LINE = /^(?:Calls by program|Mechanisms): /;
+
+const isTooWide = (line: string): boolean => line.length > LIMITS.p11_check_summary_columns;
+
+const cut = (line: string): string =>
+  isTooWide(line) ? `${line.slice(0, LIMITS.p11_check_summary_columns - 1)}…` : line;
+
+/** One line is left to say where the whole report is. */
+const fitsScreen = (lines: Block): boolean => lines.length < LIMITS.p11_check_summary_lines;
+
+function shortenRemark({ title, lines }: Remark): Remark {
+  const more = lines.length - REMARK_LINES_SHOWN;
+  return { title, lines: more > 1 ? [...lines.slice(0, -more), `… and ${more} more`] : lines };
+}
+
+/** Only the heading and the subjects. */
+function formatBriefly(group: Group): Block {
+  const brief = { ...describeGroup(group), seen: [joinSubjects(group)], why: [], fix: [] };
+  return formatFinding(brief).map(cut);
+}
+
+/** How many rules are shown in full, and how many after those briefly. The rest are counted. */
+interface Sizes {
+  readonly detailed: number;
+  readonly brief: number;
+}
+
+function listShort(verdict: Verdict, ending: Block, { detailed, brief }: Sizes): string[] {
+  const groups = groupByRule(verdict.fresh);
+  const findings = groups
+    .slice(0, detailed)
+    .map((group, at) =>
+      describeGroup(group, { earlier: groups.slice(0, at), subjectsMax: SUBJECTS_SHOWN }),
+    );
+  const others = groups.slice(detailed, detailed + brief).flatMap(formatBriefly);
+  const unlisted = groups.length - detailed - brief;
+  if (unlisted > 0) others.push(`… and ${count(unlisted, 'more rule')}`);
+  return toLines([
+    listOpening(verdict),
+    ...findings.map(formatFinding),
+    others,
+    listAllRemarks(verdict).map(shortenRemark).flatMap(formatRemark),
+    listSections(verdict).flatMap((section) => [
+      `${section.title}:`,
+      cut(`  ${joinSubjects(section.findings)}`),
+    ]),
+    listCoverage(verdict),
+    ending,
+  ]);
+}
+
+/** From the longest summary to the shortest, which still explains one rule. */
+function* listSizes(rules: number): Iterable<Sizes> {
+  for (let detailed = rules; detailed > 1; detailed--) yield { detailed, brief: rules - detailed };
+  for (let brief = rules - 1; brief > 0; brief--) yield { detailed: 1, brief };
+}
+
+function shorten(verdict: Verdict, ending: Block): string[] {
+  for (const sizes of listSizes(groupByRule(verdict.fresh).length)) {
+    const lines = listShort(verdict, ending, sizes);
+    if (fitsScreen(lines)) return lines;
+  }
+  return listShort(verdict, ending, { detailed: 1, brief: 0 });
+}
+
+/** @param ending the lines that explain the exit code */
+export function formatSummary(verdict: Verdict, ending: Block): { text: string; isWhole: boolean } {
+  const whole = listReport(verdict, ending);
+  const lines = fitsScreen(whole) ? whole : shorten(verdict, ending);
+  const narrow = lines.map((line) =>
+    CALL_LINE.test(line) || LIST_LINE.test(line) ? cut(line) : line,
+  );
+  const losesNames = lines.some((line) => LIST_LINE.test(line) && isTooWide(line));
+  return { text: narrow.join('\n'), isWhole: lines === whole && !losesNames };
+}
