@@ -1,5 +1,5 @@
 import { CKR, ckrName } from '../core/pkcs11.js';
-import type { Breach, RuleId } from '../protocol/cloudhsm/rules.js';
+import type { Breach } from '../protocol/cloudhsm/rules.js';
 
 /** The failure of a PKCS #11 call: any return value other than CKR_OK. */
 export class P11Failure extends Error {
@@ -27,10 +27,10 @@ export class LimitFailure extends P11Failure {
   readonly breach: Breach;
 
   /** The message is `subject; limit`, like "CKA_VALUE_LEN is 20; AES takes 16, 24 or 32 bytes". */
-  constructor(name: keyof typeof CKR, why: { rule: RuleId; subject: string; limit: string }) {
-    const { rule, subject, limit } = why;
-    super(CKR[name], `${subject}; ${limit}`);
-    this.breach = { rule, subject, reason: `on CloudHSM, ${limit}` };
+  constructor(name: keyof typeof CKR, why: Breach & { subject: string; limit: string }) {
+    const { limit, ...breach } = why;
+    super(CKR[name], `${breach.subject}; ${limit}`);
+    this.breach = { reason: `on CloudHSM, ${limit}`, ...breach };
   }
 }
 

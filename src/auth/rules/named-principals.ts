@@ -91,7 +91,7 @@ function adviseDeclaring({ type, account, arn, names }: Principal): string {
   const entry = `${type === 'User' ? 'users' : 'roles'}: [{ ${fields} }]`;
   return (
     `Create ${resource} first, or correct its name. ` +
-    'If it already exists on AWS, put this in a YAML file and pass the file to --seed: ' +
+    'If it already exists on AWS, add this to a YAML file for --seed: ' +
     `accounts: { "${account}": { ${entry} } }`
   );
 }

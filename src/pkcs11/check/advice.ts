@@ -1,5 +1,4 @@
 // Suggests alternatives to what CloudHSM does not support.
-import { LIMITS } from '../../core/limits.js';
 import { CKM } from '../../core/pkcs11.js';
 import {
   describeBreach,
@@ -70,13 +69,13 @@ export function adviseOnUse({ family }: MechanismInfo, use: MechanismUse): Detai
 }
 
 const OAEP_PARAMETER = 'CKM_SHA256, CKG_MGF1_SHA256 and no label';
-const GCM_LIMITS = `a tag of 128 bits and at most ${LIMITS.p11_aad_max_bytes} bytes of AAD`;
+const GCM_LIMITS = 'and a tag of 128 bits. If the additional data is too long, pass its hash';
 
 const PARAMETERS: Partial<Record<MechanismInfo['parameter'], string>> = {
   none: NO_PARAMETER,
   bytes: NO_PARAMETER,
   ctr: 'Pass CK_AES_CTR_PARAMS with a valid ulCounterBits, such as 32.',
-  gcm: `Pass CK_GCM_PARAMS with an IV of 12 bytes, ${GCM_LIMITS}.`,
+  gcm: `Pass CK_GCM_PARAMS with an IV of 12 bytes ${GCM_LIMITS}.`,
   pss: "Pass CK_RSA_PKCS_PSS_PARAMS with the signature's hash, its MGF1, and its length as sLen.",
   oaep: `Pass CK_RSA_PKCS_OAEP_PARAMS, for example with ${OAEP_PARAMETER}.`,
   'rsa-aes': `Set ulAESKeyBits to 256, and give OAEP, for example, ${OAEP_PARAMETER}.`,
@@ -88,7 +87,7 @@ const PARAMETERS: Partial<Record<MechanismInfo['parameter'], string>> = {
 export function adviseOnParameter(info: MechanismInfo): Detail {
   if (info.parameter === 'iv') return { advice: `Pass an IV of ${blockBytes(info)} bytes.` };
   if (info.type === CKM.CLOUDHSM_AES_GCM) {
-    return { advice: `Pass CK_GCM_PARAMS with pIv set to NULL, ${GCM_LIMITS}.` };
+    return { advice: `Pass CK_GCM_PARAMS with pIv set to NULL ${GCM_LIMITS}.` };
   }
   return toDetail(PARAMETERS[info.parameter]);
 }
@@ -146,8 +145,8 @@ const NO_ED25519: Breach = {
 /** What advice may ask for, although only CloudHSM has it. */
 const ONLY_ON_CLOUDHSM = /CK[MD]_CLOUDHSM_|12 zero bytes|Ed25519/;
 const USE_PROFILE =
-  'Only CloudHSM works this way, so test the change with --pkcs11-profile cloudhsm, ' +
-  'and load $KEYSPAN_PKCS11_MODULE instead of SoftHSM2.';
+  'To test this CloudHSM feature, give Keyspan --pkcs11-profile cloudhsm ' +
+  'and load $KEYSPAN_PKCS11_MODULE.';
 const USE_CLIENT = 'To run the configure tool during a check, give Keyspan the option --cloudhsm.';
 
 const JAVA_WITHOUT_KDF: Detail = {
@@ -156,8 +155,19 @@ const JAVA_WITHOUT_KDF: Detail = {
     'Use ECDHwithX963SHA256KDF, or run configure-jce --enable-ecdh-without-kdf on each client.',
 };
 
-/** For rules that several detectors share, by the kind of key in the subject or the reason. */
-const BY_KIND_OF_KEY: Partial<Record<RuleId, AdviceTable>> = {
+/** For rules that several detectors share, by the words of the subject and the reason. */
+const CASES: Partial<Record<RuleId, AdviceTable>> = {
+  'attribute-value': [
+    [/^CKA_PUBLIC_EXPONENT must/, 'Use the public exponent 65537.'],
+    [/^CKA_CERTIFICATE_TYPE must/, 'Store only X.509 certificates in the HSM.'],
+    [/objects are not supported|^the value has/, 'Keep this object outside the HSM.'],
+    [/ML-DSA takes/, 'Use CKP_CLOUDHSM_ML_DSA_44, _65 or _87 as the parameter set.'],
+    [/CKA_ID has \d+ bytes/, 'Use a shorter CKA_ID, such as a hash of the current value.'],
+    [
+      /admin can set CKA_TRUSTED/,
+      'Remove CKA_TRUSTED, and let an admin set it with cloudhsm-cli key set-attribute.',
+    ],
+  ],
   'key-size': [
     [/RSA/, 'Use an RSA key of 2048, 3072 or 4096 bits.'],
     [/AES|3DES/, 'Use an AES key of 16, 24 or 32 bytes.'],
@@ -173,9 +183,9 @@ const BY_KIND_OF_KEY: Partial<Record<RuleId, AdviceTable>> = {
   ],
 };
 
-function fitToKey(breach: Breach): Breach {
+function fitToCase(breach: Breach): Breach {
   const { rule, subject, reason } = describeBreach(breach);
-  return { ...breach, ...lookUp(BY_KIND_OF_KEY[rule] ?? [], `${subject}: ${reason}`) };
+  return { ...breach, ...lookUp(CASES[rule] ?? [], `${subject}: ${reason}`) };
 }
 
 export interface Circumstances {
@@ -191,7 +201,7 @@ export function fitAdvice(
   given: Breach,
   { isFips, isSoftHsm, hasClient, isJava }: Circumstances,
 ): Breach {
-  const breach = fitToKey(given);
+  const breach = fitToCase(given);
   const { advice, liftedBy, rule } = describeBreach(breach);
   if (isFips && rule === 'mechanism' && advice.includes('Ed25519'))
     return { ...breach, ...NO_ED25519 };

@@ -159,6 +159,8 @@ export class Template {
       rule: 'attribute-value',
       subject: `${nameAttribute(type)} is ${name(given)}`,
       limit: `it must be ${name(value)}`,
+      reason: `in this call, ${nameAttribute(type)} must be ${name(value)}`,
+      advice: `Set ${nameAttribute(type)} to ${name(value)}.`,
     });
   }
 }

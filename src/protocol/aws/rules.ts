@@ -127,7 +127,7 @@ const CERTAIN_RULES = {
     title: 'creating the first cluster without iam:CreateServiceLinkedRole',
     problem: 'CloudHSM refuses to create the first cluster, because a permission is missing',
     reason: "CloudHSM uses the caller's permissions to create its service-linked role",
-    advice: "Add iam:CreateServiceLinkedRole to the caller's policy, or create the role first.",
+    advice: "Add iam:CreateServiceLinkedRole to the caller's policy, or create that role first.",
     source: 'CloudHSM guide, "Resolving AWS CloudHSM cluster creation failures"',
   },
   'network-permission': {

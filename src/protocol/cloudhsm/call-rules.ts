@@ -106,6 +106,8 @@ export const MECHANISM_RULES = {
     problem: 'CloudHSM replaces an all-zero AES-GCM IV with a random one',
     outcome: 'different',
     reason: 'CloudHSM encrypts with an IV of its own, so decrypting with zeros would fail',
+    advice:
+      'After encrypting, read the IV that has replaced the 12 zero bytes, and decrypt with it.',
   },
   'cbc-unwrap-zero-iv': {
     ...PARAMETER,

@@ -157,7 +157,7 @@ export const TEMPLATE_RULES = {
     outcome: 'different',
     reason: 'flags such as CKA_SIGN and CKA_DECRYPT are false by default on CloudHSM',
     advice:
-      "In the key's template, set the flags that it needs to true, such as CKA_SIGN, " +
+      "In the key's template, allow each operation that you need, such as CKA_SIGN, " +
       'CKA_DECRYPT, CKA_UNWRAP or CKA_DERIVE.',
     source: 'guide',
   },

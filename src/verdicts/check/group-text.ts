@@ -60,8 +60,8 @@ function listOrigin(finding: Finding, earlier: readonly Group[]): string[] {
   return test === undefined ? lines : [...lines, `In the test: ${test}`];
 }
 
-/** Gives a line to each sentence, and to a seed that is meant to be copied. */
-const splitAdvice = (advice: string): string[] => advice.split(/(?<=\.) (?=[A-Z])|(?<=--seed:) /);
+/** Gives a line to each sentence. */
+const splitAdvice = (advice: string): string[] => advice.split(/(?<=\.) (?=[A-Z])/);
 
 /** Whether the advice shows by itself which attribute, user or role it is about. */
 function namesItsSubject({ subject, advice }: Finding): boolean {

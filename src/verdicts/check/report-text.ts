@@ -45,7 +45,7 @@ export function listOpening(verdict: Verdict): Block {
   return obstacle ? [headline, obstacle.message] : [headline];
 }
 
-function formatSection(section: Section): Block {
+function explainSection(section: Section): Block {
   if (!section.isDetailed) return formatRemark(section);
   const lines = groupByRule(section.findings).flatMap((group) =>
     formatFinding(describeGroup(group)),
@@ -54,7 +54,11 @@ function formatSection(section: Section): Block {
 }
 
 /** @param ending the lines that explain the exit code */
-export function listReport(verdict: Verdict, ending: Block): string[] {
+export function listReport(
+  verdict: Verdict,
+  ending: Block,
+  formatSection = explainSection,
+): string[] {
   const groups = groupByRule(verdict.fresh);
   const findings = groups.map((group, at) =>
     describeGroup(group, { earlier: groups.slice(0, at) }),

@@ -71,6 +71,8 @@ function* listSizes(rules: number): Iterable<Sizes> {
 }
 
 function shorten(verdict: Verdict, ending: Block): string[] {
+  const withShortNotes = listReport(verdict, ending, formatRemark);
+  if (fitsScreen(withShortNotes)) return withShortNotes;
   for (const sizes of listSizes(groupByRule(verdict.fresh).length)) {
     const lines = listShort(verdict, ending, sizes);
     if (fitsScreen(lines)) return lines;

@@ -20,7 +20,8 @@ const mask = (report: string): string =>
   report
     .replaceAll(/key\/[\da-f-]{36}/g, 'key/ID')
     .replaceAll(/\[\d+\]/g, '[PID]')
-    .replaceAll(/(First call: \S+ C_\w+).*/g, '$1 …')
+    .replaceAll(/(C_\w+)\(.*/g, '$1(…)')
+    .replaceAll(/reading CKA_.*/g, 'reading …')
     .replaceAll(/\d+(?= PKCS #11 calls)|(?<=pkcs11-tool \()\d+/g, 'N');
 
 async function run([command, ...options]: ['run' | 'check', ...string[]], script: string) {
