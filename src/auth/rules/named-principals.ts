@@ -8,6 +8,7 @@ import type { PolicyDocument } from '../policies/policy-document.js';
 import type { PrincipalIds } from '../policies/principal-ids.js';
 import { readPrincipal, type Principal } from '../principal.js';
 import { applyRule, type RuledRequest } from './enforcement.js';
+import { adviseOnPartition } from './partitions.js';
 import { readServicePrincipal } from './service-principals.js';
 
 const RULE_BY_PLACE = {
@@ -55,7 +56,8 @@ function judge(
   const naming = (what: string): string => `a ${place} names ${what}`;
   if (name.startsWith(SERVICE)) return judgeService(name.slice(SERVICE.length), naming);
   if (isForeignArn(name)) {
-    return { rule: 'principal-partition', subject: naming(`${name}, in another partition`) };
+    const subject = naming(`${name}, in another partition`);
+    return { rule: 'principal-partition', subject, advice: adviseOnPartition() };
   }
   const principal = readPrincipal(isAccount(name) ? rootArn(name) : name);
   if (!principal || identities.of(principal).arn !== undefined) return undefined;

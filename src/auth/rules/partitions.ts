@@ -1,9 +1,14 @@
 // The rules about ARNs that belong to another partition than the installation's.
 import { getAwsPartition, isForeignArn, localizeArn } from '../../core/arn.js';
+import { AWS_RULES } from '../../protocol/aws/rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import { applyRule, isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
 import { noteUnknownVariables } from './placeholders.js';
+
+export const adviseOnPartition = (): string =>
+  `Begin the ARN with arn:${getAwsPartition()}: in this region. ` +
+  AWS_RULES['resource-partition'].advice;
 
 /** @throws the error of `refuse`, if the rule is enforced */
 export function checkResources(
@@ -14,7 +19,7 @@ export function checkResources(
 ): void {
   for (const arn of statements.flatMap(({ resources }) => resources.texts).filter(isForeignArn)) {
     const subject = `a policy has the resource ${arn}, in another partition`;
-    const breach = { rule: 'resource-partition', subject } as const;
+    const breach = { rule: 'resource-partition', subject, advice: adviseOnPartition() } as const;
     applyRule(identities, request, breach, (reason) => refuse(reason, arn));
   }
 }
