@@ -8,6 +8,7 @@ import type { PolicyDocument } from '../policies/policy-document.js';
 import type { PrincipalIds } from '../policies/principal-ids.js';
 import { readPrincipal, type Principal } from '../principal.js';
 import { applyRule, type RuledRequest } from './enforcement.js';
+import { adviseOnPartition } from './partitions.js';
 import { readServicePrincipal } from './service-principals.js';
 
 const RULE_BY_PLACE = {
@@ -55,7 +56,8 @@ function judge(
   const naming = (what: string): string => `a ${place} names ${what}`;
   if (name.startsWith(SERVICE)) return judgeService(name.slice(SERVICE.length), naming);
   if (isForeignArn(name)) {
-    return { rule: 'principal-partition', subject: naming(`${name}, in another partition`) };
+    const subject = naming(`${name}, in another partition`);
+    return { rule: 'principal-partition', subject, advice: adviseOnPartition() };
   }
   const principal = readPrincipal(isAccount(name) ? rootArn(name) : name);
   if (!principal || identities.of(principal).arn !== undefined) return undefined;
@@ -68,7 +70,7 @@ function judge(
   if (principal.type === 'Account') return undefined;
   const subject = naming(`the missing ${shortenArn(name)}`);
   const namesake = identities.findNamesake?.(principal);
-  const advice = namesake ? `Use its exact path and name: ${namesake}` : adviseDeclaring(principal);
+  const advice = namesake ? `Use the exact path and name: ${namesake}` : adviseDeclaring(principal);
   return { rule: RULE_BY_PLACE[place], subject, advice };
 }
 
@@ -85,12 +87,13 @@ function judgeService(service: string, naming: (what: string) => string): AwsBre
 function adviseDeclaring({ type, account, arn, names }: Principal): string {
   const resource = shortenArn(names.at(-1) ?? arn);
   const path = resource.slice(resource.indexOf('/'), resource.lastIndexOf('/') + 1);
-  if (!isSeedPath(path)) return 'Check its path, and create it first.';
+  if (!isSeedPath(path)) return `Check the path of ${resource}, and create it first.`;
   const name = `name: ${JSON.stringify(lastPart(resource))}`;
   const fields = path === '/' ? name : `${name}, path: ${JSON.stringify(path)}`;
   const entry = `${type === 'User' ? 'users' : 'roles'}: [{ ${fields} }]`;
   return (
-    'Create it first. If it exists on AWS, add this to a file for --seed: ' +
+    `Create ${resource} first, or correct its name. ` +
+    'If it already exists on AWS, add this to a YAML file for --seed: ' +
     `accounts: { "${account}": { ${entry} } }`
   );
 }
