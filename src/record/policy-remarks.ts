@@ -1,8 +1,9 @@
-// What is said beside a learned policy, above all what a run cannot show. Pure.
+// What `keyspan permissions` says besides the policy, above all what a run cannot show. Pure.
 import { parseArn, shortenArn } from '../core/arn.js';
 import { LIMITS } from '../core/limits.js';
-import { printable } from '../core/text/printable-text.js';
+import { line, printable } from '../core/text/printable-text.js';
 import { UNSTORABLE } from '../protocol/aws/policy-explanation.js';
+import type { ActionCounts } from '../protocol/keyspan/role-actions.js';
 import {
   buildPolicy,
   groupBy,
@@ -14,10 +15,27 @@ import {
 type Uses = readonly NamedUse[];
 
 /** A heading with indented lines, or nothing if there are no lines. */
-const section = (heading: string, lines: readonly string[]): string[] =>
+export const section = (heading: string, lines: readonly string[]): string[] =>
   lines.length === 0 ? [] : [heading, ...[...new Set(lines)].map((one) => `  ${printable(one)}`)];
 
 const nameResource = ({ alias, Resource }: NamedUse): string => alias ?? Resource;
+
+export function formatCounts(counts: ActionCounts, uses: Uses): string[] {
+  const width = Math.max(0, ...Object.values(counts).map((count) => String(count).length));
+  const rows = groupBy(uses, ({ action }) => action).flatMap((group) => {
+    const [{ action }] = group;
+    const count = counts[action];
+    const marks = [
+      group.every(({ viaService }) => viaService?.startsWith('s3.')) && 'called by S3',
+      group.every(({ hasSucceeded }) => !hasSucceeded) && 'only in requests that failed',
+      group.every(({ source }) => source === 'resource') &&
+        "allowed by a grant or by the resource's policy",
+    ].filter(Boolean);
+    const suffix = marks.length > 0 ? ` (${marks.join('; ')})` : '';
+    return count === undefined ? [] : `${String(count).padStart(width)}  ${action}${suffix}`;
+  });
+  return section('The command used:', rows);
+}
 
 /** @param principal what the statements name as their principal */
 export function listKeyStatements(uses: Uses, principal: string): string[] {
@@ -43,6 +61,17 @@ export function listKeyStatements(uses: Uses, principal: string): string[] {
     );
   });
 }
+
+/** The policies of the roles that the command has assumed, and of other users that it acted as. */
+export const listOtherPolicies = (uses: Uses): string[] =>
+  groupBy(
+    uses.filter(({ source }) => source !== 'resource'),
+    ({ holder }) => holder,
+  ).flatMap((group) =>
+    section(line`The command also acted as ${shortenArn(group[0].holder)}, which needs:`, [
+      JSON.stringify(buildPolicy(group)),
+    ]),
+  );
 
 /** @param uses those that the policy was built from */
 export function reviewPolicy(policy: LearnedPolicy, uses: Uses): string[] {
@@ -92,7 +121,7 @@ function reviewCharacters({ resource, key, requestTags = [], keyBy }: NamedUse):
 }
 
 /** The actions that AWS lists for some request, but that none is sure to need. */
-const listUncertain = (uses: Uses): string[] =>
+export const listUncertain = (uses: Uses): string[] =>
   listActions(uses).filter((name) => uses.every((use) => use.action !== name || use.isUncertain));
 
 function reviewUncertain(uses: Uses): string[] {

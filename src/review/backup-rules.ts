@@ -168,7 +168,8 @@ export const BACKUP_RULES = {
       'the present cluster has.',
     source: 'inferred',
     exempt: (given) =>
-      unlessActive(given) || (!given.cluster.SourceBackupId && 'it was not made from a backup'),
+      unlessActive(given) ||
+      (!given.cluster.SourceBackupId && 'the cluster was not restored from a backup'),
     *judge({ evidence, cluster: { SourceBackupId, CreateTimestamp: restoredMs = Infinity } }) {
       const backups = evidence.need('backups');
       const used = backups.find(({ BackupId }) => BackupId === SourceBackupId);

@@ -33,7 +33,7 @@ function* judgeZones({ cluster }: Case): Iterable<Issue> {
 }
 
 const unlessUninitialized = ({ cluster: { State } }: Case): string | false =>
-  State !== 'UNINITIALIZED' && `it is only for an UNINITIALIZED cluster`;
+  State !== 'UNINITIALIZED' && 'the rule is only for an UNINITIALIZED cluster';
 
 function needRequest({ cluster }: Case): ReturnType<typeof readRequest> | undefined {
   const csr = cluster.Certificates?.ClusterCsr;

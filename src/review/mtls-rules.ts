@@ -21,7 +21,8 @@ export const MTLS_RULES = {
     remedy: 'Register a trust anchor, give each client a certificate, and then enforce mutual TLS.',
     source: guide('getting-started-setup-mtls'),
     exempt: (given) =>
-      unlessMtlsSupported(given) || (backsKeyStore(given) && 'a key store forbids it'),
+      unlessMtlsSupported(given) ||
+      (backsKeyStore(given) && 'a KMS key store cannot use mutual TLS'),
     *judge({ evidence, cluster }) {
       // it cannot be enforced without a trust anchor
       const isOff = !evidence.find('enforcement') && evidence.find('anchors')?.length === 0;
@@ -49,7 +50,7 @@ export const MTLS_RULES = {
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
       unlessMtlsSupported(given) ||
-      (given.evidence.find('enforcement')?.[0] === 'none' && 'it is not enforced'),
+      (given.evidence.find('enforcement')?.[0] === 'none' && 'mutual TLS is not enforced'),
     *judge({ evidence, atMs }) {
       evidence.need('enforcement');
       const admin = evidence.need('users').find(({ username }) => username === 'admin');

@@ -156,7 +156,7 @@ export const NETWORK_RULES = {
     kind: 'fault',
     title: 'a key store that has failed, or could not connect again',
     problem: "The cluster's KMS key store does not work, or cannot connect again",
-    expectation: 'Nothing was found that keeps the KMS key store from connecting',
+    expectation: 'The KMS key store has the user, the subnets and the settings that it needs',
     harm:
       'The KMS keys in this key store are unusable, either now or after its next ' +
       'disconnection.',
@@ -171,7 +171,8 @@ export const NETWORK_RULES = {
     exempt: (given) =>
       backsKeyStore(given)
         ? false
-        : unlessRunning(given) || (!!given.evidence.find('keyStores') && 'it backs no key store'),
+        : unlessRunning(given) ||
+          (!!given.evidence.find('keyStores') && 'the cluster backs no key store'),
     judge: judgeKeyStore,
   },
 } satisfies Record<string, ReviewRule>;

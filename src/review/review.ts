@@ -1,11 +1,6 @@
 // `keyspan cluster review`: a pure function of what AWS's tools print about a cluster.
 import { KeyspanError } from '../core/errors.js';
-import {
-  isUnchecked,
-  type EvidenceFile,
-  type Review,
-  type ReviewedRule,
-} from '../protocol/cloudhsm/review.js';
+import type { EvidenceFile, Review, ReviewedRule } from '../protocol/cloudhsm/review.js';
 import { BACKUP_RULES } from './backup-rules.js';
 import { CLUSTER_RULES } from './cluster-rules.js';
 import { Evidence, Unchecked } from './evidence.js';
@@ -18,6 +13,7 @@ import { listFindings, type FoundIssue } from './findings.js';
 import { unlessActive, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 import { summarize } from './summary.js';
 import { USER_RULES } from './user-rules.js';
+import { isUnchecked } from '../protocol/review-terms.js';
 
 /** Reports and baselines contain these ids, so they must not change. */
 export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {

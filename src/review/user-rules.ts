@@ -45,6 +45,12 @@ const compareApprovers = (
     if (isIssue(length, needed)) yield { text, repair };
   };
 
+/** `too-few-approvers` reports a shortage, which must not count as a pass here. */
+function lacksSpareApprover(approvers: number, needed: number): boolean {
+  if (approvers < needed) throw new Unchecked('a quorum cannot be reached at all');
+  return approvers === needed;
+}
+
 const unlessQuorum = (given: Case): string | false => {
   const [values] = given.evidence.find('quorums') ?? [];
   const hasNone = values !== undefined && Object.values(values).every((one) => one === 1);
@@ -181,7 +187,7 @@ export const USER_RULES = {
     remedy: 'Have another admin register an approval key.',
     source: `${guide('best-practices')} of 2023`,
     exempt: unlessQuorum,
-    judge: compareApprovers((approvers, needed) => approvers === needed, ensureSpareApprover),
+    judge: compareApprovers(lacksSpareApprover, ensureSpareApprover),
   },
   inconsistent: {
     kind: 'fault',

@@ -148,6 +148,11 @@ test.each<[string, object]>([
   expect(listFound(await review(changes))).toEqual([id]);
 });
 
+test('too few approvers do not pass the rule about a spare approver', async () => {
+  const result = await review({ values: cli({ user: 4, quorum: 4 }) });
+  expect(getResult(result, 'no-spare-approver')).toBe('not checked');
+});
+
 test("an older client's user list does not show approvers", async () => {
   const users = cli({
     users: ['admin', 'carol'].map((name) => admin(name, { quorum: undefined })),

@@ -20,9 +20,6 @@ export interface ReviewedRule {
   readonly reason?: string | undefined;
 }
 
-/** Begins each command that is typed into `cloudhsm-cli interactive`, as in AWS's guide. */
-export const CLI_PROMPT = 'aws-cloudhsm > ';
-
 export interface RemedyStep {
   readonly text: string;
   /** lines for a POSIX shell, or with `CLI_PROMPT`. `"${NAME:?}"` is a placeholder */
@@ -65,10 +62,6 @@ export interface Review {
   /** the files that could not be used, and the lists that are incomplete */
   readonly problems: readonly string[];
 }
-
-/** Whether a rule that applies was not checked, or only in part. */
-export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
-  reason !== undefined && result !== 'not applicable';
 
 const ofCluster = object({ cluster: text({ max: 64 }) });
 

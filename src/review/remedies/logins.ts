@@ -1,5 +1,5 @@
 // Steps that run `cloudhsm-cli` as an HSM user, with approvals if the command needs them.
-import { CLI_PROMPT } from '../../protocol/cloudhsm/review.js';
+import { CLI_PROMPT } from '../../protocol/review-terms.js';
 import type { Plan, PlannedUser, StepOptions } from './plan.js';
 import { sh, toIdentifier, variable } from './shell.js';
 

@@ -1,6 +1,5 @@
 // The words for the findings of one rule.
-import { AWS_RULES } from '../../protocol/aws/rules.js';
-import { RULES } from '../../protocol/cloudhsm/rules.js';
+import { CHECK_RULES, describeProblem } from '../../protocol/check-rules.js';
 import {
   isAboutRequest,
   isAboutSeed,
@@ -12,8 +11,6 @@ import { capitalize, indent, type FindingText } from '../finding-text.js';
 import { nameForJava } from '../runner/java-names.js';
 import { nameCurves } from './curve-names.js';
 import { countTimes, type Group } from './verdict.js';
-
-const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 /** Only the JCE provider makes these, and PKCS #11 does not have them. */
 const JAVA_ONLY = /^C_(?:DeriveSecret|ExtractKey)/;
@@ -46,7 +43,7 @@ export function joinSubjects(findings: readonly Finding[]): string {
 /** The message of a failure in JUnit. CI systems compare it between runs, so it must not change. */
 export function formatMessage(group: Group): string {
   const [{ outcome, rule, subject }] = group;
-  const title = group.length === 1 ? subject : ALL_RULES[rule].title;
+  const title = group.length === 1 ? subject : CHECK_RULES[rule].title;
   return `${capitalize(outcome)}: ${title} (${count(countTimes(group), 'time')}) [${rule}]`;
 }
 
@@ -96,8 +93,7 @@ export function describeGroup(
   return {
     severity: capitalize(first.outcome),
     id: first.rule,
-    // a record from a newer version may have a rule that this version lacks
-    title: first.rule in ALL_RULES ? ALL_RULES[first.rule].problem : first.subject,
+    title: describeProblem(first),
     seen: [...subjects, ...listOrigin(first, earlier)],
     why: [...new Set(shown.map(({ reason }) => `${capitalize(reason)}.`))],
     fix: listFixes(shown),

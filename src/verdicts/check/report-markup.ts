@@ -6,7 +6,7 @@ import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.
 import { listRemarks } from '../../record/record-text.js';
 import { nameCurves } from './curve-names.js';
 import { capitalize, formatFinding } from '../finding-text.js';
-import { listCoverage } from './coverage-text.js';
+import { listCoverage } from '../../record/coverage.js';
 import { describeGroup, formatMessage, nameCaller, nameFunction } from './group-text.js';
 import { formatBlock, formatHeadline } from './report-text.js';
 import { listAllRemarks, listSections } from './sections.js';

@@ -2,7 +2,7 @@
 import { printable } from '../../core/text/printable-text.js';
 import { count, formatRemark } from '../../record/record-text.js';
 import { formatFinding } from '../finding-text.js';
-import { listCoverage } from './coverage-text.js';
+import { listCoverage } from '../../record/coverage.js';
 import { nameCurves } from './curve-names.js';
 import { describeGroup } from './group-text.js';
 import { listAllRemarks, listSections, type Section } from './sections.js';

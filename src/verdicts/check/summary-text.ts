@@ -2,7 +2,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatFinding } from '../finding-text.js';
-import { listCoverage } from './coverage-text.js';
+import { listCoverage } from '../../record/coverage.js';
 import { describeGroup, joinSubjects } from './group-text.js';
 import { listOpening, listReport, toLines, type Block } from './report-text.js';
 import { listAllRemarks, listSections } from './sections.js';

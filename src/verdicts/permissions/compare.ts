@@ -14,7 +14,7 @@ import {
   listUnknowns,
   reviewPolicy,
   section,
-} from './remarks.js';
+} from '../../record/policy-remarks.js';
 
 /** What `--json` prints. */
 interface Comparison extends Pick<RecordedRun, 'denials' | 'gaps'> {

@@ -18,7 +18,7 @@ import {
   listUnknowns,
   reviewPolicy,
   section,
-} from './remarks.js';
+} from '../../record/policy-remarks.js';
 
 export const UNRESTRICTED = { purpose: 'with every permission', policy: ALLOW_EVERYTHING };
 export const REPETITION = { purpose: 'to see which names vary', policy: ALLOW_EVERYTHING };

@@ -17,14 +17,14 @@ import { formatReport } from '../check/report-text.js';
 import { toReport } from '../check/report.js';
 import { formatSummary } from '../check/summary-text.js';
 import { isClean, judgeRecord, type Verdict } from '../check/verdict.js';
-import { listKeyStatements, listUnknowns, reviewPolicy, section } from '../permissions/remarks.js';
+import { section } from '../../record/policy-remarks.js';
 import { mergeRecords } from '../runner/merge-records.js';
 import { refuse } from '../runner/plan.js';
 import { formatRemark, listRemarks } from '../../record/record-text.js';
 import { clearReports } from '../runner/report-file.js';
 import { isCaller, selectCaller } from './one-caller.js';
 import { joinPermissions, readRecordFile, RECORD_SUFFIX } from '../../record/record-file.js';
-import { listUsedPolicies } from '../../record/used-policies.js';
+import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from '../../record/used-policies.js';
 
 export interface ReportPlan extends Pick<
   CheckPlan,
@@ -36,9 +36,6 @@ export interface ReportPlan extends Pick<
   readonly json?: boolean | undefined;
 }
 
-const NOT_PROVED =
-  'This policy was not proved by a replay. Names that differ from run to run are taken literally.';
-const LEFT_OUT = "It leaves out what a grant or a resource's own policy has allowed.";
 const TRUNCATED =
   'There is no policy, because more permissions were used than Keyspan records. ' +
   'Begin a new record with keyspan report --reset, and run fewer tests.';
@@ -90,20 +87,15 @@ export async function reportPolicy(plan: ReportPlan): Promise<number> {
       line`Choose a caller with --as: ${all.map(({ holder }) => shortenArn(holder)).join(', ')}.`,
     );
   }
-  const { holder, uses, needed, policy } = first;
-  printJson(policy);
-  const principal = holder === 'root' ? uses[0].holder.replace(/[^:]+$/, 'role/YOUR-ROLE') : holder;
+  printJson(first.policy);
   note(
     [
-      ...listKeyStatements(uses, principal),
+      ...listPolicyRemarks(first, permissions),
       ...section(
         'Other callers have policies of their own, which --as prints:',
         others.map((one) => one.holder),
       ),
-      ...reviewPolicy(policy, needed),
-      ...listUnknowns(uses, permissions),
       ...remarks,
-      ...(needed.length < uses.length ? [LEFT_OUT] : []),
       NOT_PROVED,
     ].join('\n'),
   );

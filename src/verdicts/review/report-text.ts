@@ -1,16 +1,11 @@
 // A cluster's review, for the terminal and for CI.
 import { line } from '../../core/text/printable-text.js';
-import {
-  CLI_PROMPT,
-  isUnchecked,
-  type RemedyStep,
-  type Review,
-  type ReviewFinding,
-} from '../../protocol/cloudhsm/review.js';
+import type { RemedyStep, Review, ReviewFinding } from '../../protocol/cloudhsm/review.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { explainExitCode, formatFinding } from '../finding-text.js';
 import { EXIT } from '../../terminal/output.js';
+import { CLI_PROMPT, isUnchecked } from '../../protocol/review-terms.js';
 
 const NAME_COLUMNS = 15;
 const UNCHECKED = 'Not checked, or only in part';

@@ -1,6 +1,7 @@
 // Turns the steps of remedies into a script that does what their reader would do.
 import { shellWord } from '../../../src/core/text/printable-text.js';
-import { CLI_PROMPT, type RemedyStep } from '../../../src/protocol/cloudhsm/review.js';
+import type { RemedyStep } from '../../../src/protocol/cloudhsm/review.js';
+import { CLI_PROMPT } from '../../../src/protocol/review-terms.js';
 
 /** Every user has it, and it is the answer to every prompt. */
 export const PASSWORD = 'aPassword1';

@@ -5,6 +5,7 @@ import { capitalize, plural } from '../state/format.js';
 import { nameApplication } from '../state/application-name.js';
 import { FindingItem } from './finding-item.js';
 import { Notice, Panel } from './layout.js';
+import { describeProblem } from '../../../protocol/check-rules.js';
 
 const MARKS = {
   refused: { tone: 'bad', kind: 'Refused' },
@@ -55,7 +56,7 @@ const FindingList = ({ findings }: { findings: readonly AnyFinding[] }) => (
       <FindingItem
         key={finding.subject}
         {...MARKS[finding.outcome]}
-        title={finding.subject}
+        title={describeProblem(finding)}
         rule={finding.rule}
         seen={<Occurrence {...finding} />}
         why={`${capitalize(finding.reason)}.`}
@@ -70,8 +71,9 @@ function describeCaller(call: AnyFinding['firstCall']): string {
   return call.resource === undefined ? call.caller : `${call.caller} on ${call.resource}`;
 }
 
-const Occurrence = ({ count, firstCall }: AnyFinding) => (
+const Occurrence = ({ subject, count, firstCall }: AnyFinding) => (
   <>
+    <p>{subject}</p>
     {count === 1 ? 'Once, in ' : `${plural(count, 'time')}, first in `}
     <code>{firstCall.function}</code> by {describeCaller(firstCall)}
     {firstCall.test !== undefined && `, during the test "${firstCall.test}"`}.

@@ -12,7 +12,7 @@ const MARKS = {
 } as const;
 
 /** An old AWS CLI ignores the endpoint in the environment, and would reach the real AWS. */
-const USE_THIS_INSTALLATION = `eval "$(keyspan env)"; alias aws='keyspan aws'`;
+const USE_THIS_INSTALLATION = 'eval "$(keyspan env)"; aws() { keyspan aws "$@"; }';
 
 export function Findings({ findings }: Review) {
   if (findings.length === 0) return null;
@@ -51,6 +51,12 @@ const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
         <li>
           Type the <code>{CLI_PROMPT.trim()}</code> lines into cloudhsm-cli, and the lines between
           them into another shell.
+        </li>
+      )}
+      {commands.some((command) => command.startsWith('configure-cli')) && (
+        <li>
+          <code>configure-cli</code> is a part of AWS's client. For this installation, set that
+          client up with <code>keyspan cloudhsm-client install</code>.
         </li>
       )}
     </ul>

@@ -1,0 +1,10 @@
+// All rules of a check: those of CloudHSM's clients, and those of AWS's APIs.
+import { AWS_RULES } from './aws/rules.js';
+import { RULES } from './cloudhsm/rules.js';
+import type { AnyFinding } from './keyspan/request-check.js';
+
+export const CHECK_RULES = { ...RULES, ...AWS_RULES };
+
+/** A record from a newer version may have a rule that this version lacks. */
+export const describeProblem = ({ rule, subject }: AnyFinding): string =>
+  rule in CHECK_RULES ? CHECK_RULES[rule].problem : subject;
