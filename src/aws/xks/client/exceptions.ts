@@ -87,10 +87,11 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
       'The external key store proxy rejected the request because of an invalid URI path. ' +
       'Verify the URI path for your external key store and update if necessary.',
   },
-  // as in the troubleshooting page; the other page gives CreateKey an exception that the API lacks
+  // the guide's two pages disagree about CreateKey, so its exception is not confirmed
   UnsupportedOperationException: {
     ...UNREADABLE,
     store: 'UnsupportedOperationException',
+    key: 'XksKeyInvalidConfigurationException',
     message:
       'The external key store proxy rejected the request because it does not support the ' +
       'requested cryptographic operation.',

@@ -43,7 +43,12 @@ test.each([
   ['InvalidUriPath', 'invalid URI path', STORE_STATE, 'XksProxyInvalidConfiguration'],
   ['KeyNotFound', 'could not find the external key', 'XksKeyNotFound', undefined],
   ['Throttling', 'very high request rate', STORE_STATE, 'XksProxyUriUnreachable'],
-  ['UnsupportedOperation', 'cryptographic operation', STORE_STATE, 'UnsupportedOperation'],
+  [
+    'UnsupportedOperation',
+    'cryptographic operation',
+    'XksKeyInvalidConfiguration',
+    'UnsupportedOperation',
+  ],
   ['Validation', 'cannot interpret', STORE_STATE, 'XksProxyInvalidResponse'],
 ] as const)('a proxy that keeps answering %sException', async (name, message, key, store) => {
   const withCode = (code: string): RegExp => new RegExp(`^${code}\\w+: .*${message}`);
