@@ -6,25 +6,20 @@ import { readCertificates, readPrivateKey, toTlsIdentity } from '../../core/text
 import { line } from '../../core/text/printable-text.js';
 import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { EXIT, note, print, printJson } from '../../terminal/output.js';
+import { EXIT, note } from '../../terminal/output.js';
 import {
   addTextToJobSummary,
   clearReports,
   requireDistinct,
   writeReport,
 } from '../../verdicts/runner/report-file.js';
-import { examine, LATENCY } from '../../verdicts/xks/examination.js';
+import { examine } from '../../verdicts/xks/examination.js';
 import type { ProxyPlan } from '../../verdicts/xks/plan.js';
-import {
-  formatEnd,
-  formatJunit,
-  formatResult,
-  formatSummary,
-  listFindings,
-} from '../../verdicts/xks/report-text.js';
+import { formatJunit, formatSummary, listFailures } from '../../verdicts/xks/report-text.js';
 import { describeRun, readSavedRun } from '../../verdicts/xks/saved-run.js';
 import { AllowedAddresses } from '../../xks/allowed-addresses.js';
 import type { ConnectionSettings } from '../../xks/https-connection.js';
+import { CheckOutput } from './check-output.js';
 import { readCa, readProxyAccess, type ProxyOptions } from './proxy-access.js';
 
 type Names =
@@ -48,6 +43,7 @@ type Files =
 export interface XksCheckOptions
   extends SharedOptions, ProxyOptions, Pick<ProxyPlan, Names>, Partial<Record<Files, string>> {
   readonly key: string;
+  readonly all?: boolean;
   readonly rate?: number;
   readonly seconds?: number;
 }
@@ -57,26 +53,25 @@ const CERTIFICATE_WARNING =
 
 /** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
-  const { json, save, rate = 50, seconds = 2 } = options;
+  const { save, rate = 50, seconds = 2 } = options;
   protectFiles(options);
   clearReports(options);
   const plan = readPlan(options);
   if (plan.settings.identity) note(CERTIFICATE_WARNING);
   if (save !== undefined) requireWritableOutput(save);
-  const { report, samples } = await examine(plan, { rate, seconds }, (result) => {
-    if (!json) print(formatResult(result));
-  });
-  const findings = listFindings(report);
-  const latency = [...findings, ...report.untested].filter(({ id }) => id === LATENCY.id);
-  if (json) printJson(report);
-  else print([...latency.map(formatResult), '', formatEnd(report)].join('\n'));
+  const output = new CheckOutput(options);
+  output.showProgress();
+  const { report, samples } = await examine(plan, { rate, seconds }, (result) =>
+    output.addResult(result),
+  ).finally(() => output.clearProgress());
+  output.finish(report);
   addTextToJobSummary('XKS proxy check', formatSummary(report));
   if (options.report !== undefined) writeReport(options.report, report);
   if (options.junit !== undefined) writeOutputFile(options.junit, formatJunit(report));
   if (save !== undefined && samples.length > 0)
     writeReport(save, describeRun(plan.keyId, samples, plan.earlier));
   else if (save !== undefined) note('Nothing was saved, because Decrypt has not succeeded.');
-  return findings.every(({ passed }) => passed) ? EXIT.ok : EXIT.failed;
+  return listFailures(report).length === 0 ? EXIT.ok : EXIT.failed;
 }
 
 function protectFiles(options: XksCheckOptions): void {

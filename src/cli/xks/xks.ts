@@ -88,6 +88,7 @@ function addCheck(xks: Command): void {
       'PEM file with a client certificate that must be refused, and its key',
     )
     .option('--denied-principal <arn>', "a caller that the proxy's authorization denies")
+    .option('--all', 'list every clause on a terminal too, as in a pipe')
     .option('--report <file>', 'write the report as JSON')
     .option('--junit <file>', "write the report in JUnit's XML format")
     .option(

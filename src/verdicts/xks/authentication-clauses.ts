@@ -6,9 +6,10 @@ import { XksFailure } from '../../xks/failure.js';
 import { HttpsConnection, type ConnectionSettings } from '../../xks/https-connection.js';
 import type { XksOperation } from '../../xks/operations.js';
 import type { Clause } from './clause.js';
+import type { Deviation } from './deviation.js';
 import { ALL_ROUTES, buildRequest, checkRoutes, KEY_ROUTES } from './kms-calls.js';
 import { checkEach, requireGiven, requireThat, Untested, Violation } from './outcomes.js';
-import type { Deviation, Probe } from './probe.js';
+import type { Probe } from './probe.js';
 
 type Identity = ConnectionSettings['identity'];
 
@@ -16,12 +17,13 @@ const DAY_MS = 86_400_000;
 
 const changeDigit = (at: number) => (hex: string) =>
   `${hex.slice(0, at)}${hex[at] === '0' ? '1' : '0'}${hex.slice(at + 1)}`;
-const SIGNATURE_CHANGES: readonly ((hex: string) => string)[] = [
-  () => '',
-  (hex) => hex.slice(0, 32),
-  changeDigit(0),
-  changeDigit(63),
+const SIGNATURE_CHANGES: readonly (readonly [string, (hex: string) => string])[] = [
+  ['the signature is empty', () => ''],
+  ['the signature was cut from 64 digits to the first 32', (hex) => hex.slice(0, 32)],
+  ['the first digit of the signature is wrong', changeDigit(0)],
+  ['the last digit of the signature is wrong', changeDigit(63)],
 ];
+const UNKNOWN_ID = 'KEYSPANXKSCHECKUNKNOWN';
 
 const refuseOnAllRoutes = (proxy: Probe, deviation: Deviation): Promise<void> =>
   checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
@@ -45,7 +47,10 @@ const outdated = (id: string, when: string, sign: number): Clause => ({
   rule: `a signature dated in the ${when} is refused on every route`,
   needs: ['connection'],
   check: async (proxy) => {
-    await refuseOnAllRoutes(proxy, { skewMs: sign * 2 * DAY_MS });
+    await refuseOnAllRoutes(proxy, {
+      skewMs: sign * 2 * DAY_MS,
+      description: `signed with an x-amz-date two days in the ${when}`,
+    });
     const skewMs = sign * (XKS_BOUNDS.clock_skew_ms + 60_000);
     const { status } = await proxy.send('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus'), {
       skewMs,
@@ -84,7 +89,10 @@ async function isServed(
   const { access, settings } = proxy.plan;
   using connection = new HttpsConnection(access.endpoint, { ...settings, identity });
   try {
-    const { status } = await proxy.send(operation, buildRequest(proxy, operation), { connection });
+    const { status } = await proxy.send(operation, buildRequest(proxy, operation), {
+      connection,
+      ...(!identity && { description: 'sent without a client certificate' }),
+    });
     if (status === 429) throw new Untested('the proxy throttles it');
     return status === 200;
   } catch (error) {
@@ -108,7 +116,7 @@ async function checkWithoutCertificate(proxy: Probe): Promise<void> {
     throw new Violation(
       `${operation} succeeds only with a client certificate, so AWS KMS cannot use this proxy. ` +
         'Turn off mutual TLS, and rely on the signatures of the requests',
-      { exchange },
+      { exchange, expected: '200, as with the client certificate' },
     );
   });
 }
@@ -127,11 +135,13 @@ async function refuseClient(proxy: Probe, who: string, identity: Identity): Prom
   const { access, settings } = proxy.plan;
   using connection = new HttpsConnection(access.endpoint, { ...settings, identity });
   await checkRoutes(proxy, ALL_ROUTES, async (operation, request) => {
-    const answer = await proxy.send(operation, request, { connection }).catch((error: unknown) => {
+    const deviation = { connection, description: `sent ${who} instead of --certificate` };
+    const answer = await proxy.send(operation, request, deviation).catch((error: unknown) => {
       if (!(error instanceof XksFailure)) throw error;
     });
     requireThat(answer?.status !== 200, `${operation} succeeded for a client ${who}`, {
       symptom: 'any client',
+      expected: 'a failed TLS handshake',
     });
     if (answer)
       proxy.notes.add(
@@ -141,20 +151,30 @@ async function refuseClient(proxy: Probe, who: string, identity: Identity): Prom
 }
 
 export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
-  unauthenticated('unsigned', 'a request without a signature', () => ({ unsigned: true })),
+  unauthenticated('unsigned', 'a request without a signature', () => ({
+    unsigned: true,
+    description: 'the headers authorization and x-amz-date were left out',
+  })),
   unauthenticated('wrong-secret', 'a signature made with the wrong secret', () => ({
     access: { secretAccessKey: Buffer.alloc(43, 'A') },
+    description: "signed with a made-up secret instead of the credential's",
   })),
-  unauthenticated('unknown-access-key', 'the right secret with an unknown access key id', () => ({
-    access: { accessKeyId: 'KEYSPANXKSCHECKUNKNOWN' },
-  })),
+  unauthenticated(
+    'unknown-access-key',
+    'the right secret with an unknown access key id',
+    ({ plan }) => ({
+      access: { accessKeyId: UNKNOWN_ID },
+      description: `the access key id, from ${plan.access.accessKeyId} to ${UNKNOWN_ID}`,
+    }),
+  ),
   {
     id: 'whole-signature',
     rule: 'a signature that is empty, cut short, or wrong in one digit is refused on every route',
     needs: ['wrong-secret'],
     check: (proxy) =>
-      checkEach(SIGNATURE_CHANGES, (change) =>
+      checkEach(SIGNATURE_CHANGES, ([description, change]) =>
         refuseOnAllRoutes(proxy, {
+          description,
           alter: (headers) => ({
             ...headers,
             authorization: headers['authorization']?.replace(/[\da-f]{64}$/, change) ?? '',
@@ -165,10 +185,15 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
   {
     id: 'other-body',
     rule: 'a signature over a different body is refused on every route',
+    impliedBy: 'wrong-secret',
     needs: ['connection'],
     check: (proxy) =>
       checkEach([false, true], (signsHash) =>
-        refuseOnAllRoutes(proxy, { signed: { body: Buffer.from('{}') }, signsHash }),
+        refuseOnAllRoutes(proxy, {
+          signed: { body: Buffer.from('{}') },
+          signsHash,
+          description: 'signed for the body {} instead of the body that was sent',
+        }),
       ),
   },
   {
@@ -182,13 +207,24 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
         const other = buildRequest(proxy, operation);
         await proxy.refuse(['AuthenticationFailedException'], operation, other, {
           alter: () => accepted,
+          description: 'the headers were copied from the previous request, which had another body',
         });
       }),
   },
-  unauthenticated('other-path', 'a signature over a different path', ({ plan }) => ({
-    signed: { target: `${plan.access.uriPath}/keys/another/encrypt` },
-  })),
-  unauthenticated('other-service', 'a signature for another service', () => ({ service: 'kms' })),
+  {
+    ...unauthenticated('other-path', 'a signature over a different path', ({ plan }) => {
+      const target = `${plan.access.uriPath}/keys/another/encrypt`;
+      return { signed: { target }, description: `signed for the path ${target}` };
+    }),
+    impliedBy: 'wrong-secret',
+  },
+  {
+    ...unauthenticated('other-service', 'a signature for another service', () => ({
+      service: 'kms',
+      description: 'signed for the service kms instead of kms-xks-proxy',
+    })),
+    impliedBy: 'wrong-secret',
+  },
   outdated('old-signature', 'past', -1),
   outdated('future-signature', 'future', 1),
   {
@@ -202,6 +238,7 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
   },
   {
     id: 'two-credentials',
+    impliedBy: 'wrong-secret',
     rule: 'a second credential works too, and each access key id has its own secret',
     needs: ['health', 'later-decrypt'],
     check: async (proxy) => {
@@ -211,9 +248,17 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
       await checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
         proxy.succeed(operation, request, { access }),
       );
-      await checkEach([{ accessKeyId }, { secretAccessKey }], (half) =>
-        refuseOnAllRoutes(proxy, { access: half }),
-      );
+      const mixtures = [
+        {
+          access: { accessKeyId },
+          description: 'signed with the id of --other-credential and the secret of --credential',
+        },
+        {
+          access: { secretAccessKey },
+          description: 'signed with the id of --credential and the secret of --other-credential',
+        },
+      ];
+      await checkEach(mixtures, (mixture) => refuseOnAllRoutes(proxy, mixture));
     },
   },
   {

@@ -5,12 +5,12 @@ import {
   buildHealth,
   buildKeyMetadata,
   requireAvailable,
-  requireIntegrity,
   requireUsable,
 } from '../../xks/kms-requests.js';
 import type { Clause } from './clause.js';
 import {
   buildRequest,
+  checkIntegrity,
   createData,
   decrypt,
   describeCaller,
@@ -19,9 +19,14 @@ import {
   toEncrypt,
 } from './kms-calls.js';
 import { noteHealth, noteHost } from './notes.js';
-import { Untested } from './outcomes.js';
+import { requireAsKms, Untested } from './outcomes.js';
 
 const needs = ['connection'];
+/** the correct answers for a key that KMS cannot use */
+const KEY_ERRORS: ReadonlySet<unknown> = new Set([
+  'InvalidStateException',
+  'InvalidKeyUsageException',
+]);
 
 export const BASIC_CLAUSES: readonly Clause[] = [
   {
@@ -41,7 +46,9 @@ export const BASIC_CLAUSES: readonly Clause[] = [
         const request = buildHealth(`${action}CustomKeyStore`, randomUUID());
         const health = await proxy.succeed('GetHealthStatus', request);
         noteHealth(proxy, health);
-        requireAvailable(health);
+        requireAsKms(() => requireAvailable(health), {
+          expected: 'a key manager whose healthStatus is ACTIVE or DEGRADED',
+        });
       }
     },
   },
@@ -51,7 +58,10 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     needs,
     check: async (proxy) => {
       const request = buildKeyMetadata(describeCaller(proxy.plan, 'CreateKey'));
-      requireUsable(await proxy.succeed('GetKeyMetadata', request));
+      const key = await proxy.succeed('GetKeyMetadata', request);
+      requireAsKms(() => requireUsable(key), {
+        expected: '{"keySpec":"AES_256","keyUsage":["ENCRYPT","DECRYPT"],"keyStatus":"ENABLED"}',
+      });
     },
   },
   {
@@ -61,7 +71,7 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     check: (proxy) =>
       encrypt(proxy).catch((error: unknown) => {
         const isKeyUnusable = proxy.works('GetKeyMetadata') && !proxy.passed.has('key-metadata');
-        const isRefused = proxy.answers.at(-1)?.status !== 200;
+        const isRefused = KEY_ERRORS.has(proxy.answers.at(-1)?.errorName);
         throw isKeyUnusable && isRefused ? new Untested('it needs the clause key-metadata') : error;
       }),
   },
@@ -77,7 +87,7 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     needs: ['decrypt'],
     check: async (proxy) => {
       const request = toEncrypt(proxy, createData());
-      requireIntegrity(request, await proxy.succeed('Encrypt', request));
+      checkIntegrity(proxy, request, await proxy.succeed('Encrypt', request));
     },
   },
   {
@@ -87,10 +97,7 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     check: async (proxy) => {
       await encrypt(proxy);
       using connection = new HttpsConnection(proxy.plan.access.endpoint, proxy.plan.settings);
-      await decrypt(proxy, findSample(proxy), {}, { connection }).catch((error: unknown) => {
-        if (!(error instanceof Untested) || proxy.unanswered.length === 0) throw error;
-        throw new Untested(`${error.message}. Does the proxy serve several connections at once?`);
-      });
+      await decrypt(proxy, findSample(proxy), {}, { connection });
     },
   },
 ];

@@ -1,5 +1,5 @@
 // What can be seen of AES-GCM without the key: it hides the data, and notices every change.
-import { asBuffer } from '../../core/bytes.js';
+import { asBuffer, formatBase64 } from '../../core/bytes.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import type { XksErrorName } from '../../xks/errors.js';
 import type { Clause } from './clause.js';
@@ -51,8 +51,8 @@ const refuseEach = (
   changes: readonly Change[],
   names: readonly [XksErrorName, ...XksErrorName[]] = INVALID,
 ): Promise<void> =>
-  checkEach(changes, (change) =>
-    proxy.refuse(names, 'Decrypt', { ...toDecrypt(proxy, sample), ...change }),
+  checkEach(changes, (fields) =>
+    proxy.refuse(names, 'Decrypt', toDecrypt(proxy, sample), { fields }),
   );
 
 const altered = (
@@ -88,10 +88,14 @@ async function checkCipher(proxy: Probe): Promise<void> {
   requireThat(
     toHex(first.ciphertext) !== toHex(first.plaintext),
     'the ciphertext equals the plaintext',
+    { exchange: proxy.exchanges.get(first) },
   );
   const isClear = ({ plaintext, ciphertext }: Sample): boolean =>
     plaintext.length >= 16 && toHex(plaintext.subarray(-16)) === toHex(ciphertext.subarray(-16));
-  requireThat(!proxy.samples.some(isClear), 'the end of a ciphertext equals that of its plaintext');
+  const clear = proxy.samples.find(isClear);
+  requireThat(!clear, 'the end of a ciphertext equals that of its plaintext', {
+    exchange: clear && proxy.exchanges.get(clear),
+  });
   if (!proxy.passed.has('small-data')) throw new Untested('it needs the clause small-data');
   const request = toEncrypt(proxy, { ...createData(), plaintext: new Uint8Array(ZEROS.bytes) });
   const [one, other] = [await encrypt(proxy, request), await encrypt(proxy, request)];
@@ -101,6 +105,7 @@ async function checkCipher(proxy: Probe): Promise<void> {
   requireThat(
     looksRandom,
     'the ciphertext of zeros has a pattern, which that of AES-GCM would not',
+    { exchange: proxy.exchanges.get(one), expected: 'a ciphertext that looks random' },
   );
   // a repeated IV has a clause of its own
   if (toHex(one.initializationVector) === toHex(other.initializationVector)) return;
@@ -108,6 +113,11 @@ async function checkCipher(proxy: Probe): Promise<void> {
   requireThat(
     !isShared,
     'two ciphertexts of the same data have parts in common, although their IVs differ',
+    {
+      expected:
+        `nothing in common with "${formatBase64(one.ciphertext)}", the previous ciphertext ` +
+        'for the same request',
+    },
   );
 }
 
@@ -128,9 +138,14 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
       for (let i = 0; i < FURTHER_IVS; i++) await encrypt(proxy, toEncrypt(proxy, data));
       const all = proxy.samples.map(({ initializationVector }) => toHex(initializationVector));
       const distinct = new Set(all).size;
+      const repeated = proxy.samples[all.findLastIndex((iv, at) => all.indexOf(iv) < at)];
       requireThat(
         distinct === all.length,
         `${all.length} requests got only ${distinct} different IVs`,
+        {
+          exchange: repeated && proxy.exchanges.get(repeated),
+          expected: 'a new initializationVector. A previous Encrypt has returned the one below',
+        },
       );
       const [first, ...others] = proxy.samples.map((one) => one.initializationVector);
       const { length = 0 } =
@@ -142,8 +157,8 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
     },
   },
   altered('altered-tag', 'authenticationTag'),
-  altered('altered-ciphertext', 'ciphertext'),
-  altered('altered-iv', 'initializationVector'),
+  { ...altered('altered-ciphertext', 'ciphertext'), impliedBy: 'altered-tag' },
+  { ...altered('altered-iv', 'initializationVector'), impliedBy: 'altered-tag' },
   {
     id: 'always-authenticated',
     rule: 'an altered ciphertext is also refused if it is large, or is for ReEncrypt',
@@ -153,11 +168,9 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
       return checkEach([findSample(proxy), ...large.slice(0, 1)], (sample) =>
         checkEach(['Decrypt', 'ReEncrypt'], (kmsOperation) =>
           checkEach(flipEach(sample.ciphertext), (ciphertext) =>
-            proxy.refuse(
-              INVALID,
-              'Decrypt',
-              toDecrypt(proxy, { ...sample, ciphertext }, { kmsOperation }),
-            ),
+            proxy.refuse(INVALID, 'Decrypt', toDecrypt(proxy, sample, { kmsOperation }), {
+              fields: { ciphertext },
+            }),
           ),
         ),
       );

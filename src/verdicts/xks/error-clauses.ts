@@ -1,4 +1,5 @@
 // From the specification's sections "API operations" and "Error codes".
+import { randomBytes } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import type { XksErrorName } from '../../xks/errors.js';
 import { buildKeyMetadata } from '../../xks/kms-requests.js';
@@ -27,7 +28,7 @@ const invalid = (
   id: string,
   rule: string,
   routes: readonly XksOperation[],
-  change: object,
+  fields: object,
   names: Names = INVALID,
 ): Clause => ({
   id,
@@ -35,7 +36,7 @@ const invalid = (
   needs,
   check: (proxy) =>
     checkRoutes(proxy, routes, (operation, request) =>
-      proxy.refuse(names, operation, { ...request, ...change }),
+      proxy.refuse(names, operation, request, { fields }),
     ),
 });
 
@@ -62,10 +63,12 @@ export const ERROR_CLAUSES: readonly Clause[] = [
     rule: 'an unknown key is KeyNotFoundException',
     needs,
     check: (proxy) => {
+      // some key managers create a key on its first use, so that a later run would find it
+      const unique = randomBytes(4).toString('hex');
       // a proxy that compares only the beginning of an id must not pass
-      const similar = `${proxy.plan.keyId}-no-such-key`;
+      const similar = `${proxy.plan.keyId}-no-${unique}`;
       const ids = [
-        'keyspan-xks-check.no-such-key',
+        `keyspan-xks-check.no-such-key-${unique}`,
         ...(similar.length > ID_MAX_CHARS ? [] : [similar]),
       ];
       return checkEach(ids, (id) => refuseKey(proxy, id, ['KeyNotFoundException'], KEY_ROUTES));
@@ -73,6 +76,7 @@ export const ERROR_CLAUSES: readonly Clause[] = [
   },
   {
     id: 'other-key',
+    impliedBy: 'altered-tag',
     rule: 'another key id cannot decrypt the ciphertext',
     needs: ['key-metadata', 'decrypt'],
     check: async (proxy) => {
@@ -102,7 +106,9 @@ export const ERROR_CLAUSES: readonly Clause[] = [
         errorName === 'InvalidStateException'
           ? 'DISABLED'
           : (await describeKey(proxy, keyId)).keyStatus;
-      requireThat(status === 'DISABLED', `keyStatus is ${status}`);
+      requireThat(status === 'DISABLED', `keyStatus is ${status}`, {
+        expected: '"keyStatus":"DISABLED"',
+      });
       await refuseKey(proxy, keyId, ['InvalidStateException'], CRYPTOGRAPHY);
     },
   },
@@ -116,7 +122,9 @@ export const ERROR_CLAUSES: readonly Clause[] = [
       const lacking = CRYPTOGRAPHY.filter(
         (operation) => !keyUsage.includes(operation.toUpperCase()),
       );
-      requireThat(lacking.length > 0, 'its keyUsage has both ENCRYPT and DECRYPT');
+      requireThat(lacking.length > 0, 'its keyUsage has both ENCRYPT and DECRYPT', {
+        expected: 'a keyUsage that lacks ENCRYPT or DECRYPT',
+      });
       await refuseKey(proxy, keyId, ['InvalidKeyUsageException'], lacking);
     },
   },
@@ -128,7 +136,9 @@ export const ERROR_CLAUSES: readonly Clause[] = [
       checkEach(ALL_ROUTES, async (operation) => {
         const { status } = await proxy.send(operation, {}, { method: 'GET', body: '' });
         if (status === 429) throw new Untested('the proxy throttles it');
-        requireThat(status === 405, `GET for ${operation} is answered with ${status}`);
+        requireThat(status === 405, `GET for ${operation} is answered with ${status}`, {
+          expected: '405',
+        });
       }),
   },
   {
@@ -138,11 +148,15 @@ export const ERROR_CLAUSES: readonly Clause[] = [
     check: async (proxy) => {
       const request = buildRequest(proxy, 'GetHealthStatus');
       const target = `${proxy.plan.access.uriPath}/keyspan-xks-check`;
-      await proxy.refuse(['InvalidUriPathException'], 'GetHealthStatus', request, { target });
+      await proxy.refuse(['InvalidUriPathException'], 'GetHealthStatus', request, {
+        target,
+        description: 'the end of the path, from /health to /keyspan-xks-check',
+      });
       // credentials belong to a prefix, so an unknown one has none
       const names = ['InvalidUriPathException', 'AuthenticationFailedException'] as const;
       await proxy.refuse(names, 'GetHealthStatus', request, {
         target: '/keyspan-xks-check/kms/xks/v1/health',
+        description: `the path's start, from ${proxy.plan.access.uriPath} to an unknown prefix`,
       });
     },
   },
@@ -205,8 +219,12 @@ export const FORMAT_CLAUSES: readonly Clause[] = [
     check: (proxy) => {
       const start = asBuffer(findSample(proxy).plaintext).subarray(0, 15);
       const forms = [start.toString('base64'), start.toString('hex')];
+      const expected = `an error without the plaintext (${forms.join('… or, in hex, ')}…)`;
       for (const { body, exchange } of proxy.answers.filter(isError))
-        requireThat(!forms.some((one) => body.includes(one)), 'an error quotes it', { exchange });
+        requireThat(!forms.some((one) => body.includes(one)), 'an error quotes it', {
+          exchange,
+          expected,
+        });
     },
   },
   {
@@ -217,7 +235,10 @@ export const FORMAT_CLAUSES: readonly Clause[] = [
       for (const { operation, method, status, errorName, type, exchange } of answers) {
         if (method !== 'POST' || (status !== 200 && errorName === undefined)) continue;
         const reason = `the Content-Type of ${errorName ?? operation} is ${type ?? 'missing'}`;
-        requireThat(/^application\/json\s*(?:;|$)/i.test(type ?? ''), reason, { exchange });
+        requireThat(/^application\/json\s*(?:;|$)/i.test(type ?? ''), reason, {
+          exchange,
+          expected: 'Content-Type: application/json',
+        });
       }
     },
   },

@@ -1,7 +1,8 @@
 // The requests of KMS, as the clauses send them.
 import { randomBytes, randomUUID } from 'node:crypto';
 import { findAwsPartition } from '../../core/arn.js';
-import { equalConstantTime } from '../../core/bytes.js';
+import { equalConstantTime, formatBase64 } from '../../core/bytes.js';
+import { integrityValue } from '../../xks/integrity.js';
 import {
   buildDecrypt,
   buildEncrypt,
@@ -14,9 +15,12 @@ import {
 } from '../../xks/kms-requests.js';
 import type { XksOperation } from '../../xks/operations.js';
 import type { XksRequests } from '../../xks/requests.js';
-import { checkEach, requireThat, Untested } from './outcomes.js';
+import type { XksResponses } from '../../xks/responses.js';
+import { CAUSES } from './advice/causes.js';
+import type { Deviation } from './deviation.js';
+import { checkEach, requireAsKms, requireThat, Untested } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
-import type { Deviation, Probe, Sample } from './probe.js';
+import type { Probe, Sample } from './probe.js';
 
 export type Data = Pick<Sample, 'plaintext' | 'additionalAuthenticatedData'>;
 export type Caller = Partial<RequestMetadata>;
@@ -63,12 +67,32 @@ export const toDecrypt = (
 ): XksRequests['Decrypt'] =>
   buildDecrypt(describeCaller(plan, 'Decrypt', { kmsKeyArn: sample.kmsKeyArn, ...caller }), sample);
 
+export function checkIntegrity(
+  proxy: Probe,
+  request: XksRequests['Encrypt'],
+  answer: XksResponses['Encrypt'],
+): void {
+  const { additionalAuthenticatedData } = request;
+  const value = formatBase64(integrityValue({ ...answer, additionalAuthenticatedData }));
+  requireAsKms(() => requireIntegrity(request, answer), {
+    symptom: 'integrity value',
+    exchange: proxy.exchanges.get(answer),
+    expected: `"ciphertextDataIntegrityValue":"${value}"`,
+    advice: CAUSES.wrongIntegrity,
+  });
+}
+
 /** Encrypts, and demands of the answer what KMS does. */
 export async function encrypt(proxy: Probe, request = toEncrypt(proxy)): Promise<Sample> {
   const answer = await proxy.succeed('Encrypt', request);
-  requireSameLength(request, answer);
+  const exchange = proxy.exchanges.get(answer);
+  requireAsKms(() => requireSameLength(request, answer), {
+    exchange,
+    expected: `a ciphertext of ${request.plaintext.length} bytes`,
+    observed: { kind: 'malformed' },
+  });
   const isAsked = request.ciphertextDataIntegrityValueAlgorithm !== undefined;
-  if (isAsked && proxy.passed.has('integrity-value')) requireIntegrity(request, answer);
+  if (isAsked && proxy.passed.has('integrity-value')) checkIntegrity(proxy, request, answer);
   const {
     plaintext,
     additionalAuthenticatedData,
@@ -77,6 +101,7 @@ export async function encrypt(proxy: Probe, request = toEncrypt(proxy)): Promise
   const { ciphertextDataIntegrityValue: _, ...outer } = answer;
   const sample = { ...outer, plaintext, additionalAuthenticatedData, kmsKeyArn };
   proxy.samples.push(sample);
+  if (exchange) proxy.exchanges.set(sample, exchange);
   return sample;
 }
 
@@ -86,12 +111,18 @@ export async function decrypt(
   caller?: Caller,
   deviation?: Deviation,
 ): Promise<void> {
-  const { plaintext } = await proxy.succeed('Decrypt', toDecrypt(proxy, sample, caller), deviation);
+  const answer = await proxy.succeed('Decrypt', toDecrypt(proxy, sample, caller), deviation);
+  const { plaintext } = answer;
   const [got, wanted] = [plaintext.length, sample.plaintext.length];
   const lengths = got === wanted ? '' : `, of ${got} bytes instead of ${wanted}`;
   requireThat(
     equalConstantTime(plaintext, sample.plaintext),
     `Decrypt returns a different plaintext${lengths}`,
+    {
+      exchange: proxy.exchanges.get(answer),
+      expected: `{"plaintext":"${formatBase64(sample.plaintext)}"}, as given to Encrypt`,
+      observed: { kind: 'wrong-plaintext' },
+    },
   );
 }
 

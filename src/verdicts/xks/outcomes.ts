@@ -1,14 +1,41 @@
 // The ways in which a clause can end without passing.
+import { XksFailure } from '../../xks/failure.js';
+import type { Exchange } from './exchange.js';
 
-/** A description of one request and its response. */
-export interface Exchange {
-  readonly sent: string;
-  /** absent if there was no response */
-  answered?: string;
+export interface Advice {
+  /** states the fault */
+  readonly title: string;
+  /** what happens with KMS */
+  readonly why: string;
+  readonly fix: string;
 }
 
-interface Evidence {
-  /** Of several violations with the same symptom, only the first fails its clause. */
+export interface RequestAdvice extends Omit<Advice, 'title'> {
+  /** what a clause sends, in words that can follow "The proxy accepts" or "The proxy refuses" */
+  readonly subject: string;
+}
+
+interface Status {
+  readonly status: number;
+  readonly errorName: string | undefined;
+}
+
+/** A wrong answer whose explanation depends on the clause. */
+export type Observation =
+  /** a valid request got an error; `hasWorked` if the operation has succeeded before */
+  | (Status & { readonly kind: 'refused'; readonly hasWorked: boolean })
+  /** an invalid request did not get the `wanted` error */
+  | (Status & { readonly kind: 'not-refused'; readonly wanted: string })
+  | { readonly kind: 'malformed' }
+  | { readonly kind: 'wrong-plaintext' };
+
+export interface Evidence {
+  /** what the proxy should have answered; by default the clause's rule */
+  readonly expected?: string;
+  readonly observed?: Observation;
+  /** replaces the clause's advice */
+  readonly advice?: Advice;
+  /** Violations with the same symptom and the same fix are explained once. */
   readonly symptom?: string | undefined;
   /** by default the clause's last one */
   readonly exchange?: Exchange | undefined;
@@ -32,6 +59,15 @@ export class Untested extends Error {
 
 export function requireThat(holds: boolean, otherwise: string, evidence?: Evidence): asserts holds {
   if (!holds) throw new Violation(otherwise, evidence);
+}
+
+/** Applies one of KMS's own demands to an answer. */
+export function requireAsKms(demand: () => void, evidence: Evidence): void {
+  try {
+    demand();
+  } catch (error) {
+    throw error instanceof XksFailure ? new Violation(error.message, evidence) : error;
+  }
 }
 
 /** @param advice how to supply what the clause needs */

@@ -15,31 +15,12 @@ import { writeXksPath, type XksOperation } from '../../xks/operations.js';
 import { parseJson, parseResponse } from '../../xks/proxy-client.js';
 import type { XksRequests } from '../../xks/requests.js';
 import type { XksResponses } from '../../xks/responses.js';
-import { signedRequest, type ProxyAccess } from '../../xks/signed-request.js';
-import { Untested, Violation, type Exchange } from './outcomes.js';
+import { signedRequest } from '../../xks/signed-request.js';
+import { CAUSES } from './advice/causes.js';
+import { listChanges, type Deviation } from './deviation.js';
+import { summarizeRequest, type Exchange } from './exchange.js';
+import { Untested, Violation } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
-
-/** How a test request deviates from those that KMS sends. */
-export interface Deviation {
-  /** used instead of the operation's path */
-  readonly target?: string;
-  readonly keyId?: string;
-  readonly method?: string;
-  readonly body?: string;
-  /** what is signed instead of the path or the body that is sent */
-  readonly signed?: { readonly target?: string; readonly body?: Uint8Array };
-  readonly signsContentType?: boolean;
-  readonly service?: string;
-  /** the offset of the signature's time */
-  readonly skewMs?: number;
-  readonly access?: Partial<ProxyAccess>;
-  readonly unsigned?: boolean;
-  /** changes the headers after they have been signed */
-  readonly alter?: (headers: HttpRequest['headers']) => HttpRequest['headers'];
-  /** signs `x-amz-content-sha256` too */
-  readonly signsHash?: boolean;
-  readonly connection?: HttpsConnection;
-}
 
 export interface Answer extends HttpResponse {
   readonly operation: XksOperation;
@@ -57,7 +38,6 @@ export interface Sample extends OuterCiphertext {
   readonly kmsKeyArn: string;
 }
 
-const SHOWN_CHARS = 300;
 /** A proxy may throttle, and its key manager may be slow for a moment. */
 const TRANSIENT: ReadonlySet<unknown> = new Set([
   'ThrottlingException',
@@ -72,8 +52,10 @@ export class Probe implements Disposable {
   readonly plan: ProxyPlan;
   readonly connection: HttpsConnection;
   readonly answers: Answer[] = [];
-  /** describes the requests that got no answer in time */
-  readonly unanswered: string[] = [];
+  /** the requests that got no answer in time */
+  readonly unanswered: { readonly exchange: Exchange; readonly reason: string }[] = [];
+  /** the exchange from which each parsed response, sample or connection failure came */
+  readonly exchanges = new WeakMap<object, Exchange>();
   readonly samples: Sample[] = [];
   /** the ids of the clauses that have passed */
   readonly passed = new Set<string>();
@@ -84,7 +66,8 @@ export class Probe implements Disposable {
   isGone = false;
   /** whether the proxy has refused a request only because it came without a client certificate */
   requiresCertificate = false;
-  readonly #working = new Set<XksOperation>();
+  /** the first request of each operation that has succeeded */
+  readonly #working = new Map<XksOperation, object>();
 
   constructor(plan: ProxyPlan) {
     this.plan = plan;
@@ -94,6 +77,23 @@ export class Probe implements Disposable {
   /** Whether the operation has ever succeeded. Until then, a refusal of it shows nothing. */
   works(operation: XksOperation): boolean {
     return this.#working.has(operation);
+  }
+
+  /** Whether a server error also comes for a request that has succeeded before. */
+  async isOutage({ operation, response }: Exchange): Promise<boolean> {
+    const content = this.#working.get(operation);
+    if (!content || !response || response.status < 500) return false;
+    const request = this.#build(operation, content, {});
+    try {
+      const { status } = await this.connection.send(
+        request,
+        deadlineIn(LIMITS.xks_check_patience_ms),
+      );
+      return status === response.status;
+    } catch (error) {
+      if (error instanceof XksFailure) return false;
+      throw error;
+    }
   }
 
   /** @throws Violation unless KMS could read the response as a success; Untested */
@@ -106,7 +106,8 @@ export class Probe implements Disposable {
     const answer = await this.send(operation, content, deviation);
     try {
       const parsed = parseResponse(operation, answer);
-      this.#working.add(operation);
+      if (!hasWorked) this.#working.set(operation, content);
+      this.exchanges.set(parsed, answer.exchange);
       return parsed;
     } catch (error) {
       if (!(error instanceof XksFailure)) throw error;
@@ -121,7 +122,15 @@ export class Probe implements Disposable {
         : '';
       // a wrong credential, path or key makes every operation fail from the start
       const symptom = hasWorked || status === 200 ? undefined : (errorName ?? NAMELESS);
-      throw new Violation(`${operation}: ${error.message}${advice}`, { symptom, exchange });
+      throw new Violation(`${operation}: ${error.message}${advice}`, {
+        symptom,
+        exchange,
+        expected: `200 with a valid answer to ${operation}`,
+        observed:
+          status === 200
+            ? { kind: 'malformed' }
+            : { kind: 'refused', status, errorName, hasWorked },
+      });
     }
   }
 
@@ -146,10 +155,15 @@ export class Probe implements Disposable {
         ? 'succeeded'
         : `got ${status} ${errorName?.slice(0, 64) ?? 'without a JSON errorName'}`;
     const symptom = status !== 200 && !errorName ? NAMELESS : `${operation} ${expected} ${got}`;
-    throw new Violation(`${operation} ${got}, and should get ${wanted}`, { symptom, exchange });
+    throw new Violation(`${operation} ${got}, and should get ${wanted}`, {
+      symptom,
+      exchange,
+      expected: `${XKS_ERRORS[expected]} with {"errorName":"${expected}"}`,
+      observed: { kind: 'not-refused', status, errorName, wanted },
+    });
   }
 
-  /** @throws XksFailure if there is no response; Untested if it comes too late */
+  /** @throws XksFailure if there is no response; Violation if it comes too late */
   async send(operation: XksOperation, content: object, deviation: Deviation = {}): Promise<Answer> {
     let answer = await this.#sendOnce(operation, content, deviation);
     for (const ms of RETRY_PAUSES_MS) {
@@ -163,27 +177,24 @@ export class Probe implements Disposable {
   async #sendOnce(operation: XksOperation, content: object, deviation: Deviation): Promise<Answer> {
     const { connection = this.connection } = deviation;
     const request = this.#build(operation, content, deviation);
-    const { method, target, body } = request;
-    const exchange: Exchange = { sent: `${method} ${target}, ${body.length} bytes` };
+    const changes = listChanges(deviation, content, this.plan.keyId);
+    const exchange: Exchange = { operation, request, changes };
     this.last = exchange;
     if (!deviation.connection) this.isGone = true;
     const beganMs = monotonic();
     const response = await connection
       .send(request, deadlineIn(LIMITS.xks_check_patience_ms))
       .catch((error: unknown) => {
-        if (!(error instanceof XksFailure) || error.fault !== 'TimedOut') throw error;
-        this.unanswered.push(`${exchange.sent}: ${error.message}`);
-        throw new Untested(`${operation}: ${error.message}`);
+        throw error instanceof XksFailure ? this.#noteNoResponse(exchange, error) : error;
       });
     const ms = monotonic() - beganMs;
     this.isGone = false;
-    const text = response.body.toString('utf8').slice(0, SHOWN_CHARS);
-    exchange.answered = `${response.status} in ${Math.ceil(ms)} ms: ${text}`;
+    exchange.response = { ...response, ms };
     const { errorName: name } = (parseJson(response.body) ?? {}) as { errorName?: unknown };
     const answer = {
       ...response,
       operation,
-      method,
+      method: request.method,
       ms,
       exchange,
       errorName: typeof name === 'string' ? name : undefined,
@@ -193,11 +204,24 @@ export class Probe implements Disposable {
     return answer;
   }
 
+  #noteNoResponse(exchange: Exchange, failure: XksFailure): Error {
+    this.exchanges.set(failure, exchange);
+    if (failure.fault !== 'TimedOut') return failure;
+    const reason = `${summarizeRequest(exchange.request)}: ${failure.message}`;
+    this.unanswered.push({ exchange, reason });
+    return new Violation(`${exchange.operation}: ${failure.message}`, {
+      symptom: 'timeout',
+      exchange,
+      expected: `an answer within 250 ms. The check waited ${LIMITS.xks_check_patience_ms} ms`,
+      advice: CAUSES.timeout,
+    });
+  }
+
   #build(operation: XksOperation, content: object, deviation: Deviation): HttpRequest {
     const { keyId = this.plan.keyId, skewMs = 0, method, service, signsContentType } = deviation;
     const { endpoint: _, uriPath, ...credential } = { ...this.plan.access, ...deviation.access };
     const target = deviation.target ?? writeXksPath({ uriPath, operation, keyId });
-    const body = Buffer.from(deviation.body ?? writeXksBody(content));
+    const body = Buffer.from(deviation.body ?? writeXksBody({ ...content, ...deviation.fields }));
     const type = { 'content-type': 'application/json' };
     const hash = createHash('sha256').update(deviation.signed?.body ?? body);
     const headers = {
@@ -221,5 +245,7 @@ export class Probe implements Disposable {
 /** @throws Violation unless KMS could read this error */
 export function requireReadable({ status, body, errorName, exchange }: Answer): void {
   const fault = findErrorFault(status, parseJson(body));
-  if (fault) throw new Violation(fault, { exchange, symptom: errorName ? undefined : NAMELESS });
+  if (!fault) return;
+  if (errorName) throw new Violation(fault, { exchange });
+  throw new Violation(fault, { exchange, symptom: NAMELESS, advice: CAUSES.namelessError });
 }

@@ -2,6 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
+import { CLAUSES } from '../../../src/verdicts/xks/examination.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { sendJson, XksProxy } from '../../support/xks/xks-proxy.js';
@@ -12,10 +14,16 @@ const file = (name: string, content: string): string => {
   return join(folder, name);
 };
 
+const { answer_ms } = XKS_BOUNDS;
+const { isTTY: isOutputTerminal } = process.stdout;
+const { isTTY: isErrorTerminal } = process.stderr;
+
 let proxy: XksProxy;
 let credential: string;
 let ca: string;
 beforeAll(async () => {
+  // a busy test machine must not change the reports
+  Object.assign(XKS_BOUNDS, { answer_ms: 60_000 });
   proxy = await XksProxy.start();
   const { uriPath, accessKeyId, secretAccessKey } = proxy.access;
   const key = { AccessKeyId: accessKeyId, RawSecretAccessKey: secretAccessKey.toString() };
@@ -25,8 +33,12 @@ beforeAll(async () => {
 });
 afterEach(() => {
   proxy.fault = undefined;
+  proxy.switches.clear();
+  process.stdout.isTTY = isOutputTerminal;
+  process.stderr.isTTY = isErrorTerminal;
 });
 afterAll(async () => {
+  Object.assign(XKS_BOUNDS, { answer_ms });
   await proxy[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true });
 });
@@ -34,14 +46,63 @@ afterAll(async () => {
 const check = (...args: string[]): Promise<Outcome> =>
   quickKeyspan(['xks', 'check', proxy.endpoint, '--credential', credential, ...args]);
 
-test('prints a line for each clause with its request and response, and a line for the latency', async () => {
-  const load = ['--rate', '5', '--seconds', '1'];
-  const { stdout } = await check('--key', 'external-1', '--ca', ca, ...load);
-  const text = stdout.toString();
-  expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/m);
-  expect(text).toMatch(/POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes\n\s+200 in \d+ ms: \{/);
-  expect(text).toMatch(/5 Encrypt and Decrypt requests, 5 a second for 1 s/);
-  expect(text).toMatch(/half within [\d.]+ ms, 99 % within [\d.]+ ms, all within [\d.]+ ms/);
+const checkKey = (...args: string[]): Promise<Outcome> =>
+  check('--key', 'external-1', '--ca', ca, '--rate', '1', '--seconds', '1', ...args);
+
+/** Masks what differs between runs. */
+const mask = (report: Buffer): string =>
+  report
+    .toString()
+    .replaceAll(new RegExp(`\\b${proxy.port}\\b`, 'g'), 'PORT')
+    .replaceAll(/^Latency: .*/gm, (line) => line.replaceAll(/[\d.]+ ms/g, 'N ms'))
+    .replaceAll(/\b\d{8}(?:T\d{6}Z|(?=\/))/g, 'DATE')
+    .replaceAll(/(?<="kmsRequestId":")[^"]+/g, 'UUID')
+    .replaceAll(/(?<=(?:text|Data|Vector|Tag)":")[\w+/=]+/g, 'BASE64');
+
+test('a terminal gets progress and a report that fits on one screen', async () => {
+  process.stdout.isTTY = true;
+  process.stderr.isTTY = true;
+  const { code, stdout, stderr } = await checkKey();
+  expect(code).toBe(0);
+  expect(stderr).toContain('Checking clause 2 of');
+  await expect(mask(stdout)).toMatchFileSnapshot('../../verdicts/snapshots/xks-passing.txt');
+});
+
+test('--all gives a terminal a line for each clause and for the latency', async () => {
+  process.stdout.isTTY = true;
+  const { stdout } = await checkKey('--all');
+  const [list = ''] = stdout.toString().split('\n\n');
+  expect(list.split('\n')).toHaveLength(CLAUSES.length + 1);
+});
+
+test('a pipe gets a line for each clause, and then the details of the failures', async () => {
+  for (const name of [
+    'limits data to 4,096 bytes',
+    'ignores the metadata',
+    'accepts any signature',
+    'accepts old signatures',
+  ])
+    proxy.switches.add(name);
+  const { code, stdout } = await checkKey();
+  expect(code).toBe(1);
+  await expect(mask(stdout)).toMatchFileSnapshot('../../verdicts/snapshots/xks-failing.txt');
+});
+
+test('no report has a secret or a signature that the proxy echoes', async () => {
+  const secret = proxy.access.secretAccessKey.toString();
+  proxy.fault = (response) => {
+    const errorMessage = `${response.req.headers.authorization} is not from ${secret}`;
+    sendJson(response, 401, { errorName: 'AuthenticationFailedException', errorMessage });
+  };
+  const junit = file('junit', '');
+  const text = await checkKey('--junit', junit);
+  const json = await checkKey('--json');
+  for (const report of [text.stdout, json.stdout, readFileSync(junit)].map(String)) {
+    expect(report).toContain('is not from [secret hidden]');
+    expect(report).not.toContain(secret);
+    expect(report).not.toMatch(/[\da-f]{32}/);
+  }
+  expect(json.stderr).toBe('The exit code is 1 because the proxy failed 3 clauses.\n');
 });
 
 test("a failure gives exit code 1, and is in each report with the proxy's text as text", async () => {

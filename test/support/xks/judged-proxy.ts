@@ -34,3 +34,9 @@ export const judge = async (plan: ProxyPlan, load: Load = LIGHT_LOAD): Promise<P
 /** The ids of the clauses that have failed. The latency is not among them. */
 export const listFailed = ({ clauses }: ProxyReport): string[] =>
   clauses.filter(({ passed }) => !passed).map(({ id }) => id);
+
+/** Like `listFailed`, without the clauses that failed in the same way as an earlier one. */
+export const listFirstFailed = ({ clauses }: ProxyReport): string[] =>
+  clauses
+    .filter((clause) => !clause.passed && !clause.groupedWith && !clause.resembles)
+    .map(({ id }) => id);

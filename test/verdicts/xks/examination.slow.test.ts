@@ -8,7 +8,13 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CLAUSES, examine, type ProxyReport } from '../../../src/verdicts/xks/examination.js';
 import { describeRun, readSavedRun } from '../../../src/verdicts/xks/saved-run.js';
-import { judge, LIGHT_LOAD, listFailed, planFor } from '../../support/xks/judged-proxy.js';
+import {
+  judge,
+  LIGHT_LOAD,
+  listFailed,
+  listFirstFailed,
+  planFor,
+} from '../../support/xks/judged-proxy.js';
 import { sendJson, tlsText, XksProxy } from '../../support/xks/xks-proxy.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-examination-'));
@@ -39,7 +45,7 @@ test('a clause that lacks its input is untested, and says what it needs', async 
   expect(report.clauses.length + report.untested.length).toBe(CLAUSES.length);
 });
 
-describe('one cause gives one failure', () => {
+describe('one cause is reported once', () => {
   const old = { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'ALL@SECLEVEL=0' } as const;
   const weak = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-GCM-SHA256' } as const;
 
@@ -66,15 +72,41 @@ describe('one cause gives one failure', () => {
     expect(clauses).toMatchObject([{ reason: expect.stringContaining('probably plain HTTP') }]);
   });
 
+  test('a key manager that fails during the check', async () => {
+    await using proxy = await XksProxy.start();
+    proxy.fault = (response, { status, body }) => {
+      const isDown = proxy.seen.length > 30 && status === 200;
+      if (isDown) sendJson(response, 500, { errorName: 'InternalException' });
+      else sendJson(response, status, body);
+    };
+    const report = await judge(planFor(proxy));
+    expect(listFailed(report).length).toBeGreaterThan(5);
+    expect(listFirstFailed(report)).toHaveLength(1);
+  });
+
   test('a wrong secret, path or key', async () => {
     await using proxy = await XksProxy.start();
-    const fail = async (changes: object) => listFailed(await judge(planFor(proxy, changes)));
+    const fail = async (changes: object) => listFirstFailed(await judge(planFor(proxy, changes)));
     const secretAccessKey = Buffer.from('wrong');
     expect(await fail({ access: { ...proxy.access, secretAccessKey } })).toEqual(['health']);
     expect(await fail({ access: { ...proxy.access, uriPath: '/kms/xks/v1' } })).toEqual(['health']);
     expect(await fail({ keyId: 'none' })).toEqual(['key-metadata']);
     expect(await fail({ keyId: 'disabled', disabledKey: undefined })).toEqual(['key-metadata']);
   });
+});
+
+test.each([
+  ['ignores the tag', 'The proxy accepts'],
+  ['calls a bad tag internal', 'but with the wrong error'],
+  ['has errors without a name', 'has no errorName'],
+])('the title for a proxy that %s says what was observed', async (name, title) => {
+  await using proxy = await XksProxy.start();
+  proxy.switches.add(name);
+  const { clauses } = await judge(planFor(proxy));
+  expect(clauses.filter(({ passed }) => !passed).slice(0, 2)).toMatchObject([
+    { id: 'altered-tag', title: expect.stringContaining(title) },
+    { id: 'altered-ciphertext', groupedWith: 'altered-tag' },
+  ]);
 });
 
 test('what AWS would refuse or soon lose is only mentioned', async () => {
@@ -136,6 +168,28 @@ describe('a later run', () => {
     expect(await verify(proxy)).toEqual(failed);
   });
 
+  test('passes although the proxy has created each key that it was asked for', async () => {
+    await using proxy = await XksProxy.start();
+    await save(proxy);
+    const ids = proxy.seen.flatMap((request) => /keys\/([^/]+)/.exec(request.path)?.[1] ?? []);
+    for (const id of ids) if (!proxy.keys.has(id)) proxy.addKey(id);
+    expect(await verify(proxy)).toEqual([]);
+  });
+
+  test('passes after the repair of a proxy that damaged large ciphertexts', async () => {
+    await using proxy = await XksProxy.start();
+    proxy.switches.add('has no integrity value');
+    proxy.fault = (response, { status, body }) => {
+      const isLarge = String(body['ciphertext']).length > 5_000;
+      const authenticationTag = Buffer.alloc(16).toString('base64');
+      sendJson(response, status, isLarge ? { ...body, authenticationTag } : body);
+    };
+    await save(proxy);
+    proxy.switches.clear();
+    proxy.fault = undefined;
+    expect(await verify(proxy)).toEqual([]);
+  });
+
   test('finds a rotation that loses the old key, and does not blame the proxy for the file', async () => {
     await using proxy = await XksProxy.start();
     await save(proxy);
@@ -172,15 +226,14 @@ describe('the latency', () => {
     expect(report.latency.reason).toMatch(/^half of the answers to GetKeyMetadata took/);
   });
 
-  test('alone fails for an answer that never comes', async () => {
+  test('fails together with a clause whose answer never comes', async () => {
     Object.assign(LIMITS, { xks_check_patience_ms: 1_000 });
     await using proxy = await XksProxy.start();
     proxy.fault = (response, { status, body }) => {
       if (proxy.seen.at(-1)?.body['plaintext'] !== '!') sendJson(response, status, body);
     };
     const report = await judge(planFor(proxy));
-    expect(listFailed(report)).toEqual([]);
-    expect(listUntested(report)).toContain('invalid-plaintext');
+    expect(listFailed(report)).toContain('invalid-plaintext');
     expect(report.latency).toMatchObject({
       passed: false,
       reason: expect.stringMatching(/timed out/),

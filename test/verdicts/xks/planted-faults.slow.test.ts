@@ -1,12 +1,15 @@
 // Tests the judge: each planted fault fails its own clause, and each allowed variant passes.
 import { expect, test } from 'vitest';
+import { CLAUSE_ADVICE } from '../../../src/verdicts/xks/advice/causes.js';
+import { INVALID_REQUESTS } from '../../../src/verdicts/xks/advice/invalid-requests.js';
+import { VALID_REQUESTS } from '../../../src/verdicts/xks/advice/valid-requests.js';
 import { CLAUSES } from '../../../src/verdicts/xks/examination.js';
 import { sample } from '../../support/sample.js';
 import { ExternalKeyScene } from '../../support/xks/external-key-scene.js';
-import { judge, listFailed, planFor } from '../../support/xks/judged-proxy.js';
+import { judge, listFirstFailed, planFor } from '../../support/xks/judged-proxy.js';
 import { XksProxy } from '../../support/xks/xks-proxy.js';
 
-/** The switches of the test proxy, by the one clause that they must fail. */
+/** The switches of the test proxy, by the clause under which they must be reported. */
 const FAULTS: Readonly<Record<string, readonly string[]>> = {
   health: ['lacks health', 'has its fleet size as text', 'authorizes health checks'],
   'key-metadata': [
@@ -122,7 +125,7 @@ const VARIANTS = [
 async function check(name: string): Promise<string[]> {
   await using proxy = await XksProxy.start();
   proxy.switches.add(name);
-  const failed = listFailed(await judge(planFor(proxy)));
+  const failed = listFirstFailed(await judge(planFor(proxy)));
   expect([...proxy.consulted]).toEqual([name]);
   return failed;
 }
@@ -134,13 +137,22 @@ test('each clause has a planted fault', () => {
   expect(Object.keys(FAULTS)).toEqual(ids);
 });
 
-const faults = Object.entries(FAULTS).flatMap(([id, names]) => names.map((name) => [name, id]));
-
-test.each(sample(faults, 20))('a proxy that %s fails only the clause %s', async (name, id) => {
-  expect(await check(name)).toEqual([id]);
+test('each clause has advice, unless the kind of answer alone explains its failures', () => {
+  const advised = Object.keys({ ...CLAUSE_ADVICE, ...INVALID_REQUESTS, ...VALID_REQUESTS });
+  const others = CLAUSES.map(({ id }) => id).filter((id) => !advised.includes(id));
+  expect(others).toEqual(['connection', 'encrypt', 'decrypt', 'integrity-value', 'error-format']);
 });
 
-test.each(BROAD_FAULTS)('a proxy that %s fails one clause', async (name) => {
+const faults = Object.entries(FAULTS).flatMap(([id, names]) => names.map((name) => [name, id]));
+
+test.each(sample(faults, 20))(
+  'a proxy that %s is reported under the clause %s',
+  async (name, id) => {
+    expect(await check(name)).toEqual([id]);
+  },
+);
+
+test.each(BROAD_FAULTS)('a proxy that %s is reported once', async (name) => {
   expect(await check(name)).toHaveLength(1);
 });
 

@@ -1,0 +1,54 @@
+// What `xks check` prints while it runs, and at its end.
+import { note, print, printJson } from '../../terminal/output.js';
+import { CLAUSES, LATENCY, type ProxyReport } from '../../verdicts/xks/examination.js';
+import type { Finding, UntestedClause } from '../../verdicts/xks/judge.js';
+import {
+  explainFailure,
+  formatEnd,
+  formatResult,
+  formatSummary,
+  listFailures,
+  listFindings,
+} from '../../verdicts/xks/report-text.js';
+
+export class CheckOutput {
+  readonly #format: 'json' | 'list' | 'summary';
+  #ended = 0;
+
+  constructor({ json, all }: { readonly json?: boolean | undefined; readonly all?: boolean }) {
+    if (json) this.#format = 'json';
+    else this.#format = all || !process.stdout.isTTY ? 'list' : 'summary';
+  }
+
+  showProgress(): void {
+    const { id } = CLAUSES[this.#ended] ?? LATENCY;
+    this.#replaceLine(`Checking clause ${this.#ended + 1} of ${CLAUSES.length + 1}, ${id} …`);
+  }
+
+  clearProgress(): void {
+    this.#replaceLine('');
+  }
+
+  addResult(result: Finding | UntestedClause): void {
+    this.#ended += 1;
+    if (this.#format === 'list') print(formatResult(result));
+    else this.showProgress();
+  }
+
+  finish(report: ProxyReport): void {
+    if (this.#format === 'summary') return print(formatSummary(report));
+    if (this.#format === 'list') {
+      const results = [...listFindings(report), ...report.untested];
+      const latency = results.filter(({ id }) => id === LATENCY.id);
+      return print([...latency.map(formatResult), '', formatEnd(report)].join('\n'));
+    }
+    printJson(report);
+    const failures = listFailures(report);
+    if (failures.length > 0) note(explainFailure(failures));
+  }
+
+  #replaceLine(text: string): void {
+    if (this.#format === 'summary' && process.stderr.isTTY)
+      process.stderr.write(`\r\u001b[K${text}`);
+  }
+}

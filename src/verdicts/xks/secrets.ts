@@ -1,0 +1,45 @@
+// A proxy may quote a secret or a signature in its answers. Neither may get into a report.
+import { asBuffer } from '../../core/bytes.js';
+import type { ProxyPlan } from './plan.js';
+
+const HIDDEN = '[secret hidden]';
+/** Base64 or hex, also with the escapes of JSON and URLs */
+const WORD = /[\w+/%\\-]+/g;
+/** A piece of this length identifies a secret that was cut short. */
+const PIECE_CHARS = 16;
+/**
+ * Most of a signature or a signing key, including those that only the proxy has computed. It must
+ * have a digit, because zeros in Base64 look like hex.
+ */
+const LONG_HEX = /(?=[a-f]{0,39}\d)[\da-f]{40,}/gi;
+
+function listPieces(text: string): string[] {
+  const length = text.length - PIECE_CHARS + 1;
+  return Array.from({ length }, (_, at) => text.slice(at, at + PIECE_CHARS));
+}
+
+const removeEscapes = (word: string): string =>
+  word
+    .replaceAll(/(?:\\u00|%)([\da-f]{2})/gi, (_, hex: string) => Buffer.from(hex, 'hex').toString())
+    .replaceAll('\\', '');
+
+function hideSecret(text: string, secret: Buffer): string {
+  const plain = secret.toString();
+  const pieces = [plain, secret.toString('base64')].flatMap(listPieces);
+  // a short secret is hidden only as a whole word, because it may be a part of any other word
+  const isShortWord = plain.length < PIECE_CHARS && /^\w+$/.test(plain);
+  const rest = isShortWord ? text : text.replaceAll(plain, HIDDEN);
+  return rest.replaceAll(WORD, (escaped) => {
+    const word = removeEscapes(escaped);
+    return word === plain || pieces.some((piece) => word.includes(piece)) ? HIDDEN : escaped;
+  });
+}
+
+export function hideSecrets(
+  text: string,
+  { access, otherAccess }: Pick<ProxyPlan, 'access' | 'otherAccess'>,
+): string {
+  let safe = hideSecret(text, asBuffer(access.secretAccessKey));
+  if (otherAccess) safe = hideSecret(safe, asBuffer(otherAccess.secretAccessKey));
+  return safe.replaceAll(LONG_HEX, (hex) => `[${hex.length} hex digits hidden]`);
+}

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { hideSecrets } from '../../../src/verdicts/xks/secrets.js';
+import type { ProxyAccess } from '../../../src/xks/signed-request.js';
+
+const SECRET = 'FYtE5EFA5F/T0mCc3DrGU+e2sti527Bi/tkQ0Zr9MO9';
+const toAccess = (secret: string) =>
+  ({ secretAccessKey: new TextEncoder().encode(secret) }) as ProxyAccess;
+const plan = { access: toAccess(SECRET), otherAccess: toAccess('key') };
+
+test.each([
+  ['as it is', SECRET],
+  ['cut short', SECRET.slice(0, 30)],
+  ['with the escapes of JSON', SECRET.replaceAll('/', '\\/').replace('+', '\\u002B')],
+  ['with the escapes of a URL', encodeURIComponent(SECRET)],
+  ['in Base64', Buffer.from(SECRET).toString('base64').replaceAll('=', '')],
+  ['in hex', Buffer.from(SECRET).toString('hex')],
+  ['of the second credential', 'key'],
+])('a secret %s is hidden', (_name, text) => {
+  expect(hideSecrets(`used "${text}".`, plan)).toMatch(/^used "\[[\w ]+ hidden\]"\.$/);
+});
+
+test('other text stays', () => {
+  const text = `keySpec ${Buffer.alloc(60).toString('base64')}`;
+  expect(hideSecrets(text, plan)).toBe(text);
+});
