@@ -80,6 +80,9 @@ const compiled: Plugin = {
   },
 };
 
+// vitest shuffles files only if the configuration has no sequencer
+const isShuffled = process.argv.some((word) => word.startsWith('--sequence.shuffle'));
+
 const SETUP = 'test/support/runner/setup.ts';
 const COMMON = {
   server: { deps: { external: [/\/dist\//] } },
@@ -125,7 +128,7 @@ export default defineConfig(({ mode }) => {
       maxWorkers: COMMON.maxWorkers,
       reporters: ['minimal', './test/support/runner/summary.ts'],
       globalSetup: ['test/support/runner/compile.ts'],
-      sequence: { sequencer: LongFirst },
+      sequence: isShuffled ? {} : { sequencer: LongFirst },
       projects: [
         // starting a process and loading its modules take longer than most files
         project('main', (test) => !hasMocks(test), { isolate: false }),
