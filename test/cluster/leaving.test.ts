@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { putEntry } from '../../src/cluster/keys/key-ledger.js';
 import { newHsmKeyId } from '../../src/core/ids.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
@@ -35,6 +35,9 @@ test('incomplete backups are removed, even after many attempts', async () => {
   const id = newHsmKeyId();
   const put = putEntry(own.id, id, { ...entry, proof: Buffer.alloc(16) });
   await store.commit({ compares: [], writes: [put] });
+  onTestFinished(async () => {
+    await store.commit({ compares: [], writes: [{ op: 'delete', key: put.key }] });
+  });
   for (let time = 0; time < 2; time += 1) {
     await expect(parts.jobs.takeComplete(own)).rejects.toMatchObject({
       message: expect.stringContaining('No backup holds every key of the cluster.'),
@@ -45,8 +48,9 @@ test('incomplete backups are removed, even after many attempts', async () => {
 
 test('the number of HSMs in an installation is limited', () => {
   const { clusters } = fixture.parts;
-  clusters.checkCapacity(63);
-  expect(() => clusters.checkCapacity(64)).toThrow(
+  const room = 64 - fixture.own.members.length;
+  clusters.checkCapacity(room);
+  expect(() => clusters.checkCapacity(room + 1)).toThrow(
     'Each HSM runs as a process on this machine, and their limit has been reached ' +
       '(hsms_per_installation_max, 64).',
   );

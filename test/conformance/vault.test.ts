@@ -316,10 +316,12 @@ describe("a cluster's vault in particular", () => {
     );
 
   test('destroys a key as part of a commit, and only once', async () => {
+    const [before] = await keysOn();
     const key = await create();
-    await settledOn(1);
+    await settledOn((before ?? 0) + 1);
     await fixture.store.commit(await vault.destroyKey(key));
     await expectCode(vault.destroyKey(key), 'VaultKeyMissing');
+    await settledOn(before ?? 0);
   });
 
   test('leaves no copy and no ledger entry of an abandoned key', async () => {

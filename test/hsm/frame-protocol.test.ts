@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { newBootId, newClusterId, newHsmId, newHsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
 import {
@@ -21,13 +21,18 @@ const sessions = { admin: 0, appliance: 0, alice: 0, bob: 0 };
 
 beforeAll(async () => {
   host = await HsmHost.open();
+  await startHsm();
+});
+afterAll(() => host[Symbol.asyncDispose]());
+
+/** Also replaces the HSM after a test that has ended its sessions or raised its epoch. */
+async function startHsm(): Promise<void> {
   hsm = await host.newHsm().start();
   client = await hsm.connect();
   sessions.admin = await host.found(hsm, client);
   for (const username of ['alice', 'bob']) await createUser(username);
   await loginAll();
-});
-afterAll(() => host[Symbol.asyncDispose]());
+}
 
 async function createUser(username: string): Promise<void> {
   const fields = { username, role: 'crypto-user', password: PASSWORDS.user };
@@ -391,6 +396,7 @@ describe('frames', () => {
   });
 
   test('with an old epoch change nothing', async () => {
+    onTestFinished(startHsm);
     const as = { session: sessions.admin };
     const fields = { username: 'epochal', role: 'crypto-user' };
     await client.ask('user-create', { ...fields, password: PASSWORDS.user }, { ...as, epoch: 3 });
@@ -422,14 +428,12 @@ describe('frames', () => {
 
 describe('over the life of an HSM', () => {
   test('many operations leak no sessions or handles', async () => {
-    // earlier tests have raised the epoch
-    const epoch = (await info()).epoch;
     const other = await hsm.connect();
     const session = await other.login('alice', PASSWORDS.user);
     const before = await other.ask<'info'>('info', {});
     for (let round = 0; round < 10; round += 1) {
       const keyId = newHsmKeyId();
-      const as = { session, epoch };
+      const as = { session };
       const made = await other.ask<'generate'>(
         'generate',
         { keyId, kind: 'aes-256', label: '' },
@@ -442,18 +446,20 @@ describe('over the life of an HSM', () => {
       const forged = { keyId, iv: Buffer.alloc(12), aad: NO_AAD, data: Buffer.alloc(20) };
       await expect(other.ask('decrypt', forged, as)).rejects.toEqual(refused('HsmDataInvalid'));
       await Promise.all(work);
-      await client.ask('discard', { keyId }, { session: sessions.appliance, epoch });
+      await client.ask('discard', { keyId }, { session: sessions.appliance });
       const again = await other.login('bob', PASSWORDS.user);
       await other.ask('logout', {}, { session: again });
     }
     const after = await other.ask<'info'>('info', {});
     const { keys, hotKeys, sessions: open, users } = before;
     expect(after).toMatchObject({ keys, hotKeys, sessions: open, users });
+    await other.ask('logout', {}, { session });
     other.end();
   });
 
   test('users, locks and keys survive kill -9, sessions do not', async () => {
-    const { epoch } = await info();
+    onTestFinished(startHsm);
+    const epoch = 3;
     const { keyId } = await client.newKey(sessions.alice, epoch);
     const sealed = await client.encrypt(sessions.alice, keyId, 'kept');
     for (let time = 0; time < LIMITS.hsm_login_failures_max; time += 1) {
@@ -480,6 +486,7 @@ describe('over the life of an HSM', () => {
   });
 
   test('a process with an unexpected token does not serve', async () => {
+    onTestFinished(startHsm);
     await hsm.kill();
     const wrong = await hsm.launched({ serial: 'ffffffffffffffff', boot: newBootId() });
     expect(wrong).toMatchObject({ failed: 'HsmDeviceError' });

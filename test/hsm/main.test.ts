@@ -51,8 +51,9 @@ async function listKeyIds(recorded: boolean): Promise<string[]> {
 }
 
 test('after a clean stop all keys are present and work', async () => {
+  const earlier = await listKeyIds(false);
   const made = [await client.newKey(alice), await client.newKey(alice), await client.newKey(alice)];
-  const keyIds = made.map((key) => key.keyId);
+  const keyIds = [...made.map((key) => key.keyId), ...earlier];
   const [keyId] = keyIds;
   const work = { keyId, aad: Buffer.alloc(0) };
   const data = Buffer.from('noted');
@@ -101,6 +102,7 @@ test('a changed record survives a clean stop', async () => {
 });
 
 test('changes requested by a peer that disconnected are included in the next manifest', async () => {
+  await client.newKey(alice);
   // the connection closes while a copy is being written, just after it, or in between
   for (let attempt = 0; attempt < 16; attempt += 1) {
     const fields = { keyId: newHsmKeyId(), kind: 'aes-256', label: 'a key' };

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../src/core/ids.js';
 import { CKA } from '../../src/core/pkcs11.js';
 import { findMaskingKeys, createMaskingKeys } from '../../src/token/keys/masking-keys.js';
@@ -19,10 +19,10 @@ import { TokenFixture } from '../support/hsm/token-fixture.js';
 import { listData, listKeys } from '../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
-beforeAll(() => {
+beforeEach(() => {
   fixture = TokenFixture.ready();
 });
-afterAll(() => fixture[Symbol.dispose]());
+afterEach(() => fixture[Symbol.dispose]());
 
 const makeKey = (recordBytes: Buffer, label: string, token = fixture.token): Handle =>
   token.cryptoki.C_GenerateKey(
@@ -107,6 +107,9 @@ test('empty data is refused, because its file would look torn', () => {
 });
 
 test("only the logged-in user sees the token's objects", () => {
+  makeKey(Buffer.from([1]), 'a key');
+  createIdentity(fixture.token);
+  createData(fixture.token, { application: 'x', label: 'y', value: Buffer.from([1]) });
   const count = findObjects(fixture.token, []).length;
   expect(count).toBeGreaterThan(0);
   fixture.token.logout();
@@ -136,7 +139,8 @@ test('a damaged file does not prevent reading other objects', () => {
   };
   const application = 'keyspan-damage';
   createMaskingKeys(token, pins, newMaskingKeyId());
-  const identity = findIdentity(token)?.publicKey;
+  createIdentity(token);
+  const identity = findIdentity(token)?.publicKey ?? expect.unreachable();
   const before = listKeys(token).length;
   const key = made(() => makeKey(Buffer.from([1]), 'damaged'));
   makeKey(Buffer.from([2]), 'whole');

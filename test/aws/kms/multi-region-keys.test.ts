@@ -88,6 +88,10 @@ test('HMAC and ECDH: both regions compute the same result', async () => {
 test('the HSM keeps the material until the key is deleted in the last region', async () => {
   const Plaintext = (): Buffer => Buffer.from('secret');
   const held = async (): Promise<number> => (await cluster.cluster.status())[0]?.keys ?? -1;
+  // the wrapping keys of other tests' imports must expire before the keys are counted
+  at.time.simulated += 7 * DAY_MS;
+  await at.kms.jobs.run();
+  await cluster.clean();
   const before = await held();
   const KeyId = await replicated('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT');
   await at.call('RotateKeyOnDemand', { KeyId });

@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeEach, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { makeAttestation } from '../../../src/cli/kms/attest.js';
 import { verifyAttestation } from '../../../src/aws/kms/recipients/attestation.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
@@ -16,21 +16,27 @@ beforeEach(() => {
 const { publicKey } = rsaPair();
 const key = join(folder, 'enclave.pub');
 writeFileSync(key, publicKey.export({ format: 'pem', type: 'spki' }));
-const [root, output] = [join(folder, 'sub', 'root.pem'), join(folder, 'document')];
+const [root, output] = [join(folder, 'root.pem'), join(folder, 'document')];
 const common = { publicKey: key, root, output };
+beforeAll(() => makeAttestation(common));
 
 test('creates a root certificate once, and signs attestation documents under it', async () => {
-  await makeAttestation({ ...common, pcr: { 0: 'ab'.repeat(48), 8: `0x${'CD'.repeat(48)}` } });
-  const made = readFileSync(root, 'utf8');
-  expect(statSync(root).mode & 0o777).toBe(0o600);
+  const created = join(folder, 'sub', 'root.pem');
+  await makeAttestation({
+    ...common,
+    root: created,
+    pcr: { 0: 'ab'.repeat(48), 8: `0x${'CD'.repeat(48)}` },
+  });
+  const made = readFileSync(created, 'utf8');
+  expect(statSync(created).mode & 0o777).toBe(0o600);
   expect(createPrivateKey(made).asymmetricKeyDetails).toEqual({ namedCurve: 'secp384r1' });
   const verified = verifyAttestation(readFileSync(output), [new X509Certificate(made)], Date.now());
   const { pcrs, module_id: enclave } = verified.document;
   expect(Object.keys(pcrs)).toEqual(['0', '1', '2', '8']);
   expect(Buffer.from(pcrs[8] ?? [])).toEqual(Buffer.alloc(48, 0xcd));
   expect(enclave).toMatch(/^i-[0-9a-f]{16}-enc[0-9a-f]{16}$/);
-  await makeAttestation(common);
-  expect(readFileSync(root, 'utf8')).toBe(made);
+  await makeAttestation({ ...common, root: created });
+  expect(readFileSync(created, 'utf8')).toBe(made);
 });
 
 test.each([

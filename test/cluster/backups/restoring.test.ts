@@ -236,4 +236,5 @@ test('the last HSM of a cluster with KMS keys cannot be deleted', async () => {
   await expect(control.delete(fixture.own)).rejects.toMatchObject({
     message: `Cluster '${fixture.own.id}' backs KMS keys and cannot be deleted.`,
   });
+  await fixture.serving(fixture.own, 1);
 });

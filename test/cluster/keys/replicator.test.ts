@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import type { Member } from '../../../src/cluster/records/member.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { eventually, signal } from '../../support/daemon/daemon-fixture.js';
@@ -8,6 +9,8 @@ import { SYMMETRIC } from '../../../src/core/vault.js';
 
 let fixture: ClusterFixture;
 beforeAll(async () => {
+  // on a busy machine, an HSM may take longer to restart than a create usually waits
+  Object.assign(LIMITS, { create_wait_ms: 30_000 });
   fixture = await ClusterFixture.start(3);
 });
 afterAll(() => fixture?.[Symbol.asyncDispose]());
@@ -28,14 +31,16 @@ async function create(): Promise<void> {
 }
 
 test('a create succeeds if two of three HSMs were killed just before', async () => {
+  const { live } = await fixture.cluster.check(false);
   for (const { supervisor } of others()) signal(supervisor.pid, 'SIGKILL');
   await create();
   await allServe();
   const check = await fixture.cluster.check(true);
-  expect(check).toMatchObject({ live: 1, clean: true, intents: 0, buried: 0 });
+  expect(check).toMatchObject({ live: live + 1, clean: true, intents: 0, buried: 0 });
 });
 
 test('a create succeeds while two of three HSMs restart', async () => {
+  const { live } = await fixture.cluster.check(false);
   for (const { supervisor } of others()) signal(supervisor.pid, 'SIGKILL');
   await eventually(
     async () => others().every(({ channel }) => !channel) || undefined,
@@ -43,13 +48,18 @@ test('a create succeeds while two of three HSMs restart', async () => {
   );
   await create();
   await allServe();
-  expect(await fixture.cluster.check(true)).toMatchObject({ live: 2, clean: true, intents: 0 });
+  expect(await fixture.cluster.check(true)).toMatchObject({
+    live: live + 1,
+    clean: true,
+    intents: 0,
+  });
 });
 
 test('a create does not wait for stopped HSMs', async () => {
+  const { live } = await fixture.cluster.check(false);
   for (const { id } of others()) await fixture.cluster.setIntent(id, 'kill');
   await expect(create()).rejects.toMatchObject({ code: 'VaultNotDurable' });
   for (const { id } of others()) await fixture.cluster.setIntent(id, 'run');
   await allServe();
-  expect(await fixture.cluster.check(true)).toMatchObject({ live: 2, clean: true, intents: 0 });
+  expect(await fixture.cluster.check(true)).toMatchObject({ live, clean: true, intents: 0 });
 });

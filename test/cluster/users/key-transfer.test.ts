@@ -160,6 +160,7 @@ describe('a key of a related cluster', () => {
     });
     await relative.setIntent(relative.members[0]?.id ?? '', 'run');
     await fixture.serving(relative, 2);
+    await expect.poll(() => to.session.size).toBe(2);
   });
 
   test('can be copied only by its owner, if its users exist', async () => {

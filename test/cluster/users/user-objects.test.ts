@@ -6,7 +6,7 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -33,16 +33,35 @@ const contents = new Map<HsmKeyId, Buffer>();
 
 beforeAll(async () => {
   fixture = await PartsFixture.start(['--hsms', '3', '--faults']);
-  const { own } = fixture;
-  admin = await own.login(USERS.admin, await fixture.secrets.getPassword(own.id, USERS.admin));
+  admin = await loginAdmin();
   for (const username of ['alice', 'bob']) {
     await createUser(admin, { username, role: 'crypto-user', password: PASSWORD });
   }
-  [alice, bob] = await Promise.all([own.login('alice', PASSWORD), own.login('bob', PASSWORD)]);
+  await loginUsers();
 });
 afterAll(async () => {
   await fixture?.[Symbol.asyncDispose]();
 });
+beforeEach(async () => {
+  await create({ kind: 'certificate', value: randomBytes(1_500) });
+  await create({ kind: 'data', value: randomBytes(LIMITS.p11_object_max_bytes) });
+  await create({ kind: 'data', value: Buffer.alloc(0) });
+});
+afterEach(async () => {
+  const ids = [...contents.keys()];
+  contents.clear();
+  await Promise.all(ids.map((id) => fixture.own.objects.delete(alice, id, newCall())));
+});
+
+async function loginAdmin(): Promise<ClusterSession> {
+  const { own, secrets } = fixture;
+  return await own.login(USERS.admin, await secrets.getPassword(own.id, USERS.admin));
+}
+
+async function loginUsers(): Promise<void> {
+  const { own } = fixture;
+  [alice, bob] = await Promise.all([own.login('alice', PASSWORD), own.login('bob', PASSWORD)]);
+}
 
 const KEPT = { private: true, modifiable: true, destroyable: true };
 const named = (label: string, given: Record<string, boolean> = KEPT): object =>
@@ -62,6 +81,17 @@ async function create(
   return id;
 }
 
+async function createPublicAndShared() {
+  const open = await create(
+    { kind: 'data', value: Buffer.from('open') },
+    { given: { destroyable: true } },
+  );
+  const shared = await create({ kind: 'data', value: Buffer.from('shared') });
+  const change = { share: ['bob'] };
+  await fixture.own.objects.change(alice, shared, { change }, newCall());
+  return { open, shared };
+}
+
 async function find(
   session: ClusterSession,
   ids?: readonly HsmKeyId[],
@@ -73,7 +103,7 @@ async function find(
 const findIds = async (session: ClusterSession): Promise<readonly string[]> =>
   (await find(session)).map(({ id }) => id);
 
-/** Checks that every HSM returns the right value for every object that these tests created. */
+/** Checks that every HSM returns the right value for every object in `contents`. */
 async function expectOnAllHsms(cluster: RunningCluster, session: ClusterSession): Promise<void> {
   for (const [keyId, value] of contents) {
     const responses = await session.runOnEach('object-reveal', { keyId });
@@ -166,13 +196,7 @@ describe('a new object', () => {
 
 describe('what a login finds', () => {
   test('includes its own, shared and public objects', async () => {
-    const open = await create(
-      { kind: 'data', value: Buffer.from('open') },
-      { given: { destroyable: true } },
-    );
-    const shared = await create({ kind: 'data', value: Buffer.from('shared') });
-    const change = { share: ['bob'] };
-    await fixture.own.objects.change(alice, shared, { change }, newCall());
+    const { open, shared } = await createPublicAndShared();
     expect([...(await findIds(bob))].sort()).toEqual([open, shared].sort());
     expect(await findIds(admin)).toEqual([open]);
     expect(await findIds(alice)).toHaveLength(contents.size);
@@ -266,6 +290,8 @@ describe('a listener', () => {
 });
 
 describe('an HSM', () => {
+  beforeEach(createPublicAndShared);
+
   test('that is killed while it stores a certificate has it after a restart', async () => {
     const { own } = fixture;
     const [first, second] = own.members;
@@ -283,7 +309,7 @@ describe('an HSM', () => {
       } as const;
       await own.faults.add(member.id, rule);
       await create({ kind: 'certificate', value: randomBytes(900) });
-      await fixture.serving(own, 3);
+      await fixture.serving(own, own.members.length);
     }
     await eventually(async () => ((await own.check(false)).clean ? true : undefined), 'clean');
     await expectOnAllHsms(own, alice);
@@ -303,7 +329,7 @@ describe('an HSM', () => {
       await own.faults.add(id, rule);
       await create({ kind: 'certificate', value: randomBytes(900) });
       await own.faults.clear();
-      await fixture.serving(own, 3);
+      await fixture.serving(own, own.members.length);
     }
     await eventually(async () => ((await own.check(false)).clean ? true : undefined), 'clean');
     await expectOnAllHsms(own, alice);
@@ -332,12 +358,15 @@ describe('an HSM', () => {
 });
 
 test('all objects survive a restart', async () => {
+  await createPublicAndShared();
+  const hsms = fixture.own.members.length;
   const before = await find(alice);
   await fixture.close();
   await fixture.open();
   const { own } = fixture;
-  await fixture.serving(own, 4);
-  [alice, bob] = await Promise.all([own.login('alice', PASSWORD), own.login('bob', PASSWORD)]);
+  await fixture.serving(own, hsms);
+  admin = await loginAdmin();
+  await loginUsers();
   expect(await find(alice)).toEqual(before);
   await expectOnAllHsms(own, alice);
   const heard: HsmKeyId[] = [];
@@ -350,6 +379,7 @@ test('all objects survive a restart', async () => {
 
 describe('a backup', () => {
   test('with more than one frame of objects can be restored', async () => {
+    await createPublicAndShared();
     const most = LIMITS.p11_object_max_bytes;
     for (let at = 0; at < 40; at += 1) await create({ kind: 'data', value: randomBytes(most) });
     const relative = await fixture.cloneOwnCluster();

@@ -67,8 +67,15 @@ afterAll(async () => {
 
 const signed = (tokens: readonly UnsignedToken[]): SignedToken[] =>
   tokens.map(({ token }) => ({ token, signature: signer.sign(token) }));
-const replicate = (user: typeof alice = alice): Promise<unknown> =>
+const replicate = (user: { username: string; role: 'crypto-user' }): Promise<unknown> =>
   handlers.UserReplicate({ session: source, destination: target, ...user });
+
+async function createInBoth(username: string) {
+  const user = { username, role: 'crypto-user' } as const;
+  await handlers.UserCreate({ session: source, ...user, password: PASSWORD });
+  await replicate(user);
+  return user;
+}
 
 test('a user is copied to a related cluster with its second factor, idempotently', async () => {
   await handlers.UserCreate({ session: source, ...alice, password: PASSWORD });
@@ -82,7 +89,7 @@ test('a user is copied to a related cluster with its second factor, idempotently
     quorum: [],
     'cluster-coverage': 'full',
   };
-  for (let time = 0; time < 2; time += 1) expect(await replicate()).toEqual({ user });
+  for (let time = 0; time < 2; time += 1) expect(await replicate(alice)).toEqual({ user });
   const cluster = relative.id;
   const challenges = await handlers.UserMfaTokens({ cluster, ...alice });
   const mfa = signed(challenges.tokens);
@@ -92,19 +99,29 @@ test('a user is copied to a related cluster with its second factor, idempotently
 });
 
 test('a different user with the same name is not replaced', async () => {
-  const change = { session: target, ...alice, password: 'password-2' };
+  const bob = await createInBoth('bob');
+  const change = { session: target, ...bob, password: 'password-2' };
   await handlers.UserChangePassword(change, { requestId: 'change' });
-  await expect(replicate()).rejects.toEqual(
+  await expect(replicate(bob)).rejects.toEqual(
     refused('HsmAlreadyExists', 'The destination cluster has a different user with this name'),
   );
-  await expect(replicate({ ...alice, username: 'nobody' } as never)).rejects.toEqual(
+  await expect(replicate({ ...bob, username: 'nobody' })).rejects.toEqual(
     refused('HsmUserNotFound'),
   );
-  await handlers.UserDelete({ session: target, ...alice }, { requestId: 'deletion' });
-  expect(await replicate()).toMatchObject({ user: { 'cluster-coverage': 'full' } });
+  await handlers.UserDelete({ session: target, ...bob }, { requestId: 'deletion' });
+  expect(await replicate(bob)).toMatchObject({ user: { 'cluster-coverage': 'full' } });
+  const route = `${fixture.own.id} ${relative.id} bob`;
+  const replications = events.filter((event) => (event as { target: string }).target === route);
+  expect(replications).toContainEqual({ action: 'user replicate', target: route });
+  expect(replications).toContainEqual({
+    action: 'user replicate',
+    target: route,
+    code: 'HsmAlreadyExists',
+  });
 });
 
 test('a partial copy is completed by the next attempt', async () => {
+  const dave = await createInBoth('dave');
   const [away] = relative.members;
   const channel = away?.channel ?? expect.unreachable();
   const epoch = away?.epoch ?? 1;
@@ -112,14 +129,14 @@ test('a partial copy is completed by the next attempt', async () => {
   const deadline = performance.now() + 10_000;
   const fields = { username: 'admin', password };
   const { session } = await channel.request({ operation: 'login', fields, deadline });
-  const request = { operation: 'user-delete', fields: alice, session, deadline, epoch } as const;
+  const request = { operation: 'user-delete', fields: dave, session, deadline, epoch } as const;
   await channel.request(request);
   const listed = async (): Promise<unknown> =>
     (await handlers.UserList({ cluster: relative.id })).users.find(
-      ({ username }) => username === 'alice',
+      ({ username }) => username === 'dave',
     );
   expect(await listed()).toMatchObject({ 'cluster-coverage': 'inconsistent' });
-  expect(await replicate()).toMatchObject({ user: { 'cluster-coverage': 'full' } });
+  expect(await replicate(dave)).toMatchObject({ user: { 'cluster-coverage': 'full' } });
 });
 
 test('users are not copied to unrelated clusters, and kmsuser is never copied', async () => {
@@ -131,17 +148,9 @@ test('users are not copied to unrelated clusters, and kmsuser is never copied', 
   await expect(replicateUser(from, to, alice, users)).rejects.toEqual(
     refused('KeyspanRefused', 'The clusters are not related'),
   );
-  await expect(replicate({ ...alice, username: 'kmsuser' } as never)).rejects.toEqual(
+  await expect(replicate({ ...alice, username: 'kmsuser' })).rejects.toEqual(
     refused('KeyspanRefused'),
   );
-  const route = `${fixture.own.id} ${relative.id} alice`;
-  const replications = events.filter((event) => (event as { target: string }).target === route);
-  expect(replications).toContainEqual({ action: 'user replicate', target: route });
-  expect(replications).toContainEqual({
-    action: 'user replicate',
-    target: route,
-    code: 'HsmAlreadyExists',
-  });
 });
 
 test("a destination's quorum refuses the copy, and the error names another way", async () => {

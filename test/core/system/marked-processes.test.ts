@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import {
   drainFilters,
@@ -12,6 +12,9 @@ import {
   waitForProcesses,
 } from '../../../src/core/system/marked-processes.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const { leftover_stop_ms } = LIMITS;
+afterEach(() => void Object.assign(LIMITS, { leftover_stop_ms }));
 
 /** Runs a script whose output passes through a filter that is still busy when the script ends. */
 async function leaveBehind(server: string) {

@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { HsmHost, PASSWORDS, type FrameClient } from '../../support/hsm/hsm-host.js';
@@ -8,7 +8,7 @@ let host: HsmHost;
 let client: FrameClient;
 let session: number;
 let pid: number | undefined;
-beforeAll(async () => {
+beforeEach(async () => {
   host = await HsmHost.open();
   const hsm = await host.newHsm().start();
   client = await hsm.connect();
@@ -19,7 +19,7 @@ beforeAll(async () => {
   await client.ask<'user-create'>('user-create', alice, { session: admin });
   session = await client.login('alice', password);
 });
-afterAll(() => host[Symbol.asyncDispose]());
+afterEach(() => host[Symbol.asyncDispose]());
 
 const generate = (): Promise<HsmResults['generate']> =>
   client.ask<'generate'>(

@@ -29,7 +29,10 @@ beforeAll(() => {
 });
 afterAll(() => fixture[Symbol.dispose]());
 beforeEach(() => {
-  for (const { handle } of listKeys(fixture.token)) fixture.token.destroy(handle);
+  const { token } = fixture;
+  for (const handle of findSessionObjects()) token.destroy(handle);
+  for (const { handle } of listKeys(token)) token.destroy(handle);
+  for (const { handle } of listData(token, 'keyspan-record')) token.destroy(handle);
 });
 
 interface Stored {
@@ -57,8 +60,8 @@ function put(key: Handle, fields: { id: HsmKeyId; proof: Uint8Array; revision: n
   return handle;
 }
 
-const sessionObjects = (): number =>
-  findObjects(fixture.token, [{ type: CKA.TOKEN, value: false }]).length;
+const findSessionObjects = () => findObjects(fixture.token, [{ type: CKA.TOKEN, value: false }]);
+const sessionObjects = (): number => findSessionObjects().length;
 
 const getEntry = (keyring: Keyring, id: HsmKeyId | undefined): KeyEntry => {
   const entry = id && keyring.get(id);

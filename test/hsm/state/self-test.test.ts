@@ -38,6 +38,8 @@ const flip = (bytes: Buffer, at: number): Buffer => {
 
 describe('the self-test', () => {
   test('passes on a working token, and leaves no objects', () => {
+    // a self-test that fails leaves its key until the process ends
+    fixture.restart();
     selfTest(fixture.token);
     selfTest(withFaults({}));
     expect(findObjects(fixture.token, [{ type: CKA.CLASS, value: 4 }])).toEqual([]);

@@ -1,6 +1,6 @@
 // A leader's cluster and a follower's in one process, over the same store and real HSMs.
 import { createConnection } from 'node:net';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { resumeKmsUser } from '../../../src/cluster/key-stores/kms-user.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
@@ -24,9 +24,12 @@ const log = silentLog();
 let fixture: ClusterFixture;
 let views: ViewPublisher;
 let admin: ClusterSession;
+let terms = 0;
 
-function publishViews(number: number, cluster: object): Promise<ViewPublisher> {
-  const term = { number, store: fixture.store, ending: new AbortController() };
+/** Publishes as the leader of a new term. */
+function publishViews(cluster: object): Promise<ViewPublisher> {
+  terms += 1;
+  const term = { number: terms, store: fixture.store, ending: new AbortController() };
   return ViewPublisher.start(term, { all: [cluster] }, log);
 }
 
@@ -34,14 +37,14 @@ beforeAll(async () => {
   fixture = await ClusterFixture.start(2);
   const { cluster, secrets } = fixture;
   admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
-  views = await publishViews(1, cluster);
+});
+afterAll(() => fixture[Symbol.asyncDispose]());
+
+beforeEach(async () => {
+  views = await publishViews(fixture.cluster);
   await views.publish();
 });
-
-afterAll(async () => {
-  views[Symbol.dispose]();
-  await fixture[Symbol.asyncDispose]();
-});
+afterEach(() => views[Symbol.dispose]());
 
 async function follow({ reachesHsms }: { readonly reachesHsms: boolean }) {
   const { home, store, secrets } = fixture;
@@ -122,7 +125,6 @@ test('sessions that have not heard of a new password do not lock their user', as
   );
   // the leader dies before it publishes the change
   views[Symbol.dispose]();
-  onTestFinished(async () => void (views = await publishViews(1, fixture.cluster)));
   await changePassword(admin, { ...user, password: 'new-password' });
   for (const session of sessions) {
     const call = { requestId: 'r', deadline: deadlineIn(30_000) };
@@ -161,7 +163,7 @@ test('a policy for mutual TLS binds on a follower that reaches no current HSM', 
   views[Symbol.dispose]();
   const { follower: unaware } = await follow({ reachesHsms: false });
   unaware.mtls.adopt({ revision: 0, level: 'none', anchors: [] });
-  views = await publishViews(2, unaware);
+  views = await publishViews(unaware);
   await confirm();
   expect(follower.mtls.policy.anchors).toHaveLength(1);
 });
@@ -170,15 +172,12 @@ test("a new leader keeps a cluster's view until it reaches one of its HSMs", asy
   const { cluster, store } = fixture;
   const readView = async () =>
     LEADER_VIEW.decode((await store.get(KEYSPACE.machineView(cluster.id))) ?? expect.unreachable());
-  views[Symbol.dispose]();
-  views = await publishViews(3, cluster);
-  await views.publish();
   const before = await readView();
   views[Symbol.dispose]();
   const { objects, users, mtls } = cluster;
   const supervisor = { isExpected: true };
   const members = cluster.members.map(({ id }) => ({ id, supervisor }));
-  views = await publishViews(4, { id: cluster.id, objects, users, mtls, members });
+  views = await publishViews({ id: cluster.id, objects, users, mtls, members });
   await views.publish();
   expect(await readView()).toEqual(before);
   supervisor.isExpected = false;

@@ -28,6 +28,7 @@ export class XksFixture implements AsyncDisposable {
   tenants!: XksTenants;
   proxy!: XksProxy;
   url = '';
+  #admin!: ClusterSession;
   #ca = '';
   #audit = '';
   readonly sessions = new Map<string, ClusterSession>();
@@ -46,14 +47,11 @@ export class XksFixture implements AsyncDisposable {
   async #start(count: number): Promise<void> {
     this.hsms = this.#keep(await ClusterFixture.start(count));
     const { cluster, secrets, store, home } = this.hsms;
-    const admin = await cluster.login(
+    this.#admin = await cluster.login(
       USERS.admin,
       await secrets.getPassword(cluster.id, USERS.admin),
     );
-    for (const username of ['alice', 'bob']) {
-      await createUser(admin, { username, role: 'crypto-user', password: PASSWORD });
-      this.sessions.set(username, await cluster.login(username, PASSWORD));
-    }
+    for (const username of ['alice', 'bob']) await this.addUser(username);
     const sealer = new Sealer(new InstallationKey(randomBytes(32)));
     this.tenants = this.#keep(await XksTenants.open(store, sealer));
     const clock: Clock = {
@@ -78,6 +76,14 @@ export class XksFixture implements AsyncDisposable {
   #keep<T extends Disposable | AsyncDisposable>(one: T): T {
     this.#opened.push(one);
     return one;
+  }
+
+  /** Creates a crypto-user, and logs it in. */
+  async addUser(username: string): Promise<ClusterSession> {
+    await createUser(this.#admin, { username, role: 'crypto-user', password: PASSWORD });
+    const session = await this.hsms.cluster.login(username, PASSWORD);
+    this.sessions.set(username, session);
+    return session;
   }
 
   /** Creates a credential, and a caller that uses it. */

@@ -8,7 +8,7 @@ import {
   randomBytes,
   type KeyObject,
 } from 'node:crypto';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { unwrapPadded, wrapPadded } from '../../../src/core/cryptography/aes-key-wrap.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { CKA } from '../../../src/core/pkcs11.js';
@@ -47,19 +47,17 @@ describe('new masking keys', () => {
   const id = newMaskingKeyId();
   let fixture: TokenFixture;
   let keys: MaskingKeys;
-  beforeAll(() => {
+  beforeEach(() => {
     fixture = new TokenFixture();
     fixture.token.initialize({ label: 'first', ...fixture.pins });
     keys = createMaskingKeys(fixture.token, fixture, id);
   });
-  afterAll(() => fixture[Symbol.dispose]());
+  afterEach(() => fixture[Symbol.dispose]());
 
   test('leave the user logged in and are found by their id after a restart', () => {
     expect(isLoggedIn(fixture.token)).toBe(true);
     fixture.restart();
-    const found = findMaskingKeys(fixture.token);
-    expect(found?.id).toBe(id);
-    keys = found ?? keys;
+    expect(findMaskingKeys(fixture.token)?.id).toBe(id);
   });
 
   test('are three private token objects', () => {
@@ -157,7 +155,7 @@ describe('new masking keys', () => {
     fixture.token.destroy(keys.auth);
     expect(findMaskingKeys(fixture.token)).toBeUndefined();
     const second = newMaskingKeyId();
-    keys = createMaskingKeys(fixture.token, fixture, second);
+    createMaskingKeys(fixture.token, fixture, second);
     expect(findMaskingKeys(fixture.token)?.id).toBe(second);
     expect(findObjects(fixture.token, [{ type: CKA.TOKEN, value: true }])).toHaveLength(3);
   });

@@ -32,7 +32,7 @@ test('a key with the largest record survives wrapping and unwrapping', () => {
   });
   const proof = proveKey(fixture.token, key, 'id');
   expect(proveKey(fixture.token, stored, 'id').equals(proof)).toBe(true);
-  const [listed] = listKeys(fixture.token);
+  const listed = listKeys(fixture.token).find(({ handle }) => handle.equals(stored));
   expect(listed?.label).toBe('a label');
   expect(listed?.recordBytes.equals(record)).toBe(true);
 });

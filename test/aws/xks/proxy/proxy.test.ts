@@ -1,7 +1,6 @@
 import { createDecipheriv, createHash, randomBytes } from 'node:crypto';
 import { Socket } from 'node:net';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ClusterSession } from '../../../../src/cluster/sessions/cluster-session.js';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { changePassword } from '../../../../src/cluster/users/user-changes.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { KeyUser } from '../../../../src/aws/xks/proxy/key-user.js';
@@ -232,8 +231,8 @@ describe('requests', () => {
     for (const path of paths) {
       expect(refusal(await team.call(path, health))).toMatch(/^404 InvalidUriPathException: /);
     }
-    // this key is Alice's
-    const other = await team.onKey('rotated', 'metadata', {}, { prefix: '/team/a' });
+    await fixture.importKey('of-alice', randomBytes(32));
+    const other = await team.onKey('of-alice', 'metadata', {}, { prefix: '/team/a' });
     expect(refusal(other)).toMatch(/^404 KeyNotFoundException: /);
   });
 
@@ -334,27 +333,30 @@ describe('users', () => {
     cluster.logout(await cluster.login('bob', PASSWORD));
   });
 
-  test('log in again with a new password', async () => {
-    const { cluster } = fixture.hsms;
-    const session = await cluster.login('bob', PASSWORD);
-    const bob = await fixture.caller({ uriPath: '/bob/kms/xks/v1', user: 'bob' });
-    const ask = (): Promise<XksResponse> => bob.onKey('orders', 'metadata', {}, { prefix: '/bob' });
+  /** Creates a user with a key and a path of its own. */
+  async function addTenant(user: string) {
+    const session = await fixture.addUser(user);
+    await fixture.importKey('orders', orders, { user });
+    const uriPath = `/${user}/kms/xks/v1`;
+    const caller = await fixture.caller({ uriPath, user });
+    const ask = () => caller.onKey('orders', 'metadata', {}, { prefix: `/${user}` });
     expect((await ask()).status).toBe(200);
+    return { session, uriPath, ask };
+  }
+
+  test('log in again with a new password', async () => {
+    const { session, uriPath, ask } = await addTenant('dave');
     const password = 'another-password';
-    const change = { username: 'bob', role: 'crypto-user', password } as const;
+    const change = { username: 'dave', role: 'crypto-user', password } as const;
     await session.runOnEach('user-change-password', change);
     expect(refusal(await ask())).toMatch(/^400 InvalidStateException: /);
-    for (const { uriPath, user } of fixture.tenants.all()) {
-      if (user !== 'bob') continue;
-      await fixture.tenants.create({ uriPath, user, password: Buffer.from(password) }, 0);
-    }
+    await fixture.tenants.create({ uriPath, user: 'dave', password: Buffer.from(password) }, 0);
     expect((await ask()).status).toBe(200);
   });
 
   test('try a refused password again after the user has changed', async () => {
-    const ask = (): Promise<XksResponse> => kms.onKey('orders', 'metadata');
-    const session = fixture.sessions.get('alice') as ClusterSession;
-    const user = { username: 'alice', role: 'crypto-user' } as const;
+    const { session, ask } = await addTenant('erin');
+    const user = { username: 'erin', role: 'crypto-user' } as const;
     await changePassword(session, { ...user, password: 'for-a-moment' });
     expect(refusal(await ask())).toMatch(/^400 InvalidStateException: /);
     await changePassword(session, { ...user, password: PASSWORD });
@@ -432,6 +434,13 @@ describe('HSMs', () => {
   test('that hang or die cause no failed requests while another HSM is left', async () => {
     const { cluster } = fixture.hsms;
     const [first = '', second = ''] = cluster.members.map(({ id }) => id);
+    onTestFinished(async () => {
+      for (const id of [first, second]) await cluster.setIntent(id, 'run');
+      await until('ACTIVE ACTIVE');
+      for (const user of ['alice', 'bob']) {
+        fixture.sessions.set(user, await cluster.login(user, PASSWORD));
+      }
+    });
     expect(await refusedWhile(() => cluster.setIntent(first, 'pause'))).toEqual([]);
     await until('ACTIVE UNAVAILABLE');
     expect((await health()).at(-1)?.id).toBe(first);

@@ -23,30 +23,39 @@ afterAll(() => host?.[Symbol.asyncDispose]());
 
 describe('imported key material', () => {
   const material = randomBytes(32);
-  const fields = { keyId: newHsmKeyId(), material, label: '' };
-  const given = { keyId: fields.keyId, aad: Buffer.from('aad'), data: Buffer.from('text') };
+  const given = { aad: Buffer.from('aad'), data: Buffer.from('text') };
+
+  async function importKey() {
+    const as = { session: sessions.alice };
+    const fields = { keyId: newHsmKeyId(), material, label: '' };
+    const { masked, proof } = await client.ask<'import'>('import', fields, as);
+    const inserted = await client.ask<'insert'>('insert', { masked }, as);
+    return { fields, masked, proof, inserted };
+  }
 
   test('is returned masked, and belongs to the caller', async () => {
     const as = { session: sessions.alice };
-    const { masked, proof } = await client.ask<'import'>('import', fields, as);
+    const { fields, masked, proof, inserted } = await importKey();
     expect(Buffer.from(masked).includes(material)).toBe(false);
-    const inserted = await client.ask<'insert'>('insert', { masked }, as);
     expect(inserted).toEqual({ keyId: fields.keyId, revision: 1, proof });
-    const { iv, data } = await client.ask<'encrypt'>('encrypt', given, as);
+    const work = { ...given, keyId: fields.keyId };
+    const { iv, data } = await client.ask<'encrypt'>('encrypt', work, as);
     const decipher = createDecipheriv('aes-256-gcm', material, iv).setAAD(given.aad);
     decipher.setAuthTag(data.subarray(-16));
     expect(decipher.update(data.subarray(0, -16)).toString()).toBe('text');
     decipher.final();
-    const other = client.ask('encrypt', given, { session: sessions.bob });
+    const other = client.ask('encrypt', work, { session: sessions.bob });
     await expect(other).rejects.toEqual(refused('HsmKeyNotFound'));
   });
 
   test('needs a new id', async () => {
+    const { fields } = await importKey();
     const again = client.ask('import', fields, { session: sessions.alice });
     await expect(again).rejects.toEqual(refused('HsmAlreadyExists'));
   });
 
   test('can be copied by its owner, as another key', async () => {
+    const { fields } = await importKey();
     const as = { keyId: newHsmKeyId(), reference: '0xf000000000000001' };
     const copied = { keyId: fields.keyId, as };
     const other = client.ask('key-export', copied, { session: sessions.bob });

@@ -1,5 +1,5 @@
 import { generateKeyPairSync } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { heldKey } from '../../../../src/hsm/state/held-keys.js';
@@ -27,6 +27,7 @@ beforeAll(async () => {
   fixture = await InProcessHsm.active();
 });
 afterAll(() => fixture[Symbol.dispose]());
+afterEach(() => fixture.device.sessionKeys.end(fixture.sessions['alice'] ?? 0));
 
 const as: InProcessHsm['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
 

@@ -1,11 +1,15 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { monotonic } from '../../../../src/core/clock.js';
 import { newBootId, newHsmId, newHsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ApprovalRequirement } from '../../../../src/hsm/authority/approvals.js';
 import { QuorumTokens } from '../../../../src/hsm/authority/quorum-tokens.js';
 import { requireApproval } from '../../../../src/hsm/operations/quorum/key-approval.js';
-import { quorumValueError, replacePolicies } from '../../../../src/hsm/state/policies.js';
+import {
+  changePolicies,
+  quorumValueError,
+  replacePolicies,
+} from '../../../../src/hsm/state/policies.js';
 import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { TokenSigner } from '../../../support/hsm/token-signer.js';
 import type { SignedToken, Approval } from '../../../../src/protocol/hsm/user-schemas.js';
@@ -327,6 +331,8 @@ describe('quorum values', () => {
   });
 
   test('survive a restart, are visible to all, and need approvals to change', async () => {
+    const quorum = await fixture.ask('quorum-values', {});
+    onTestFinished(() => changePolicies(fixture.device, { quorum }));
     const value = { service: 'quorum', value: 3 };
     await expect(asAdmin('quorum-set', value)).rejects.toEqual(REQUIRED);
     await expect(asAdmin('quorum-set', { ...value, value: 4 })).rejects.toEqual(

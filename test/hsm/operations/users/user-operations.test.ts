@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { refused } from '../../../support/refusal.js';
@@ -8,11 +8,14 @@ useDefaultPasswordCost();
 
 let fixture: InProcessHsm;
 let admin = 0;
-beforeAll(async () => {
+
+async function startHsm(): Promise<void> {
   fixture = await InProcessHsm.founded();
   const before = await fixture.login('admin', PASSWORDS.admin);
   await fixture.ask('activate', { password: 'after-activation' }, { session: before });
-});
+}
+
+beforeAll(startHsm);
 afterAll(() => fixture[Symbol.dispose]());
 beforeEach(async () => {
   admin = await fixture.login('admin', 'after-activation');
@@ -129,6 +132,8 @@ describe('users', () => {
 
   test('cannot log in with a password that is replaced during the check', async () => {
     await create('racer');
+    const limits = { ...LIMITS };
+    onTestFinished(() => void Object.assign(LIMITS, limits));
     // with one hash at a time and none cached, the new password is stored before the old one is
     // checked
     Object.assign(LIMITS, { hsm_hash_concurrent_max: 1 });
@@ -159,6 +164,11 @@ describe('users', () => {
 
 describe('epochs', () => {
   test('the newest is stored on the token, and older ones are refused', async () => {
+    // an epoch cannot be lowered again
+    onTestFinished(async () => {
+      fixture[Symbol.dispose]();
+      await startHsm();
+    });
     const fields = { username: 'epochal', role: 'crypto-user', password: 'password-1' };
     await fixture.ask('user-create', fields, { session: admin, epoch: 9 });
     const remove = { username: 'epochal', role: 'crypto-user' };
@@ -172,12 +182,13 @@ describe('epochs', () => {
   });
 
   test('a refused frame does not raise the epoch', async () => {
+    const before = fixture.device.epoch;
     const fields = { username: 'nobody', role: 'crypto-user', password: 'password-1' };
     await expect(fixture.ask('user-create', fields, { epoch: 99 })).rejects.toEqual(
       refused('HsmNotLoggedIn'),
     );
     const bad = fixture.ask('user-create', { ...fields, role: 'x' }, { session: admin, epoch: 99 });
     await expect(bad).rejects.toEqual(refused('HsmBadFrame'));
-    expect(fixture.device.epoch).toBe(9);
+    expect(fixture.device.epoch).toBe(before);
   });
 });

@@ -31,16 +31,16 @@ afterAll(async () => {
   await host[Symbol.asyncDispose]();
 });
 
-/** Starts another member and joins it with a handover from the first. */
-async function joiner(): Promise<FrameClient> {
+/** Starts another member and joins it with a handover from `member`. */
+async function joiner(member = source): Promise<FrameClient> {
   const hsm = await host.newHsm().start();
   const client = await hsm.connect();
   const { publicKey } = await client.ask<'identity'>('identity', {});
   const certificates = await host.certify(hsm.id, publicKey);
   const offer = await client.ask<'join-offer'>('join-offer', {});
-  const session = await source.login('app_user', PASSWORDS.appUser);
+  const session = await member.login('app_user', PASSWORDS.appUser);
   const fields = { hsm: hsm.id, certificates, ...offer };
-  const given = await source.ask<'handover'>('handover', fields, { session });
+  const given = await member.ask<'handover'>('handover', fields, { session });
   await client.ask('join', { ...given, certificates, root: host.manufacturer.certificate });
   return client;
 }
@@ -100,6 +100,7 @@ describe('a user from a related cluster', () => {
       refused('HsmAlreadyExists'),
     );
     await target.ask('user-delete', { ...alice, role: 'admin' }, { session });
+    expect(await target.ask('user-insert', { sealed }, { session })).toEqual(alice);
   });
 
   test('is refused if modified, or encrypted for another purpose or an unrelated cluster', async () => {
@@ -145,10 +146,12 @@ describe('a user from a related cluster', () => {
 
   test('needs approvals if the quorum value requires them', async () => {
     const second = { username: 'second', role: 'admin', password: PASSWORDS.user };
-    await source.ask('user-create', second, { session: admin });
+    const member = await joiner();
+    const as = { session: await adminOn(member) };
+    await member.ask('user-create', second, as);
     const set = { service: 'quorum', value: 2 };
-    await source.ask('quorum-set', set, { session: admin });
-    const late = await joiner();
+    await member.ask('quorum-set', set, as);
+    const late = await joiner(member);
     const values = { user: 1, quorum: 2, cluster: 1 };
     expect(await late.ask('quorum-values', {})).toEqual(values);
     await expect(late.ask('quorum-set', set, { session: await adminOn(late) })).rejects.toEqual(
