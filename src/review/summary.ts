@@ -25,12 +25,18 @@ function describeCertificate(pem: string | undefined): string | undefined {
   return first && `until ${formatDate(endMs)}, from ${issuer}, SHA-256 ${first.fingerprint256}`;
 }
 
+function findEnforcement({ evidence }: Case): string | undefined {
+  const [level] = evidence.find('enforcement') ?? [];
+  // mutual TLS cannot be enforced without a trust anchor
+  return level ?? (evidence.find('anchors')?.length === 0 ? 'none' : undefined);
+}
+
 export function summarize(given: Case): Record<string, string> {
   const { evidence, cluster, certificates, atMs } = given;
   const { ClusterId, State, HsmType, Certificates } = cluster;
   const admins = evidence.find('users')?.filter(isAdmin);
   const [values] = evidence.find('quorums') ?? [];
-  const [level] = evidence.find('enforcement') ?? [];
+  const level = findEnforcement(given);
   const backups = evidence.find('backups');
   const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
     join(all.slice(0, 1).map((one) => `${one.BackupId} of ${formatTime(one.CreateTimestamp)}`));

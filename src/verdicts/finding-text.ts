@@ -3,7 +3,7 @@ import { printable } from '../core/text/printable-text.js';
 
 /** Each list has one line per element. A line that begins with spaces keeps its indentation. */
 export interface FindingText {
-  /** how serious the finding is, such as FAILED or Advice */
+  /** how serious the finding is, such as Failed or Advice */
   readonly severity: string;
   /** the id of the rule, clause or failure */
   readonly id: string;

@@ -132,6 +132,6 @@ export function requireIntegrity(
   const problem = `ciphertextDataIntegrityValue is ${value ? 'wrong' : 'missing'}`;
   throw new XksFailure(
     'Malformed',
-    `${problem}. It is the SHA-256 hash of the decoded ${INTEGRITY_INPUT}, in this order`,
+    `${problem}. It must be the SHA-256 hash of the decoded ${INTEGRITY_INPUT}, in this order`,
   );
 }

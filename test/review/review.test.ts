@@ -153,6 +153,11 @@ test('too few approvers do not pass the rule about a spare approver', async () =
   expect(getResult(result, 'no-spare-approver')).toBe('not checked');
 });
 
+test('the summary agrees with mtls-off about a cluster without a trust anchor', async () => {
+  const { summary } = await review({ anchors: cli({ trust_anchors: [] }) });
+  expect(summary['mutual TLS']).toBe('not enforced');
+});
+
 test("an older client's user list does not show approvers", async () => {
   const users = cli({
     users: ['admin', 'carol'].map((name) => admin(name, { quorum: undefined })),

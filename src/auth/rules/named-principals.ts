@@ -92,7 +92,7 @@ function adviseDeclaring({ type, account, arn, names }: Principal): string {
   const fields = path === '/' ? name : `${name}, path: ${JSON.stringify(path)}`;
   const entry = `${type === 'User' ? 'users' : 'roles'}: [{ ${fields} }]`;
   return (
-    `Create ${resource} first, or correct its name. ` +
+    `Check that ${resource} is spelled correctly, and create it first. ` +
     'If it already exists on AWS, add this to a YAML file for --seed: ' +
     `accounts: { "${account}": { ${entry} } }`
   );

@@ -105,7 +105,7 @@ export function enforceMtls(plan: Plan): void {
   const lookup = evidence.find('keyStores') ? [] : [plan.aws('kms describe-custom-key-stores')];
   plan.add(
     'Go on only if this cluster is not meant for a KMS key store, because KMS cannot use ' +
-      'mutual TLS.',
+      'mutual TLS. If it is meant for a key store, accept this finding with --baseline.',
     lookup,
   );
   const newest = needAnchors(plan).at(-1);

@@ -48,12 +48,14 @@ function explainNoPass({ stopped, interrupted, passed, rows }: DrillReport): str
 const needsDetails = (row: DrillRow): boolean =>
   !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
 
-function listUntested({ notApplicable, notHit, leftOut = [], selection }: DrillReport): string[] {
+function listUntested(report: DrillReport): string[] {
+  const { notApplicable, notHit, leftOut = [], selection, rows } = report;
   const lines: string[] = [];
   if (notApplicable.length > 0) {
     lines.push(`Not applicable to the command's calls: ${notApplicable.join(', ')}.`);
   }
-  if (notHit.length > 0) {
+  // if nothing was injected, this hint would be mistaken for the fix
+  if (notHit.length > 0 && rows.some(({ injected }) => injected)) {
     lines.push(`No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`);
   }
   if (leftOut.length > 0) {

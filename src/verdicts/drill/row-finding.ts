@@ -19,7 +19,7 @@ const UNTESTED = 'The drill has not shown whether the program survives this fail
 export function formatDetails(row: DrillRow): string {
   const { title, seen, why, fix } = explainRow(row);
   const lines = formatFinding({
-    severity: hasFailed(row) ? 'FAILED' : 'Warning',
+    severity: hasFailed(row) ? 'Failed' : 'Warning',
     id: row.failure,
     title,
     seen: [
@@ -106,7 +106,7 @@ export function formatOutput({
   excerpt,
   outputFile,
 }: NonNullable<DrillRow['run']>): string[] {
-  if (output.trim() === '') return ['The command printed nothing.'];
+  if (output.trim() === '') return ['The drilled command printed nothing.'];
   const lines = excerpt?.split('\n') ?? listLastLines(output);
   return [
     excerpt === undefined ? "The end of the command's output:" : "The command's output:",

@@ -94,7 +94,7 @@ export function formatFailure(failure: Failure, all: readonly Failure[] = []): s
         `${count(others.length, 'more clause')} failed in the same way: ${others.join(', ')}.`,
       ),
     );
-  return formatFinding({ severity: 'FAILED', id, title, seen, why: wrap(why), fix: wrap(fix) });
+  return formatFinding({ severity: 'Failed', id, title, seen, why: wrap(why), fix: wrap(fix) });
 }
 
 /** Ends each failure with an empty line. */

@@ -96,7 +96,8 @@ export function listNotes({
       'The proxy closes each connection, or answers in HTTP/1.0. Every ' +
         'request then needs a TLS handshake.',
     late.length > 0 &&
-      `${count(late.length, 'answer')} to the clauses took more than ${XKS_BOUNDS.answer_ms} ` +
+      `${count(late.length, 'answer')} outside the load test took more than ` +
+        `${XKS_BOUNDS.answer_ms} ` +
         `ms, and the slowest ${Math.max(...late)} ms.`,
     ...notes,
   ].filter((note) => note !== false);

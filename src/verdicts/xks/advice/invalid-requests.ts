@@ -52,7 +52,8 @@ export const INVALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
       'decrypt it in another context too.',
     fix:
       'Decode additionalAuthenticatedData from Base64, and give all of its bytes to AES-GCM ' +
-      'as the AAD, in Encrypt and Decrypt. Do not convert them to text.',
+      'as the AAD, in Encrypt and Decrypt. Do not convert them to text. This changes the tags, ' +
+      'so if ciphertexts are in use, mark the new format in ciphertextMetadata.',
   },
   'altered-metadata': {
     subject: 'a ciphertext whose ciphertextMetadata was altered or left out',
