@@ -46,6 +46,12 @@ export interface OperationRequest {
   readonly timeoutMs: number;
 }
 
+/** Operations that need no login. */
+type AnonymousOperation = {
+  [Op in HsmOperation]: (typeof HSM_OPERATIONS)[Op]['roles'] extends 'anyone' ? Op : never;
+}[HsmOperation];
+type SessionOperation = Exclude<HsmOperation, AnonymousOperation>;
+
 type AnonymousHandler<Op extends HsmOperation> = (
   hsm: Hsm,
   fields: HsmFields<Op>,
@@ -92,8 +98,7 @@ function clearFaults(hsm: Hsm, { test, id }: HsmFields<'fault-clear'>): HsmResul
   return {};
 }
 
-/** Operations that need no login. */
-const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
+const ANONYMOUS: { readonly [Op in AnonymousOperation]: AnonymousHandler<Op> } = {
   info,
   'fault-add': addFault,
   'fault-list': listFaults,
@@ -112,7 +117,7 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
   'mtls-policy': quorum.readMtls,
 };
 
-const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
+const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = {
   handover: joining.handover,
   backup: joining.backup,
   'token-check': (hsm, _, { repairsMounts }) => {
@@ -195,14 +200,14 @@ type AnyAnonymousHandler = (hsm: Hsm, fields: unknown, timeoutMs: number) => unk
 
 const OPERATIONS = Object.keys(HSM_OPERATIONS) as HsmOperation[];
 const isOperation = (name: string): name is HsmOperation => Object.hasOwn(HSM_OPERATIONS, name);
+const isAnonymous = (operation: HsmOperation): operation is AnonymousOperation =>
+  HSM_OPERATIONS[operation].roles === 'anyone';
 
 /** Builds the handler of an operation. Only management commands are wrapped for audit logging. */
 function createHandler(operation: HsmOperation): Handler {
-  const open = ANONYMOUS[operation] as AnyAnonymousHandler | undefined;
-  const work: Handler = open
-    ? (hsm, _session, fields, timeoutMs) => open(hsm, fields, timeoutMs)
-    : (WITH_SESSION[operation] as Handler);
-  return audited(operation, work);
+  if (!isAnonymous(operation)) return audited(operation, WITH_SESSION[operation] as Handler);
+  const handle = ANONYMOUS[operation] as AnyAnonymousHandler;
+  return audited(operation, (hsm, _session, fields, timeoutMs) => handle(hsm, fields, timeoutMs));
 }
 
 const HANDLERS = Object.fromEntries(

@@ -75,13 +75,13 @@ interface Operation {
   readonly mutating: boolean;
 }
 
-const operation = <T extends Schema<unknown>>(
+const operation = <T extends Schema<unknown>, Roles extends Operation['roles']>(
   fields: T,
-  roles: readonly HsmRole[] | 'anyone',
+  roles: Roles,
   options: { phase?: HsmPhase; mutating?: boolean } = {},
 ): {
   fields: T;
-  roles: readonly HsmRole[] | 'anyone';
+  roles: Roles;
   phase: HsmPhase;
   mutating: boolean;
 } => ({
