@@ -84,7 +84,7 @@ export class Flusher {
 
   async #flushOnce(): Promise<void> {
     const dueDeletions = this.#deletions.length;
-    for (const name of await this.#newFiles.take()) this.#unflushed.add(name);
+    await this.#newFiles.moveTo(this.#unflushed);
     await Promise.allSettled(this.#writesInThreads);
     await flushAll([...this.#locate([...this.#unflushed]), this.#folder]);
     this.#unflushed.clear();

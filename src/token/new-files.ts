@@ -25,15 +25,19 @@ export class NewFiles {
     this.#known = new Set(this.#list());
   }
 
-  /** Returns every file that was created before this call, unless an earlier call returned it. */
-  async take(): Promise<string[]> {
-    if (!this.#watcher) return this.#takeListed();
-    await receiveEvents();
-    const mayLackEvents = this.#eventsSinceListing > EVENTS_BETWEEN_LISTINGS_MAX;
-    return mayLackEvents ? this.#takeListed() : this.#takeReported();
+  /**
+   * Adds to `names` every file that was created before this call, unless an earlier call took it.
+   * At every moment, such a file is either in `peek` or in `names`. A promise of the names would
+   * leave a gap until it is awaited.
+   */
+  async moveTo(names: Set<string>): Promise<void> {
+    if (this.#watcher) await receiveEvents();
+    const mayLackEvents = !this.#watcher || this.#eventsSinceListing > EVENTS_BETWEEN_LISTINGS_MAX;
+    const taken = mayLackEvents ? this.#takeListed() : this.#takeReported();
+    for (const name of taken) names.add(name);
   }
 
-  /** Like `take`, but the files still count as new afterwards. */
+  /** Lists the new files, which still count as new afterwards. */
   peek(): string[] {
     return this.#selectNew(this.#list());
   }

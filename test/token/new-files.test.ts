@@ -16,6 +16,8 @@ test('each object is found once, in a small folder, a watched one, and after los
       writeFileSync(join(folder, name.replace('object', 'lock')), '');
     }
     expect(files.peek().sort()).toEqual(names);
-    expect((await files.take()).sort()).toEqual(names);
+    const taken = new Set<string>();
+    await files.moveTo(taken);
+    expect([...taken].sort()).toEqual(names);
   }
 });
