@@ -177,15 +177,11 @@ describe('imported material works in a key', () => {
     },
   );
 
-  test.each(['RSA_3072', 'RSA_4096'])(
-    'P-521 under RSAES and %s',
-    async (spec) => {
-      const KeyId = await emptyKey('ECC_NIST_P521');
-      await importInto(KeyId, getMaterial('ECC_NIST_P521'), 'RSAES_OAEP_SHA_256', spec);
-      await expectMaterial(KeyId, 'ECC_NIST_P521', getMaterial('ECC_NIST_P521'));
-    },
-    30_000,
-  );
+  test.each(['RSA_3072', 'RSA_4096'])('P-521 under RSAES and %s', async (spec) => {
+    const KeyId = await emptyKey('ECC_NIST_P521');
+    await importInto(KeyId, getMaterial('ECC_NIST_P521'), 'RSAES_OAEP_SHA_256', spec);
+    await expectMaterial(KeyId, 'ECC_NIST_P521', getMaterial('ECC_NIST_P521'));
+  });
 });
 
 describe('invalid material is always refused with the same error, and changes nothing', () => {
