@@ -4,9 +4,14 @@ import { decodeCborItem } from '../../core/cbor/decode.js';
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { deriveSigningKey, writeScope, type Scope } from '../../protocol/aws/signing.js';
+import {
+  deriveSigningKey,
+  signWith,
+  writeScope,
+  type Scope,
+  type Sign,
+} from '../../protocol/aws/signing.js';
 import { readPrincipal, type Principal } from '../principal.js';
-import { HmacSha256 } from './hmac-sha256.js';
 
 /** A key for AWS Signature Version 4. */
 export interface SigningKey {
@@ -90,7 +95,7 @@ export function decodeAccessKey(id: string, value: Uint8Array): StoredAccessKey 
 export interface ScopeSigner {
   /** the scope in the string to sign */
   readonly text: string;
-  readonly mac: HmacSha256;
+  readonly sign: Sign;
 }
 
 const signers = new WeakMap<SigningKey, Map<string, ScopeSigner>>();
@@ -102,7 +107,7 @@ export function signerFor(key: SigningKey, scope: Scope): ScopeSigner {
   const text = writeScope(scope);
   let signer = known.get(text);
   if (signer) return signer;
-  signer = { text, mac: new HmacSha256(deriveSigningKey(key.secret, scope)) };
+  signer = { text, sign: signWith(deriveSigningKey(key.secret, scope)) };
   if (known.size >= LIMITS.signing_keys_max) known.clear();
   known.set(text, signer);
   return signer;

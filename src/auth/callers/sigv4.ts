@@ -98,8 +98,8 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   const key = keys.find(claim.accessKeyId, claim.token);
   if (!key) throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
   const canonical = canonicalRequest(request, claim.signedHeaders, claim.presigned);
-  const { text: scope, mac } = signerFor(key, claim.scope);
-  const signature = mac.hex(stringToSign(canonical, claim.date, scope));
+  const { text: scope, sign } = signerFor(key, claim.scope);
+  const signature = sign(stringToSign(canonical, claim.date, scope));
   const expected = Buffer.from(signature, 'latin1');
   if (!equalConstantTime(expected, Buffer.from(claim.signature, 'latin1'))) throw invalid(MISMATCH);
   return { key, region, token: claim.token };

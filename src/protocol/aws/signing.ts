@@ -36,6 +36,13 @@ export const deriveSigningKey = (
     Buffer.concat([Buffer.from('AWS4'), secretAccessKey]),
   );
 
+/** Signs a Latin-1 string, and returns the signature in hex. */
+export type Sign = (text: string) => string;
+
+export function signWith(signingKey: Uint8Array): Sign {
+  return (text) => createHmac('sha256', signingKey).update(text, 'latin1').digest('hex');
+}
+
 const BEYOND_ASCII = /[\u0080-\u00ff]/;
 
 /**
@@ -100,10 +107,9 @@ export function signingHeaders(
   const headers = new Map(sorted.map(([name, value]) => [name, [value]]));
   const names = [...headers.keys()].join(';');
   const canonical = canonicalRequest({ method, target, headers, body }, names);
-  const key = deriveSigningKey(asBytes(secretAccessKey), scope);
+  const sign = signWith(deriveSigningKey(asBytes(secretAccessKey), scope));
   const text = writeScope(scope);
-  const mac = createHmac('sha256', key).update(stringToSign(canonical, date, text), 'latin1');
-  const signature = mac.digest('hex');
+  const signature = sign(stringToSign(canonical, date, text));
   const claim = `Credential=${accessKeyId}/${text}, SignedHeaders=${names}, Signature=${signature}`;
   return { ...own, authorization: `${ALGORITHM} ${claim}` };
 }

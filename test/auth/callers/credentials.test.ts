@@ -23,10 +23,10 @@ test('the signing key changes with the date, region, service or secret', () => {
     signerFor(key, { ...scope, region: 'us-east-2' }),
     signerFor(key, { ...scope, service: 'kms' }),
     signerFor({ ...key, secret: Buffer.from('other') }, scope),
-  ].map(({ mac }) => mac.hex(''));
+  ].map(({ sign }) => sign(''));
   expect(new Set(others).size).toBe(others.length);
   for (let day = 0; day < 100; day += 1) signerFor(key, { ...scope, date: String(day) });
-  expect(signerFor(key, scope).mac.hex('')).toBe(others[0]);
+  expect(signerFor(key, scope).sign('')).toBe(others[0]);
 });
 
 describe('a stored access key', () => {

@@ -82,9 +82,9 @@ class SignatureChain {
   }
 
   verify(signature: string, kind: 'PAYLOAD' | 'TRAILER', hashes: string): void {
-    const { context, mac } = this.#signing;
+    const { context, sign } = this.#signing;
     const text = `AWS4-HMAC-SHA256-${kind}\n${context}\n${this.#previous}\n${hashes}`;
-    if (!isSignatureOf(signature, text, mac)) throw s3Error('SignatureDoesNotMatch');
+    if (!isSignatureOf(signature, text, sign)) throw s3Error('SignatureDoesNotMatch');
     this.#previous = signature;
   }
 }

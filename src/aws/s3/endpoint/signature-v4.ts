@@ -7,7 +7,6 @@ import {
   type AccessKey,
   type AccessKeys,
 } from '../../../auth/callers/credentials.js';
-import type { HmacSha256 } from '../../../auth/callers/hmac-sha256.js';
 import { acceptIncomplete, readClaim, type Claim } from '../../../auth/callers/sigv4.js';
 import {
   canonicalRequest,
@@ -16,7 +15,7 @@ import {
   SIGNED_HEADERS,
   uriEncode,
 } from '../../../protocol/aws/canonical-request.js';
-import { SCOPE_TERMINATOR, stringToSign } from '../../../protocol/aws/signing.js';
+import { SCOPE_TERMINATOR, stringToSign, type Sign } from '../../../protocol/aws/signing.js';
 import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { FIRST_REGION } from '../records/buckets.js';
 import type { S3Caller } from '../request.js';
@@ -30,7 +29,7 @@ export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 
 /** What the chunks of a signed body are verified with. */
 export interface ChunkSigning {
-  readonly mac: HmacSha256;
+  readonly sign: Sign;
   /** the date and the scope, as lines of the string to sign */
   readonly context: string;
   /** the request's signature, which the first chunk's signature builds on */
@@ -79,25 +78,25 @@ export function verifyVersion4(
   requireSignedHeaders(claim, head);
   const payload = address.headers.get(CONTENT_SHA256) ?? (presigned && UNSIGNED_PAYLOAD);
   if (!payload) throw invalidRequest(`Missing required header for this request: ${CONTENT_SHA256}`);
-  const { text, mac } = signerFor(key, scope);
+  const { text, sign } = signerFor(key, scope);
   const query = (presigned?.query ?? extractQuery(head.target)).replaceAll('+', '%20');
   const matches = (uri: string): boolean => {
     const parts = { uri, query, payload };
     const canonical = canonicalRequest({ ...head, body: NO_BODY }, claim.signedHeaders, parts);
-    return isSignatureOf(claim.signature, stringToSign(canonical, claim.date, text), mac);
+    return isSignatureOf(claim.signature, stringToSign(canonical, claim.date, text), sign);
   };
   // browsers and proxies may encode the path of a presigned URL differently than its signer did
   if (!matches(address.path) && !matches(encodePath(address.path))) {
     throw s3Error('SignatureDoesNotMatch', { AWSAccessKeyId: accessKeyId });
   }
-  const chunks = { mac, context: `${claim.date}\n${text}`, seed: claim.signature };
+  const chunks = { sign, context: `${claim.date}\n${text}`, seed: claim.signature };
   return { key, region, madeUpRegion, signature, chunks };
 }
 
 const encodePath = (path: string): string => uriEncode(percentDecode(path)).replaceAll('%2F', '/');
 
-export function isSignatureOf(given: string, text: string, mac: HmacSha256): boolean {
-  const expected = mac.hex(text);
+export function isSignatureOf(given: string, text: string, sign: Sign): boolean {
+  const expected = sign(text);
   return equalConstantTime(Buffer.from(expected, 'latin1'), Buffer.from(given, 'latin1'));
 }
 

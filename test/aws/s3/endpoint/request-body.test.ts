@@ -2,18 +2,17 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { HmacSha256 } from '../../../../src/auth/callers/hmac-sha256.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { decodeChunks } from '../../../../src/aws/s3/endpoint/aws-chunked.js';
 import { openBody } from '../../../../src/aws/s3/endpoint/request-body.js';
 import { sendAnswer } from '../../../../src/aws/endpoint/response-body.js';
-import { deriveSigningKey } from '../../../../src/protocol/aws/signing.js';
+import { deriveSigningKey, signWith } from '../../../../src/protocol/aws/signing.js';
 
 /** The example of the S3 API reference, "Transferring payload in multiple chunks". */
 describe('a signed body', () => {
   const secret = Buffer.from('wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY');
   const signing = {
-    mac: new HmacSha256(
+    sign: signWith(
       deriveSigningKey(secret, { date: '20130524', region: 'us-east-1', service: 's3' }),
     ),
     context: '20130524T000000Z\n20130524/us-east-1/s3/aws4_request',
