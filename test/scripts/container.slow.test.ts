@@ -146,6 +146,34 @@ test('in place of LocalStack, hooks keep their options and region, and run again
   expect(stdout).not.toContain('unreachable');
 });
 
+test('in place of LocalStack, no hook is skipped, fails or lacks its region in silence', () => {
+  const { stdout, stderr } = contained(
+    `${AWAIT}
+    mkdir -p /tmp/hooks/mistyped.sh; cd /tmp/hooks
+    use='echo "$0: $AWS_DEFAULT_REGION."'
+    printf '%s\\n' '# was \${AWS_DEFAULT_REGION:-x}' "$use" > comment.sh
+    printf '%s\\n' 'if [ -z "\${AWS_DEFAULT_REGION:-}" ]; then exit 1; fi' "$use" > guard.sh
+    printf '%s\\n' 'echo \${AWS_DEFAULT_REGION:-x}' "$use" > mixed.sh
+    printf '\\357\\273\\277#!/bin/bash -e\\nfalse\\ntrue\\n' > bom.sh
+    keyspan container localstack >/tmp/log 2>&1 & pid=$!; await '^Ready' 1
+    curl -s -X POST 127.0.0.1:4566/moto-api/reset; curl -s 127.0.0.1:4566/moto-api/reset
+    kill -KILL $(keyspan status --json | grep -m 1 '^  "pid"' | tr -dc 0-9)
+    wait $pid; cat /tmp/log`,
+    { INIT_SCRIPTS_PATH: '/tmp/hooks' },
+  );
+  for (const text of [
+    'comment.sh: us-east-1.',
+    'guard.sh: us-east-1.',
+    'mixed.sh has a fallback for $AWS_DEFAULT_REGION',
+    'mistyped.sh is an empty folder',
+    '"failedHooks": ["bom.sh"]',
+    'POST /_localstack/state/reset',
+    'daemon was killed by SIGKILL',
+  ]) {
+    expect.soft(stdout, stderr).toContain(text);
+  }
+});
+
 test('in place of LocalStack, a reset answers after the hooks, which keep their files', () => {
   const { stdout, stderr } = contained(
     `port=4566; ${KMS}; ${AWAIT}

@@ -76,7 +76,8 @@ export function answerProbe(head: RequestHead, response: ServerResponse, state: 
   const path = readPath(head);
   const isRead = head.method === 'GET' || head.method === 'HEAD';
   if (!isRead || !(path === '' || ROUTES.has(path))) {
-    const message = 'Keyspan does not emulate this route. To reset its state, restore a snapshot.';
+    const way = state.hooks ? 'use POST /_localstack/state/reset' : 'restore a snapshot';
+    const message = `Keyspan does not emulate this route. To reset its state, ${way}.`;
     return send(response, 501, { message });
   }
   send(response, state.isReady ? 200 : 503, ROUTES.get(path)?.(state));

@@ -37,6 +37,9 @@ export async function serveRestart(
   if (kind === 'restart' && readAction(body) !== 'restart')
     return send(response, 501, { message: 'Keyspan emulates only {"action": "restart"}.' });
   const result = await restart(kind, request.socket);
-  if (result.outcome === 'done') return send(response, 200, { status: 'OK' });
+  if (result.outcome === 'done') {
+    const { failedHooks = [] } = result;
+    return send(response, 200, { status: 'OK', ...(failedHooks.length > 0 && { failedHooks }) });
+  }
   send(response, result.outcome === 'refused' ? 409 : 500, { message: result.message });
 }

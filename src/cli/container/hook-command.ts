@@ -14,6 +14,7 @@ import { packageFile } from '../../core/package-file.js';
 import { readVariable } from '../../core/system/environment.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import { print } from '../../terminal/output.js';
+import { hasRegionFallback, readsUnsetRegion } from './hook-region.js';
 import { permits } from './stand-in.js';
 
 /** The interpreter of a first line, with its options. */
@@ -29,17 +30,19 @@ const BASH_VARIABLES = {
   KEYSPAN_HOOK_BASH_ENV: readVariable('BASH_ENV'),
 };
 
-/**
- * `${AWS_DEFAULT_REGION:-eu-west-1}` or `[ -z "$AWS_DEFAULT_REGION" ]`, which a value would defeat
- */
-const OWN_DEFAULT_REGION = /\$\{AWS_DEFAULT_REGION:?[-=][^}]|-z +"?\$\{?AWS_DEFAULT_REGION\b/;
-
 const readScript = (path: string): string => tryOr(() => readFileSync(path, 'utf8'), '');
 
 /** With these, Python and Bash take their default region from `KEYSPAN_HOOK_REGION`. */
 export function chooseInterpreterVariables(path: string): NodeJS.ProcessEnv {
-  if (OWN_DEFAULT_REGION.test(readScript(path))) return PYTHON_VARIABLES;
-  return { ...PYTHON_VARIABLES, ...BASH_VARIABLES };
+  const script = readScript(path);
+  if (!hasRegionFallback(script)) return { ...PYTHON_VARIABLES, ...BASH_VARIABLES };
+  if (readsUnsetRegion(script) && readVariable('AWS_DEFAULT_REGION') === undefined) {
+    print(
+      line`Warning: the hook ${path} has a fallback for $AWS_DEFAULT_REGION, so the variable ` +
+        'stays unset. The hook also reads it without the fallback. Set it for the container.',
+    );
+  }
+  return PYTHON_VARIABLES;
 }
 
 /** These shells read no file at their start, so they set the region and then source the hook. */
@@ -66,18 +69,23 @@ function writeCopy(path: string, text: string): string {
 /** Projects often lose a script's mode, leave out its first line, or check it out on Windows. */
 export function prepareCommand(path: string): [program: string, words: string[]] {
   if (path.endsWith('.py')) return ['python3', [path]];
-  const text = readScript(path);
+  const original = readScript(path);
+  const text = original.replace(/^\ufeff/, '');
   const [shebang, interpreter = 'bash', rest = ''] = SHEBANG.exec(text) ?? [];
   const options = (rest.match(/\S+/g) ?? []).filter((option) => !/^--?$/.test(option));
   const hasCrlf = /^.*\r\n/.test(text);
-  if (shebang && permits(path, constants.X_OK) && !hasCrlf) {
+  const needsCopy = hasCrlf || text !== original;
+  if (shebang && permits(path, constants.X_OK) && !needsCopy) {
     if (!POSIX_SHELLS.includes(basename(interpreter))) return [path, []];
-    if (OWN_DEFAULT_REGION.test(text)) return [path, []];
+    if (hasRegionFallback(text)) return [path, []];
     return [interpreter, [...options, '-c', `${SET_REGION}; . "$0"`, resolve(path)]];
   }
   if (!interpreter.endsWith('sh')) return [interpreter, [...options, path]];
-  if (!hasCrlf) return ['bash', [...options, path]];
+  if (!needsCopy) return ['bash', [...options, path]];
   const others = 'Files that it reads are not converted.';
-  print(line`Warning: the hook ${path} has CRLF line ends, so a copy with LF runs. ${others}`);
+  const change = hasCrlf
+    ? 'CRLF line ends, so a copy with LF'
+    : 'a byte order mark, so a copy without it';
+  print(line`Warning: the hook ${path} has ${change} runs. ${others}`);
   return ['bash', [...options, writeCopy(resolve(path), text.replaceAll('\r\n', '\n'))]];
 }

@@ -17,12 +17,17 @@ import { chooseInterpreterVariables, prepareCommand } from './hook-command.js';
 type Variables = Readonly<Record<string, string>>;
 
 const ROOT = '/etc/localstack/init';
+const HOOK_NAME = /\.(?:sh|py)$/;
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
 const OWN_VARIABLES = { [SET_UP_VARIABLE]: '1' };
 
 /** A folder's own files come first. Kubernetes keeps the copies of a ConfigMap in `..data`. */
 function listFiles(folder: string): string[] {
   const names = tryOr(() => readdirSync(folder), []).filter((name) => !name.startsWith('.'));
+  // Docker creates a folder if the source of a mount does not exist
+  if (names.length === 0 && HOOK_NAME.test(folder)) {
+    print(line`Warning: the hook ${folder} is an empty folder. Check the source of its mount.`);
+  }
   const paths = names.sort().map((name) => join(folder, name));
   const folders = paths.filter((path) => tryOr(() => statSync(path).isDirectory(), false));
   return [...paths.filter((path) => !folders.includes(path)), ...folders.flatMap(listFiles)];
@@ -55,7 +60,7 @@ export class Hooks {
       if (stage === 'READY') folders.push(olderFolder);
       return [...new Set(folders.flatMap(listFiles))].flatMap((path) => {
         if (path.endsWith('.tf')) print(line`Warning: Keyspan does not run the hook ${path}.`);
-        if (!/\.(?:sh|py)$/.test(path)) return [];
+        if (!HOOK_NAME.test(path)) return [];
         return { stage, name: basename(path), state: 'UNKNOWN' as const, path };
       });
     });
@@ -84,6 +89,11 @@ export class Hooks {
     this.#completed[stage] = true;
     this.#save();
     return true;
+  }
+
+  /** Lists the names of the hooks whose latest run has failed. */
+  listFailed(): string[] {
+    return this.#scripts.filter(({ state }) => state === 'ERROR').map(({ name }) => name);
   }
 
   /** Runs those of the stage SHUTDOWN, and then counts all but those of BOOT as not yet run. */

@@ -39,8 +39,9 @@ async function empty(hooks: Hooks, home: Home | undefined): Promise<RestartResul
     }
     return { outcome: 'done' };
   } catch (error) {
-    const message = line`Keyspan could not be emptied. ${(error as Error).message}`;
-    print(`Error: ${message} The hooks run again on the old data.`);
+    const message = line`Keyspan could not be emptied: ${(error as Error).message}`;
+    print(`Error: ${message}`);
+    print('The hooks run again on the old data. To start empty, restart the container.');
     return { outcome: 'failed', message };
   }
 }
@@ -56,7 +57,12 @@ export async function offerRestart(
     const result = await empty(hooks, home);
     if (kind === 'restart') answer(socket, result);
     const isSetUp = (await hooks.run('START')) && (await setUp());
-    if (kind === 'reset') answer(socket, isSetUp ? result : STOPPING);
+    if (kind === 'restart') return;
+    if (!isSetUp) return answer(socket, STOPPING);
+    answer(
+      socket,
+      result.outcome === 'done' ? { ...result, failedHooks: hooks.listFailed() } : result,
+    );
   };
   if (home) await callLongRunning(home, 'SnapshotTake', { name: SNAPSHOT });
   const first = setUp();

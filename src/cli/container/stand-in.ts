@@ -18,7 +18,7 @@ type Defaults = Partial<Record<SettingName, string | undefined>>;
 
 const FIXED_HOME = '/tmp/keyspan-home';
 /** where local-kms and Keyspan's ordinary image look for a seed */
-const USUAL_SEEDS = ['/init/seed.yaml', '/seed.yaml'];
+const USUAL_SEEDS = ['/init/seed.yaml', '/init/seed.yml', '/seed.yaml'];
 const OPEN: Defaults = { auth: 'any', hsms: '1', bind: '0.0.0.0', eniMode: 'ports' };
 
 function refuse(message: string): never {

@@ -235,6 +235,7 @@ async function start(
   const code = await ended;
   release();
   await following;
+  if (child.signalCode) note(`Keyspan's daemon was killed by ${child.signalCode}.`);
   return code;
 }
 

@@ -25,7 +25,7 @@ export const SERVICE_NAMES = ['cloudhsmv2', 'cloudtrail', 'ec2', 'iam', 'kms', '
 export type RestartKind = 'restart' | 'reset';
 
 export type RestartResult =
-  | { readonly outcome: 'done' }
+  | { readonly outcome: 'done'; readonly failedHooks?: readonly string[] }
   | { readonly outcome: 'refused' | 'failed'; readonly message: string };
 
 /** The daemon sends a `RestartKind` here, and the entry point answers with the result as JSON. */
