@@ -12,6 +12,7 @@ import type { XksRequests } from './requests.js';
 import { XksFailure } from './failure.js';
 import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-connection.js';
 import { signedRequest, type ProxyAccess } from './signed-request.js';
+import { hideSecrets } from './secrets.js';
 
 const STRICT_BASE64 = 'Base64 with + and /, with padding, and without line feeds';
 
@@ -133,12 +134,21 @@ export class ProxyClient implements Disposable {
       ms = monotonic() - beganMs;
       return await accept((outcome.answer = parseResponse(operation, outcome.response)));
     } catch (error) {
-      if (error instanceof XksFailure) outcome.failure = error;
+      if (error instanceof XksFailure) {
+        this.#hideSecrets(error);
+        outcome.failure = error;
+      }
       throw error;
     } finally {
       ms ??= monotonic() - beganMs;
       this.#observe?.({ ...asked, ...outcome, requestBytes: body.length, ms });
     }
+  }
+
+  /** A failure quotes the proxy, and goes to the log, the audit log and the trace. */
+  #hideSecrets(failure: XksFailure): void {
+    failure.message = hideSecrets(failure.message, { access: this.#access });
+    failure.stack &&= hideSecrets(failure.stack, { access: this.#access });
   }
 
   /** Closes all connections and wipes the secret. Requests in progress fail. */

@@ -197,3 +197,16 @@ describe('a connection', () => {
     expect(await ask({ identity: { cert, key } })).toBeUndefined();
   });
 });
+
+test('a failure has no secret or signature that the proxy echoes, because it is logged', async () => {
+  const secret = proxy.access.secretAccessKey.toString();
+  proxy.fault = (response) => {
+    const errorMessage = `${secret} ${response.req.headers.authorization}`;
+    sendJson(response, 500, { errorName: 'InternalException', errorMessage });
+  };
+  const failure = await client.ask('Encrypt', 'external-1', encrypt).catch((error) => error);
+  for (const text of [failure.message, failure.stack]) {
+    expect(text).toContain('InternalException: [secret hidden]');
+    expect(text).not.toMatch(/[\da-f]{64}/);
+  }
+});

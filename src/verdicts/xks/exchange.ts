@@ -3,7 +3,7 @@ import { asBuffer } from '../../core/bytes.js';
 import type { HttpRequest, HttpResponse } from '../../xks/https-connection.js';
 import type { XksOperation } from '../../xks/operations.js';
 import type { ProxyPlan } from './plan.js';
-import { hideSecrets } from './secrets.js';
+import { hideSecrets } from '../../xks/secrets.js';
 
 /** An exchange contains a signature, so reports get only a `ReportedExchange`. */
 export interface Exchange {

@@ -50,7 +50,7 @@ function formatRequest({ request, sent }: ReportedExchange): string[] {
   return [`${request.method} ${request.url}`, ...headers, ...wrapJson(shorten(request.body))];
 }
 
-function formatResponse({ response, answered = 'no answer' }: ReportedExchange): string[] {
+function formatResponse({ response, answered = 'no readable answer' }: ReportedExchange): string[] {
   if (!response) return [answered];
   const { status, contentType = 'no Content-Type' } = response;
   const body = shorten(response.body)

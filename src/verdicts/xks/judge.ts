@@ -6,7 +6,7 @@ import { diagnose } from './diagnosis.js';
 import { describeExchange, summarizeExchange, type ReportedExchange } from './exchange.js';
 import { Untested, Violation, type Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
-import { hideSecrets } from './secrets.js';
+import { hideSecrets } from '../../xks/secrets.js';
 
 interface Pass extends Pick<Clause, 'id' | 'rule'> {
   readonly passed: true;

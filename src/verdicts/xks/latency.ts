@@ -13,7 +13,7 @@ import { describeExchange, type Exchange, type ReportedExchange } from './exchan
 import { ALL_ROUTES, createData, findSample, toDecrypt, toEncrypt } from './kms-calls.js';
 import type { Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
-import { hideSecrets } from './secrets.js';
+import { hideSecrets } from '../../xks/secrets.js';
 
 export interface Load {
   /** requests per second */

@@ -83,7 +83,7 @@ export const CAUSES = {
   },
   lostConnection: {
     title: 'The proxy dropped the connection or stopped listening during the check',
-    why: NO_CALLS,
+    why: 'KMS fails each call that gets no answer, and its caller does not learn the cause.',
     fix:
       "Look in the proxy's log for a crash at this request or the one before it. Catch the " +
       'error, and answer with an XKS error instead.',
@@ -100,7 +100,8 @@ export const CAUSES = {
     why: "KMS fails a call if it cannot read the proxy's answer.",
     fix:
       'Send a complete HTTP/1.1 response with a correct Content-Length, and only the ' +
-      "operation's JSON as its body.",
+      "operation's JSON as its body. If the response is too long, leave out what KMS does " +
+      'not read.',
   },
   timeout: {
     title: 'The proxy leaves a request unanswered',

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { hideSecrets } from '../../../src/verdicts/xks/secrets.js';
-import type { ProxyAccess } from '../../../src/xks/signed-request.js';
+import { hideSecrets } from '../../src/xks/secrets.js';
+import type { ProxyAccess } from '../../src/xks/signed-request.js';
 
 const SECRET = 'FYtE5EFA5F/T0mCc3DrGU+e2sti527Bi/tkQ0Zr9MO9';
 const toAccess = (secret: string) =>
@@ -13,6 +13,7 @@ test.each([
   ['with the escapes of JSON', SECRET.replaceAll('/', '\\/').replace('+', '\\u002B')],
   ['with the escapes of a URL', encodeURIComponent(SECRET)],
   ['in Base64', Buffer.from(SECRET).toString('base64').replaceAll('=', '')],
+  ['with the escapes of HTML', SECRET.replaceAll('/', '&#x2F;').replace('+', '&#43;')],
   ['in hex', Buffer.from(SECRET).toString('hex')],
   ['of the second credential', 'key'],
 ])('a secret %s is hidden', (_name, text) => {

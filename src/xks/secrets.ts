@@ -1,10 +1,10 @@
-// A proxy may quote a secret or a signature in its answers. Neither may get into a report.
-import { asBuffer } from '../../core/bytes.js';
-import type { ProxyPlan } from './plan.js';
+// A proxy may quote a secret or a signature in its answers. Neither may reach a report or a log.
+import { asBuffer } from '../core/bytes.js';
+import type { ProxyAccess } from './signed-request.js';
 
 const HIDDEN = '[secret hidden]';
-/** Base64 or hex, also with the escapes of JSON and URLs */
-const WORD = /[\w+/%\\-]+/g;
+/** Base64 or hex, also with the escapes of JSON, URLs and HTML */
+const WORD = /(?:[\w+/%\\-]|&#\w{2,4};)+/g;
 /** A piece of this length identifies a secret that was cut short. */
 const PIECE_CHARS = 16;
 /**
@@ -21,6 +21,7 @@ function listPieces(text: string): string[] {
 const removeEscapes = (word: string): string =>
   word
     .replaceAll(/(?:\\u00|%)([\da-f]{2})/gi, (_, hex: string) => Buffer.from(hex, 'hex').toString())
+    .replaceAll(/&#(\w+);/g, (_, code: string) => String.fromCharCode(Number(`0${code}`)))
     .replaceAll('\\', '');
 
 function hideSecret(text: string, secret: Buffer): string {
@@ -37,7 +38,7 @@ function hideSecret(text: string, secret: Buffer): string {
 
 export function hideSecrets(
   text: string,
-  { access, otherAccess }: Pick<ProxyPlan, 'access' | 'otherAccess'>,
+  { access, otherAccess }: { access: ProxyAccess; otherAccess?: ProxyAccess | undefined },
 ): string {
   let safe = hideSecret(text, asBuffer(access.secretAccessKey));
   if (otherAccess) safe = hideSecret(safe, asBuffer(otherAccess.secretAccessKey));
