@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { REGION } from '../support/aws/cloudhsm-account.js';
 import { AS_ADMIN, ReviewedCluster } from '../support/review/reviewed-cluster.js';
 import { MANY_STEPS, step } from '../support/step.js';
+import { PASSWORD } from '../support/review/remedy-script.js';
 
 test('the network', MANY_STEPS, async () => {
   const cluster = await ReviewedCluster.start();
@@ -114,4 +115,17 @@ test('a deleted subnet, and a locked kmsuser', MANY_STEPS, async () => {
   await cluster.lock('kmsuser');
   await cluster.repair([`key-store-unfit: ${REGION}b`]);
   await cluster.expectWorking();
+});
+
+test('--reset-password changes nothing if managing users needs a quorum', MANY_STEPS, async () => {
+  const cluster = await ReviewedCluster.start();
+  await cluster.createStore();
+  await cluster.createUser('carol', 'admin');
+  for (const name of ['admin', 'carol']) await cluster.register(name);
+  await cluster.shell(`${AS_ADMIN} quorum token-sign set-quorum-value --service user --value 2
+    echo ${PASSWORD} > password`);
+  const login = ['--admin-password-file', `${cluster.folder}/password`];
+  const reset = cluster.keyspan('key-store', 'connect', 'ours', '--reset-password', ...login);
+  await expect(reset).rejects.toThrow('HsmQuorumRequired');
+  expect(await cluster.keyspan('key-store', 'list')).toContain(' CONNECTED');
 });

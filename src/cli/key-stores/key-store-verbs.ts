@@ -22,7 +22,13 @@ import {
   refreshHealth,
 } from './connection.js';
 import { describeComparison, describeTrouble, keyStoreTable } from './key-store-text.js';
-import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
+import {
+  choosePassword,
+  hidePassword,
+  requireNoUserQuorum,
+  setUpKmsUser,
+  type KmsUserOptions,
+} from './kms-user.js';
 
 interface StoreOptions extends SharedOptions {
   /** a name or an id */
@@ -103,6 +109,7 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   // the login comes first, so that a wrong password leaves the store as it is
   using passwords = new Passwords();
   await using admin = resetPassword ? await logInAdmin(onCluster, passwords) : undefined;
+  if (admin) await requireNoUserQuorum(admin, store.id);
   if (state === 'DISCONNECTING') await waitUntilSettled(steps, store.id);
   else if (state === 'FAILED' || (isRepair && state !== 'DISCONNECTED')) {
     await disconnect(steps, store.id);

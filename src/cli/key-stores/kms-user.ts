@@ -32,6 +32,17 @@ export function requireFreeCluster(
   throw new ServiceError('CloudHsmClusterInUseException', message);
 }
 
+/** Refuses before the store is disconnected, because this command cannot collect approvals. */
+export async function requireNoUserQuorum(admin: CliSession, store: string): Promise<void> {
+  const { user: approvals } = await admin.query('QuorumListValues');
+  if (typeof approvals !== 'number' || approvals <= 1) return;
+  const message = `A new password for kmsuser needs ${approvals} approvals. Nothing was changed.`;
+  const hint =
+    `Run \`keyspan key-store disconnect ${store}\`. Set the password with cloudhsm-cli's ` +
+    '`user change-password --approval FILE`, and then connect with --password-file instead.';
+  throw withHint(new ServiceError('HsmQuorumRequired', message), hint);
+}
+
 /** Gives `kmsuser` a password on every active HSM, and creates the user where it is missing. */
 export async function setUpKmsUser(
   steps: AwsSteps,
