@@ -90,10 +90,12 @@ export async function writeReports(
 async function printReport(
   verdict: Verdict,
   ending: readonly string[],
-  { all, report }: CheckPlan,
+  { all, report, fails }: CheckPlan,
 ): Promise<void> {
   const { formatReport } = await import('./report-text.js');
-  if (all) return note(formatReport(verdict, ending));
+  // the log is often all that is left of a failed job
+  const isFailedJob = fails && verdict.fresh.length > 0 && !process.stderr.isTTY;
+  if (all || isFailedJob) return note(formatReport(verdict, ending));
   const { formatSummary } = await import('./summary-text.js');
   const { text, isWhole } = formatSummary(verdict, ending);
   if (isWhole) return note(text);

@@ -5,6 +5,7 @@ import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Verdict } from './verdict.js';
+import { countSuccesses } from './comparison.js';
 
 /** The failures whose advice is about getting back to work, and not only about retrying. */
 const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
@@ -24,15 +25,30 @@ const KEEP_CALLING =
 const DROP_SESSION =
   'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
   'when it returns CKR_SESSION_HANDLE_INVALID.';
+export const LOOK_ELSEWHERE =
+  "The program made up for the failed call, so look for the cause in the command's output. " +
+  'Check that the command can run twice, because the drill does not reset its files.';
+
+type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
 /** Leaves out what the program already does. */
-export function advise(name: FailureName, verdict: Verdict, run: ObservedRun): string {
+export function advise(name: FailureName, verdict: Verdict, runs: Runs): string {
+  const { run } = runs;
   const { recovery } = verdict;
   if (recovery?.keepsDeadSession) return DROP_SESSION;
   if (recovery?.shortfall && !recovery.lastingError) return KEEP_CALLING;
+  // repeating a change whose response was lost can itself be the cause
+  if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) return LOOK_ELSEWHERE;
   if (NEED_REPAIR.has(name) && hasReconnected(verdict, run)) return ONLY_REPEAT;
   const { advice, jceAdvice = advice } = FAILURES[name];
   return run.hasStruckJce ? jceAdvice : advice;
+}
+
+function failsAfterRetrying(verdict: Verdict, { run, normal }: Runs): boolean {
+  if (!run.fired || run.probes || run.code === 0) return false;
+  if (!hasReconnected(verdict, run)) return false;
+  const { call } = run.fired;
+  return countSuccesses(run.completed, call) >= countSuccesses(normal.completed, call);
 }
 
 function hasReconnected({ recovery, result }: Verdict, run: ObservedRun): boolean {
@@ -43,7 +59,7 @@ function hasReconnected({ recovery, result }: Verdict, run: ObservedRun): boolea
 
 export function warnOfSecondKey(
   { name, call }: PlannedFailure,
-  { run, normal }: Readonly<Record<'run' | 'normal', ObservedRun>>,
+  { run, normal }: Runs,
 ): string | undefined {
   if (name !== 'response-lost' || !createsObject(call)) return undefined;
   const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);

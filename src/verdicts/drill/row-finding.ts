@@ -8,6 +8,7 @@ import { formatLaterCalls } from './later-calls.js';
 import { formatCall, formatResult } from './row-text.js';
 import { describeLastingError, hasFailed, nameCall, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
+import { LOOK_ELSEWHERE } from './advice.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
 
@@ -44,6 +45,15 @@ function explainRow(row: DrillRow): Explanation {
   if (row.result === 'inconclusive') {
     const title = `The drill cannot tell whether the program recovers when ${description}`;
     return { title, seen, why: [UNTESTED], fix: reasons };
+  }
+  if (row.advice === LOOK_ELSEWHERE) {
+    const title = 'The command fails, although the program has recovered from the failure';
+    return {
+      title,
+      seen,
+      why: ['A row passes only if the command exits with 0.'],
+      fix: [row.advice],
+    };
   }
   return {
     title: describeSymptom(row),

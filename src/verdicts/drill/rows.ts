@@ -136,7 +136,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     ...describeFailure(name, repeat),
     ...verdict,
     reason: verdict.reason ?? explainEarlyStop(name, verdict, runs),
-    advice: advise(name, verdict, run),
+    advice: advise(name, verdict, runs),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: summarizeRun(run),
     probes: probes && { sent: probes.sent, failed: probes.failed, lastFailure: probes.lastFailure },

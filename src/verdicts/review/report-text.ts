@@ -5,7 +5,7 @@ import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { explainExitCode, formatFinding } from '../finding-text.js';
 import { EXIT } from '../../terminal/output.js';
-import { CLI_PROMPT, isUnchecked } from '../../protocol/review-terms.js';
+import { CLI_PROMPT, DELETE_TOKENS, isUnchecked } from '../../protocol/review-terms.js';
 
 const NAME_COLUMNS = 15;
 const UNCHECKED = 'Not checked, or only in part';
@@ -21,7 +21,7 @@ const HOW_TO_FOLLOW = [
 ];
 const HOW_TO_APPROVE =
   `Type "${CLI_PROMPT.trim()}" lines into cloudhsm-cli, and the lines between them into ` +
-  'another shell.';
+  `another shell.\nIf an earlier attempt has left an active token, first type: ${DELETE_TOKENS}`;
 
 function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
   const number = `${index + 1}. `;

@@ -43,6 +43,14 @@ test('a failing check', async () => {
   );
 });
 
+test('the log of a failed job has the fix for every finding', async () => {
+  const AWS = ['123456789012', ...Array.from({ length: 20 }, (_, at) => `${ROLE}/job${at}`)];
+  const Statement = [{ Effect: 'Allow', Principal: { AWS }, Action: 'kms:*', Resource: '*' }];
+  const request = JSON.stringify({ Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+  const { stderr } = await run(['check'], `keyspan call CreateKey '${request}'`);
+  expect(stderr.match(/is spelled correctly/g)).toHaveLength(20);
+});
+
 test('a passing check', async () => {
   const { code, stderr } = await run(['check'], CORRECT);
   expect(code).toBe(0);

@@ -19,7 +19,7 @@ function writeProgram(body: string): string[] {
   return [process.execPath, '--no-warnings', path];
 }
 
-async function expectReport(name: string, options: string, body: string): Promise<void> {
+async function drill(options: string, body: string): Promise<string> {
   using directory = new RunDirectory('drill');
   const command = writeProgram(body);
   const { code, stdout } = await directory.run([
@@ -30,8 +30,11 @@ async function expectReport(name: string, options: string, body: string): Promis
     ...command,
   ]);
   expect(code).toBe(1);
-  const text = stdout.replaceAll(/ -- .*/g, ' -- COMMAND');
-  await expect(text).toMatchFileSnapshot(`../snapshots/drill-${name}.txt`);
+  return stdout.replaceAll(/ -- .*/g, ' -- COMMAND');
+}
+
+async function expectReport(name: string, options: string, body: string): Promise<void> {
+  await expect(await drill(options, body)).toMatchFileSnapshot(`../snapshots/drill-${name}.txt`);
 }
 
 test('several later calls are a table, and a row without a run says what to do', async () => {
@@ -54,9 +57,17 @@ test('a program that stops creating keys is told how many it has made', async ()
   await expectReport('stopped', '--must-recover --only response-lost', body);
 });
 
+test('a program that has retried is not told to retry when its command fails', async () => {
+  const body = `await random().catch(random);
+    require('node:fs').mkdirSync(__filename + '.out');`;
+  const report = await drill('--only kms-internal-error', body);
+  expect(report).toContain('Fix:  The program made up for the failed call');
+  expect(report).not.toContain('AWS_MAX_ATTEMPTS');
+});
+
 test('a terminal gets the rows that passed only with --all', async () => {
   const command = writeProgram('await random().catch(random);');
-  const drill = (...options: string[]) => {
+  const show = (...options: string[]) => {
     const words = [
       'drill',
       '--hsms',
@@ -70,8 +81,8 @@ test('a terminal gets the rows that passed only with --all', async () => {
     return atTerminal('dist/cli/keyspan.cjs', words, { home: temporaryDirectory(), steps: [] });
   };
   const row = /GenerateRandom, call 1 of 1 +passed/;
-  const { screen } = await drill();
+  const { screen } = await show();
   expect(screen).toContain('Drill: 1 passed.');
   expect(screen).not.toMatch(row);
-  expect((await drill('--all')).screen).toMatch(row);
+  expect((await show('--all')).screen).toMatch(row);
 });

@@ -1,10 +1,12 @@
 import { printable } from '../../../core/text/printable-text.js';
 import type { RemedyStep, Review } from '../../../protocol/cloudhsm/review.js';
-import { CLI_PROMPT } from '../../../protocol/review-terms.js';
+import { CLI_PROMPT, DELETE_TOKENS } from '../../../protocol/review-terms.js';
 import { Command } from '../components/command.js';
 import { FindingItem } from '../components/finding-item.js';
 import { Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
+import { installation } from '../state/live.js';
+import { sh } from '../state/shell-words.js';
 
 const MARKS = {
   fault: { tone: 'bad', kind: 'Fault' },
@@ -46,11 +48,14 @@ const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
       </li>
       <li>
         <code>{'"${NAME:?}"'}</code> is a shell variable that you set, unless an earlier step has.
+        The command
+        <code>keyspan credentials --cluster ID</code> shows the passwords that Keyspan has chosen.
       </li>
       {commands.some((command) => command.startsWith(CLI_PROMPT)) && (
         <li>
           Type the <code>{CLI_PROMPT.trim()}</code> lines into cloudhsm-cli, and the lines between
-          them into another shell.
+          them into another shell. If an earlier attempt has left an active token, first type{' '}
+          <code>{DELETE_TOKENS}</code>.
         </li>
       )}
       {commands.some((command) => command.startsWith('configure-cli')) && (
@@ -61,7 +66,9 @@ const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
       )}
     </ul>
     <p>The commands are written for AWS. First point your shell at this installation:</p>
-    <Command text={USE_THIS_INSTALLATION} />
+    <Command
+      text={sh`export KEYSPAN_HOME=${installation.value?.home ?? ''}; ` + USE_THIS_INSTALLATION}
+    />
   </div>
 );
 
