@@ -104,7 +104,17 @@ test("a row of the JCE provider is in Java's terms", () => {
   const later = ['C_OpenSession', 'C_DeriveSecret'].map((call) => ({ call, count: 1 }));
   const injected = { call: 'C_DeriveSecret', nth: 1, of: 1, error: 'CKR_FUNCTION_FAILED' };
   const run = { code: 1, ms: 0, output: '' };
-  const row = { description: '', result: 'failed', java: true, injected, run, later, repeat: '' };
+  const row = {
+    failure: 'cloudhsm-throttles',
+    description: '',
+    result: 'failed',
+    java: true,
+    injected,
+    run,
+    later,
+    advice: '',
+    repeat: '',
+  };
   const report = {
     rows: [row],
     notApplicable: [],

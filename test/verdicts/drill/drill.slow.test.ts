@@ -268,5 +268,6 @@ test('the report shows an exception that has a long stack trace', () => {
     ...trace,
     '    Caused by: a fault',
     ...trace,
+    'The exit code is 1 because the drill stopped early, for the reason above.',
   ]);
 });

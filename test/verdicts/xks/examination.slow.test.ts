@@ -176,13 +176,13 @@ describe('a later run', () => {
     expect(await verify(proxy)).toEqual([]);
   });
 
-  test('passes after the repair of a proxy that damaged large ciphertexts', async () => {
+  test('passes after the repair of a proxy that damaged short ciphertexts', async () => {
     await using proxy = await XksProxy.start();
     proxy.switches.add('has no integrity value');
     proxy.fault = (response, { status, body }) => {
-      const isLarge = String(body['ciphertext']).length > 5_000;
+      const isShort = String(body['ciphertext']).length === 4;
       const authenticationTag = Buffer.alloc(16).toString('base64');
-      sendJson(response, status, isLarge ? { ...body, authenticationTag } : body);
+      sendJson(response, status, isShort ? { ...body, authenticationTag } : body);
     };
     await save(proxy);
     proxy.switches.clear();
