@@ -42,6 +42,6 @@ test("the README's three lines work from another host", MANY_STEPS, async () => 
     keyspan key create --alias orders --user orders
     ${issue}`);
   await client.run(`cp -r ../server/orders .; echo sales > report.pdf; ${encrypt}`);
-  const decrypt = 'KEYSPAN_CLIENT_DIR=orders keyspan decrypt report.pdf.enc -o -';
+  const decrypt = 'KEYSPAN_CLIENT_DIR=orders keyspan decrypt report.enc';
   expect(await client.run(decrypt)).toBe('sales\n');
 });

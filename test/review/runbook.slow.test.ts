@@ -49,7 +49,7 @@ test('the runbook and its second day pass the check and the review, as printed',
     '--at',
     inTenYears,
   ]);
-  expect(stdout.toString()).toMatch(/\[mtls-lockout\]\n +The last trust anchor ends on/);
+  expect(stdout.toString()).toMatch(/\[mtls-lockout\].*\n +Seen: The last trust anchor expires/);
 }, 800_000);
 
 test("the guide's examples run as printed", async () => {

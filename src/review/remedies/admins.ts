@@ -59,8 +59,7 @@ export function runAsAdmin(
   if (needed === undefined) {
     plan.add(
       `Look up the quorum value of the service "${service}". If it is above 1, the next ` +
-        'command needs ' +
-        '--approval.',
+        'command needs --approval.',
       [plan.cli(LIST_VALUES)],
     );
   }

@@ -61,8 +61,7 @@ export function verifyAgain(plan: Plan): void {
   plan.add('Do not initialize the cluster, because its HSM cannot be verified afterwards.');
   plan.add(
     "Download both roots again from the links in AWS's guide. The manufacturer's root must " +
-      'be the root ' +
-      `for ${type}.`,
+      `be the root for ${type}.`,
   );
   plan.add("Collect the evidence again, and review it. If this finding stays, ask AWS's support.");
 }

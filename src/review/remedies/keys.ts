@@ -55,8 +55,7 @@ export function restrictExport(plan: Plan, key: Key): void {
   }
   plan.add(
     'Look up whether an application exports this key. Such an application will need a ' +
-      'wrapping key that an ' +
-      'admin trusts.',
+      'wrapping key that an admin trusts.',
   );
   const command = `key set-attribute ${select(key)} --name wrap-with-trusted --value true`;
   runAsOwner(plan, key, {

@@ -14,5 +14,5 @@ test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a fi
     'Policy has invalid action',
   );
   const { stdout, stderr } = await keyspan(['report'], { home: scene.daemon.home.root });
-  expect(String(stdout) + stderr).toMatch(/bucket letters.*\[seeded-policy\].*s3:GetObjects/s);
+  expect(String(stdout) + stderr).toMatch(/\[seeded-policy\].*bucket letters.*s3:GetObjects/s);
 });

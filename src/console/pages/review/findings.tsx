@@ -48,8 +48,8 @@ const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
       </li>
       <li>
         <code>{'"${NAME:?}"'}</code> is a shell variable that you set, unless an earlier step has.
-        The command
-        <code>keyspan credentials --cluster ID</code> shows the passwords that Keyspan has chosen.
+        The command <code>keyspan credentials --cluster ID</code> shows the passwords that Keyspan
+        has chosen.
       </li>
       {commands.some((command) => command.startsWith(CLI_PROMPT)) && (
         <li>
