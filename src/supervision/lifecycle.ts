@@ -128,7 +128,7 @@ function start(life: Life): Step {
 function prepareFailed(life: Life): Step {
   if (life.phase !== 'preparing') return [life, []];
   // the process may be in an inconsistent state, so replace it with one that rereads the token
-  return [{ ...life, phase: 'leaving', served: false }, effects('isolate', 'kill')];
+  return [{ ...life, phase: 'leaving' }, effects('isolate', 'kill')];
 }
 
 function channelLost(life: Life): Step {

@@ -48,6 +48,12 @@ describe('the lifecycle of an HSM', () => {
     }
   });
 
+  test('does not count a crash as a failed start if the exit is noticed late', () => {
+    const [life] = after(...UP, 'channel-lost', 'timer', 'prepare-failed', 'exited');
+    expect(life.failures).toBe(0);
+    expect(toHsmState(life, true)).toBe('STARTING');
+  });
+
   test('counts each failed start once', () => {
     const [life] = after('run', 'listening', 'prepare-failed', 'exited');
     expect(life.failures).toBe(1);
