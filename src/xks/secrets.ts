@@ -27,12 +27,15 @@ const removeEscapes = (word: string): string =>
 function hideSecret(text: string, secret: Buffer): string {
   const plain = secret.toString();
   const pieces = [plain, secret.toString('base64')].flatMap(listPieces);
+  const hasPiece = (word: string): boolean => pieces.some((piece) => word.includes(piece));
   // a short secret is hidden only as a whole word, because it may be a part of any other word
   const isShortWord = plain.length < PIECE_CHARS && /^\w+$/.test(plain);
   const rest = isShortWord ? text : text.replaceAll(plain, HIDDEN);
   return rest.replaceAll(WORD, (escaped) => {
     const word = removeEscapes(escaped);
-    return word === plain || pieces.some((piece) => word.includes(piece)) ? HIDDEN : escaped;
+    if (word === plain || hasPiece(word)) return HIDDEN;
+    const decoded = Buffer.from(word, 'base64').toString('latin1');
+    return hasPiece(decoded) || decoded.match(LONG_HEX) ? HIDDEN : escaped;
   });
 }
 

@@ -15,9 +15,15 @@ test.each([
   ['in Base64', Buffer.from(SECRET).toString('base64').replaceAll('=', '')],
   ['with the escapes of HTML', SECRET.replaceAll('/', '&#x2F;').replace('+', '&#43;')],
   ['in hex', Buffer.from(SECRET).toString('hex')],
+  ['within other text in Base64', Buffer.from(`AWS4${SECRET}`).toString('base64url')],
   ['of the second credential', 'key'],
 ])('a secret %s is hidden', (_name, text) => {
   expect(hideSecrets(`used "${text}".`, plan)).toMatch(/^used "\[[\w ]+ hidden\]"\.$/);
+});
+
+test('a signature in Base64 is hidden', () => {
+  const header = Buffer.from(`Signature=${'5d67'.repeat(16)}`).toString('base64url');
+  expect(hideSecrets(`got ${header}`, plan)).toBe('got [secret hidden]');
 });
 
 test('other text stays', () => {
