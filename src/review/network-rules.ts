@@ -24,9 +24,15 @@ import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from '.
 /** Each list covers all addresses. */
 const EVERYONE = [['0.0.0.0/0'], ['::/0'], ['0.0.0.0/1', '128.0.0.0/1'], ['::/1', '8000::/1']];
 
+/** For an empty list of security groups or route tables, because every VPC has both. */
+const UNKNOWN_VPC =
+  "EC2 lists nothing for the cluster's VPC. On AWS, check the account and the region. " +
+  'In Keyspan, create a cluster in subnets from `aws ec2 create-subnet`';
+
 function needGroup(given: Case): Item<'groups'> {
   const group = findGroup(given);
   if (group) return group;
+  if (given.evidence.find('groups')?.length === 0) throw new Unchecked(UNKNOWN_VPC);
   throw new Unchecked("it needs describe-security-groups with the cluster's group");
 }
 
@@ -128,6 +134,7 @@ export const NETWORK_RULES = {
     exempt: unlessHsms,
     *judge({ evidence, cluster }) {
       const tables = evidence.need('routeTables');
+      if (tables.length === 0) throw new Unchecked(UNKNOWN_VPC);
       const main = tables.find(
         ({ VpcId, Associations }) =>
           VpcId === cluster.VpcId && Associations.some((one) => one.Main),

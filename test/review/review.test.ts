@@ -35,6 +35,16 @@ test('a missing input is not checked, and only the four main ones are required',
   expect((await review({ users: undefined }, { production: false })).passed).toBe(true);
 });
 
+test("says what to do if EC2 does not know the cluster's VPC", async () => {
+  const { rules } = await review({ groups: { SecurityGroups: [] }, tables: { RouteTables: [] } });
+  for (const id of ['open-group', 'public-subnet']) {
+    expect(rules.find((rule) => rule.id === id)).toMatchObject({
+      result: 'not checked',
+      reason: expect.stringContaining('aws ec2 create-subnet'),
+    });
+  }
+});
+
 test('a cluster without HSMs needs only a backup, however old', async () => {
   const idle = { ...withCluster({ Hsms: [] }), users: undefined, values: undefined };
   const old = { Backups: [{ ...BACKUP, CreateTimestamp: '2020-01-01T10:00:00.123000+02:00' }] };
