@@ -39,7 +39,7 @@ function contained(script: string, env: Readonly<Record<string, string>> = {}) {
   const mounts = [
     ...system.map((path) => ['--ro-bind-try', path, path]),
     ['--ro-bind', image, '/opt/keyspan', '--ro-bind', bin, '/opt/bin'],
-    ['--ro-bind', seed, '/seed.yaml'],
+    ['--ro-bind', seed, '/seed.yaml', '--ro-bind', seed, '/init/seed.yml'],
     ['--dev', '/dev', '--proc', '/proc', '--tmpfs', '/tmp', '--bind', data, '/data'],
   ].flat();
   const variables = { PATH: '/opt/bin:/usr/bin:/bin', KEYSPAN_HOME: '/data', ...env };
@@ -202,6 +202,7 @@ test('in place of LocalStack, a reset answers after the hooks, which keep their 
   expect(stdout).toContain('A hook may not reset Keyspan');
   expect(stdout).toContain('Warning: the value of DEFAULT_REGION is in quotes');
   expect(stdout).toContain('Warning: the seed /seed.yaml is not used.');
+  expect(stdout).toContain('Warning: the seed /init/seed.yml is not used.');
 });
 
 test('the image shows its options and its version', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { CKM } from '../../../src/core/pkcs11.js';
-import { adviseOnMechanism } from '../../../src/pkcs11/check/advice.js';
+import { adviseOnMechanism, fitAdvice } from '../../../src/pkcs11/check/advice.js';
 import { checkMechanism } from '../../../src/pkcs11/check/mechanism-rules.js';
 import { RuleSet } from '../../../src/protocol/cloudhsm/rules.js';
 
@@ -16,6 +16,13 @@ test.for([
   ['CKM_HASH_ML_DSA_SHA384', 'CKM_CLOUDHSM_ML_DSA'],
 ])('the replacement for %s can sign too', ([name, replacement]) => {
   expect(adviseOnMechanism(name).advice).toContain(replacement);
+});
+
+test("advice on ECDH names the configure tool of the program's own language", () => {
+  const run = { isFips: false, isSoftHsm: false, hasClient: false };
+  const advise = (isJava: boolean) => fitAdvice({ rule: 'ecdh-without-kdf' }, { ...run, isJava });
+  expect(advise(true).advice).toContain('configure-jce --enable-ecdh-without-kdf');
+  expect(advise(false).advice).toContain('configure-pkcs11 --enable-ecdh-without-kdf');
 });
 
 test.for([
