@@ -17,8 +17,6 @@ export interface FindingText {
 
 const LABEL_COLUMNS = '  Seen: '.length;
 
-export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
-
 export const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
 
 export function formatHeading({ severity, id, title }: FindingText): string {

@@ -7,7 +7,8 @@ import {
 } from '../../protocol/keyspan/request-check.js';
 import { count } from '../../record/record-text.js';
 import { formatCall, formatCaller } from '../../terminal/trace-text.js';
-import { capitalize, indent, type FindingText } from '../finding-text.js';
+import { capitalize } from '../../core/text/capitalize.js';
+import { indent, type FindingText } from '../finding-text.js';
 import { nameForJava } from '../runner/java-names.js';
 import { nameCurves } from './curve-names.js';
 import { countTimes, type Group } from './verdict.js';

@@ -5,7 +5,8 @@ import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { listRemarks } from '../../record/record-text.js';
 import { nameCurves } from './curve-names.js';
-import { capitalize, formatFinding } from '../finding-text.js';
+import { capitalize } from '../../core/text/capitalize.js';
+import { formatFinding } from '../finding-text.js';
 import { listCoverage } from '../../record/coverage.js';
 import { describeGroup, formatMessage, nameCaller, nameFunction } from './group-text.js';
 import { formatBlock, formatHeadline } from './report-text.js';

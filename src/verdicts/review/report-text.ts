@@ -5,23 +5,18 @@ import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { explainExitCode, formatFinding } from '../finding-text.js';
 import { EXIT } from '../../terminal/output.js';
-import { CLI_PROMPT, DELETE_TOKENS, isUnchecked } from '../../protocol/review-terms.js';
+import {
+  CLI_PROMPT,
+  DELETE_TOKENS,
+  FIX_INSTRUCTIONS,
+  isUnchecked,
+} from '../../protocol/review-terms.js';
 
 const NAME_COLUMNS = 15;
 const UNCHECKED = 'Not checked, or only in part';
 
 /** A rule may find thousands of keys. */
 const REMEDIES_SHOWN_MAX = 10;
-
-const HOW_TO_FOLLOW = [
-  'Apply the fixes from the top, because each builds on the fixes above it. "${NAME:?}" is a shell',
-  'variable that you set, unless an earlier step has set it. Stop and review the cluster ' +
-    'again after',
-  'any unexpected error, or if a wait shows DEGRADED or FAILED, or lasts an hour.',
-];
-const HOW_TO_APPROVE =
-  `Type "${CLI_PROMPT.trim()}" lines into cloudhsm-cli, and the lines between them into ` +
-  `another shell.\nIf an earlier attempt has left an active token, first type: ${DELETE_TOKENS}`;
 
 function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
   const number = `${index + 1}. `;
@@ -64,7 +59,10 @@ function explainRemedies({ findings }: Review): string[] {
   const commands = steps.flatMap((step) => step.commands);
   if (commands.length === 0) return [];
   const hasSession = commands.some((command) => command.startsWith(CLI_PROMPT));
-  return [[...HOW_TO_FOLLOW, ...(hasSession ? [HOW_TO_APPROVE] : [])].join('\n')];
+  const { order, variables, trouble, session, tokens } = FIX_INSTRUCTIONS;
+  const lines = [order, variables, trouble];
+  if (hasSession) lines.push(session, `${tokens} ${DELETE_TOKENS}`);
+  return [lines.join('\n')];
 }
 
 const listOf = ({ findings }: Review, id: string): ReviewFinding[] =>

@@ -1,7 +1,8 @@
 import type { ComponentChildren as Children } from 'preact';
 import { formatFields } from '../../../protocol/keyspan/pkcs11-trace.js';
 import type { AnyFinding } from '../../../protocol/keyspan/request-check.js';
-import { capitalize, plural } from '../state/format.js';
+import { capitalize } from '../../../core/text/capitalize.js';
+import { plural } from '../state/format.js';
 import { nameApplication } from '../state/application-name.js';
 import { FindingItem } from './finding-item.js';
 import { Notice, Panel } from './layout.js';

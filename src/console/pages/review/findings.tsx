@@ -1,6 +1,6 @@
 import { printable } from '../../../core/text/printable-text.js';
 import type { RemedyStep, Review } from '../../../protocol/cloudhsm/review.js';
-import { CLI_PROMPT, DELETE_TOKENS } from '../../../protocol/review-terms.js';
+import { CLI_PROMPT, DELETE_TOKENS, FIX_INSTRUCTIONS } from '../../../protocol/review-terms.js';
 import { Command } from '../components/command.js';
 import { FindingItem } from '../components/finding-item.js';
 import { Panel } from '../components/layout.js';
@@ -43,19 +43,15 @@ const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
   <div class="panel-body review-instructions">
     <ul class="bulleted muted">
       <li>
-        Follow the fixes from the top, because each builds on those above it. Stop and review again
-        after an unexpected error, or if a wait shows DEGRADED or FAILED, or lasts an hour.
+        {FIX_INSTRUCTIONS.order} {FIX_INSTRUCTIONS.trouble}
       </li>
       <li>
-        <code>{'"${NAME:?}"'}</code> is a shell variable that you set, unless an earlier step has.
-        The command <code>keyspan credentials --cluster ID</code> shows the passwords that Keyspan
-        has chosen.
+        {FIX_INSTRUCTIONS.variables} The command <code>keyspan credentials --cluster ID</code> shows
+        the passwords that Keyspan has chosen.
       </li>
       {commands.some((command) => command.startsWith(CLI_PROMPT)) && (
         <li>
-          Type the <code>{CLI_PROMPT.trim()}</code> lines into cloudhsm-cli, and the lines between
-          them into another shell. If an earlier attempt has left an active token, first type{' '}
-          <code>{DELETE_TOKENS}</code>.
+          {FIX_INSTRUCTIONS.session} {FIX_INSTRUCTIONS.tokens} <code>{DELETE_TOKENS}</code>
         </li>
       )}
       {commands.some((command) => command.startsWith('configure-cli')) && (

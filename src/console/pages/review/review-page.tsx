@@ -6,7 +6,7 @@ import { Details, Empty, ErrorNotice, Notice, Page, Panel } from '../components/
 import { ClusterNotFound } from '../components/not-found.js';
 import type { ApiError } from '../state/api.js';
 import { nameCluster } from '../state/cluster-name.js';
-import { capitalize } from '../state/format.js';
+import { capitalize } from '../../../core/text/capitalize.js';
 import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { Findings } from './findings.js';
