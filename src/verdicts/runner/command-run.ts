@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { stopGroupAfterExit } from '../../core/system/janitor.js';
 import { drainFilters, endProcesses, killProcesses } from '../../core/system/marked-processes.js';
 import { signalUnlessGone } from '../../core/system/process-identity.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
@@ -50,6 +51,8 @@ export async function runCommand(launch: Launch, options: CaptureOptions): Promi
   // output that waits in a buffer could not be matched with the moment of the failure
   const variables = { [RUN_VARIABLE]: randomUUID(), PYTHONUNBUFFERED: '1' };
   const child = launch({ detached: true, stdio: ['ignore', 'pipe', 'pipe'] }, variables);
+  // the command has its own process group, which a CI runner misses when it kills the job
+  using _janitor = child.pid === undefined ? undefined : stopGroupAfterExit(child.pid);
   const log = new OutputLog();
   const streams = [child.stdout, child.stderr];
   const take = (chunk: Buffer): void => {

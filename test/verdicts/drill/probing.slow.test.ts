@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { keyspan } from '../../support/daemon/command.js';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
@@ -118,6 +119,23 @@ test('a server that keeps losing requests has not recovered, even if the last pr
   const options = '--only kms-internal-error --probes 8 --recover-within 5';
   const { report } = await drill(options, script, '--probe', probe);
   expect(report.rows).toMatchObject([{ result: 'failed', recovery: { recovered: false } }]);
+});
+
+test.each([
+  ['gets SIGTERM', 'rmdir lock; exit', false],
+  ['is killed if it ignores SIGTERM', '', true],
+])('the server of a drill that is killed %s', async (_name, onSignal, isLocked) => {
+  using directory = new RunDirectory('drill');
+  const folder = temporaryDirectory();
+  const lock = join(folder, 'lock');
+  const server = `cd ${folder}; trap '${onSignal}' TERM; mkdir lock; sleep 600 & wait`;
+  const running = directory.start(['--hsms', '1', '--probe', 'false', '--', 'sh', '-c', server]);
+  await expect.poll(() => existsSync(lock), { timeout: 60_000 }).toBe(true);
+  running.killGroup();
+  // the next run deletes the record's folder
+  const listProcesses = () => directory.left().filter((name) => name.startsWith('process '));
+  await expect.poll(listProcesses, { timeout: 40_000 }).toEqual([]);
+  expect(existsSync(lock)).toBe(isLocked);
 });
 
 test("a probe's time limit survives a garbage collection", async () => {
