@@ -1,6 +1,8 @@
 import { accept, open, optional, text, type Infer } from '../protocol/schema.js';
 import { XKS_BOUNDS } from '../core/key-stores/xks-bounds.js';
 
+const SHOWN_NAME_CHARS_MAX = 64;
+
 /** The errors of the XKS proxy API, with their HTTP status. */
 export const XKS_ERRORS = {
   ValidationException: 400,
@@ -48,7 +50,7 @@ export function findErrorFault(status: number, value: unknown): string | undefin
   const response = `a response with status ${status}`;
   if (typeof errorName !== 'string') return `${response} has no JSON with an errorName`;
   if (!isErrorName(errorName))
-    return `${response} has the unknown errorName ${errorName.slice(0, 64)}`;
+    return `${response} has the unknown errorName ${shortenErrorName(errorName)}`;
   if (!readXksError(value)) {
     return (
       `the errorMessage of ${errorName} is not at most ` +
@@ -59,4 +61,10 @@ export function findErrorFault(status: number, value: unknown): string | undefin
   return status === expected
     ? undefined
     : `${errorName} has the status ${status} instead of ${expected}`;
+}
+
+/** Cuts between words, because `hideSecrets` would not recognize the beginning of a secret. */
+export function shortenErrorName(name: string): string {
+  if (name.length <= SHOWN_NAME_CHARS_MAX) return name;
+  return name.slice(0, SHOWN_NAME_CHARS_MAX).replace(/[^\s.:=]*$/, '…');
 }

@@ -3,8 +3,8 @@ import { asBuffer } from '../core/bytes.js';
 import type { ProxyAccess } from './signed-request.js';
 
 const HIDDEN = '[secret hidden]';
-/** Base64 or hex, also with the escapes of JSON, URLs and HTML */
-const WORD = /(?:[\w+/%\\-]|&#\w{2,4};)+/g;
+/** Base64 or hex, also with the escapes of JSON, URLs and HTML, and wrapped into long lines */
+const WORD = /(?:[\w+/%\\-]|&#\w{2,4};|&plus;|&sol;|(?<=\S{60})\r?\n)+/g;
 /** A piece of this length identifies a secret that was cut short. */
 const PIECE_CHARS = 16;
 /**
@@ -22,7 +22,13 @@ const removeEscapes = (word: string): string =>
   word
     .replaceAll(/(?:\\u00|%)([\da-f]{2})/gi, (_, hex: string) => Buffer.from(hex, 'hex').toString())
     .replaceAll(/&#(\w+);/g, (_, code: string) => String.fromCharCode(Number(`0${code}`)))
-    .replaceAll('\\', '');
+    .replaceAll('&plus;', '+')
+    .replaceAll('&sol;', '/')
+    .replaceAll(/\\[rn]?|\s/g, '');
+
+/** Decodes from each of the four possible starts, because other text may precede the Base64. */
+const decodeBase64 = (word: string): string =>
+  [0, 1, 2, 3].map((start) => Buffer.from(word.slice(start), 'base64').toString('latin1')).join();
 
 function hideSecret(text: string, secret: Buffer): string {
   const plain = secret.toString();
@@ -34,7 +40,7 @@ function hideSecret(text: string, secret: Buffer): string {
   return rest.replaceAll(WORD, (escaped) => {
     const word = removeEscapes(escaped);
     if (word === plain || hasPiece(word)) return HIDDEN;
-    const decoded = Buffer.from(word, 'base64').toString('latin1');
+    const decoded = decodeBase64(word);
     return hasPiece(decoded) || decoded.match(LONG_HEX) ? HIDDEN : escaped;
   });
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { findErrorFault } from '../../src/xks/errors.js';
 import { hideSecrets } from '../../src/xks/secrets.js';
 import type { ProxyAccess } from '../../src/xks/signed-request.js';
 
@@ -14,6 +15,7 @@ test.each([
   ['with the escapes of a URL', encodeURIComponent(SECRET)],
   ['in Base64', Buffer.from(SECRET).toString('base64').replaceAll('=', '')],
   ['with the escapes of HTML', SECRET.replaceAll('/', '&#x2F;').replace('+', '&#43;')],
+  ['with the named escapes of HTML', SECRET.replaceAll('/', '&sol;').replace('+', '&plus;')],
   ['in hex', Buffer.from(SECRET).toString('hex')],
   ['within other text in Base64', Buffer.from(`AWS4${SECRET}`).toString('base64url')],
   ['of the second credential', 'key'],
@@ -24,6 +26,22 @@ test.each([
 test('a signature in Base64 is hidden', () => {
   const header = Buffer.from(`Signature=${'5d67'.repeat(16)}`).toString('base64url');
   expect(hideSecrets(`got ${header}`, plan)).toBe('got [secret hidden]');
+});
+
+test.each(['\n', '\r\n', '\\n', '\\r\\n'])('Base64 whose lines end with %j is hidden', (end) => {
+  for (const secret of [SECRET, '5d67'.repeat(16)]) {
+    for (let offset = 0; offset < 120; offset++) {
+      const encoded = Buffer.from('-'.repeat(offset) + secret).toString('base64url');
+      const lines = encoded.match(/.{1,76}/g)!;
+      const text = ['got', ...lines].join(end);
+      expect(hideSecrets(text, plan)).toMatch(/^(?:got\s+)?\[secret hidden\]$/);
+    }
+  }
+});
+
+test('a long errorName is not cut inside a secret', () => {
+  const fault = findErrorFault(401, { errorName: `${'wrong '.repeat(9)}${SECRET}` })!;
+  expect(hideSecrets(fault, plan)).toMatch(/wrong …$/);
 });
 
 test('other text stays', () => {

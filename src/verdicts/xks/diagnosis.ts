@@ -1,6 +1,6 @@
 // Chooses what to say of a violation. A clause's own advice applies only if the proxy did what the
 // clause looks for: a crash during `altered-tag` does not show that the proxy ignores the tag.
-import { XKS_ERRORS } from '../../xks/errors.js';
+import { shortenErrorName, XKS_ERRORS } from '../../xks/errors.js';
 import type { XksOperation } from '../../xks/operations.js';
 import {
   ANSWER_FORMATS,
@@ -93,7 +93,8 @@ function explainRefusal(
     const fix =
       "Find the cause of this error in the proxy's log, and check that the proxy can use " +
       'its key manager.';
-    return { title: `The proxy answers valid requests with ${errorName.slice(0, 64)}`, why, fix };
+    const title = `The proxy answers valid requests with ${shortenErrorName(errorName)}`;
+    return { title, why, fix };
   }
   const fix =
     "Check that the URL and the credential's XksProxyUriPath lead to the proxy, and that it " +

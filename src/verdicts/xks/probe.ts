@@ -3,7 +3,12 @@ import { monotonic } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { writeXksBody } from '../../xks/body.js';
-import { findErrorFault, XKS_ERRORS, type XksErrorName } from '../../xks/errors.js';
+import {
+  findErrorFault,
+  shortenErrorName,
+  XKS_ERRORS,
+  type XksErrorName,
+} from '../../xks/errors.js';
 import { XksFailure } from '../../xks/failure.js';
 import {
   HttpsConnection,
@@ -153,7 +158,7 @@ export class Probe implements Disposable {
     const got =
       status === 200 && !errorName
         ? 'succeeded'
-        : `got ${status} ${errorName?.slice(0, 64) ?? 'without a JSON errorName'}`;
+        : `got ${status} ${errorName ? shortenErrorName(errorName) : 'without a JSON errorName'}`;
     const symptom = status !== 200 && !errorName ? NAMELESS : `${operation} ${expected} ${got}`;
     throw new Violation(`${operation} ${got}, and should get ${wanted}`, {
       symptom,
