@@ -242,7 +242,10 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
     rule: 'a second credential works too, and each access key id has its own secret',
     needs: ['health', 'later-decrypt'],
     check: async (proxy) => {
-      const other = requireGiven(proxy.plan.otherAccess, 'name one with --other-credential');
+      const other = requireGiven(
+        proxy.plan.otherAccess,
+        'name a second credential with --other-credential',
+      );
       const { accessKeyId, secretAccessKey } = other;
       const access = { accessKeyId, secretAccessKey };
       await checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
@@ -284,7 +287,7 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
       requireMutualTls(proxy);
       const other = requireGiven(
         proxy.plan.otherIdentity,
-        'name one from the same CA with --other-certificate',
+        'name another certificate from the same CA with --other-certificate',
       );
       return refuseClient(proxy, 'with --other-certificate', other);
     },
@@ -296,7 +299,7 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
     check: (proxy) => {
       const awsPrincipalArn = requireGiven(
         proxy.plan.deniedPrincipal,
-        'name one with --denied-principal',
+        'name a caller that the proxy denies with --denied-principal',
       );
       return checkRoutes(
         proxy,

@@ -95,7 +95,7 @@ export const ERROR_CLAUSES: readonly Clause[] = [
     rule: 'a disabled key is DISABLED, and InvalidStateException',
     needs: ['key-metadata'],
     check: async (proxy) => {
-      const keyId = requireGiven(proxy.plan.disabledKey, 'name one with --disabled-key');
+      const keyId = requireGiven(proxy.plan.disabledKey, 'name a disabled key with --disabled-key');
       // the error applies to all operations
       const { errorName } = await proxy.send(
         'GetKeyMetadata',
@@ -117,7 +117,10 @@ export const ERROR_CLAUSES: readonly Clause[] = [
     rule: 'a key without the usage is InvalidKeyUsageException',
     needs: ['key-metadata'],
     check: async (proxy) => {
-      const keyId = requireGiven(proxy.plan.unusableKey, 'name one with --unusable-key');
+      const keyId = requireGiven(
+        proxy.plan.unusableKey,
+        'name a key that may neither encrypt nor decrypt with --unusable-key',
+      );
       const { keyUsage } = await describeKey(proxy, keyId);
       const lacking = CRYPTOGRAPHY.filter(
         (operation) => !keyUsage.includes(operation.toUpperCase()),
