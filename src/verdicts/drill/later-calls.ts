@@ -35,8 +35,8 @@ function toCells({ call, count, error = 'succeeded', sameSession }: LaterCalls):
 
 function describeCalls({ call, error, sameSession, count }: LaterCalls, row: DrillRow): string {
   const name = nameCall(call);
-  const otherVerb = row.java ? 'went on to' : 'called';
-  const words = [name === formatCall(row) ? 'repeated' : otherVerb, name];
+  const javaVerb = name === formatCall(row) ? 'repeated' : 'went on to';
+  const words = [row.java ? javaVerb : 'called', name];
   if (sameSession) words.push('with the same session');
   if (count > 1) words.push(`${count} times`);
   if (error !== undefined) words.push(`(${error})`);

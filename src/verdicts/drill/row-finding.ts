@@ -15,6 +15,9 @@ type Explanation = Omit<FindingText, 'severity' | 'id'>;
 const BY_CLOCK =
   "The only sign of this is the run's slow end, which a busy machine can cause too. " +
   'To be sure, use --probe.';
+const OTHER_CAUSES =
+  'Later calls succeeded, so the program may already do this. If it does, look for the cause in ' +
+  "the command's output, and check that the command can run twice.";
 const UNTESTED = 'The drill has not shown whether the program survives this failure.';
 
 export function formatDetails(row: DrillRow): string {
@@ -59,8 +62,14 @@ function explainRow(row: DrillRow): Explanation {
     title: describeSymptom(row),
     seen: [...seen, ...reasons],
     why: [FAILURES[row.failure].cause],
-    fix: [row.advice, ...adviseOperator(row)],
+    fix: [row.advice, ...suggestOtherCauses(row), ...adviseOperator(row)],
   };
+}
+
+/** The calls do not show whether a later success was a retry or the next piece of work. */
+function suggestOtherCauses({ recovery, run, probes }: DrillRow): string[] {
+  if (probes || run?.code === 0) return [];
+  return recovery?.recovered && !recovery.restarted ? [OTHER_CAUSES] : [];
 }
 
 function explainMiss({ run, required, failure, probes }: DrillRow): Explanation {

@@ -10,6 +10,7 @@ interface Symptom {
 }
 
 const HEALTH_CHECK = 'a health check that uses a key';
+const RESTART_SERVER = `Restart a server when ${HEALTH_CHECK} fails.`;
 
 const SYMPTOMS = {
   hangs: {
@@ -22,13 +23,20 @@ const SYMPTOMS = {
   },
   commandFails: {
     title: 'The command fails',
-    workaround: `Repeat a job that has failed. Restart a server when ${HEALTH_CHECK} fails.`,
+    workaround: `Retry a failed job several times, with pauses. ${RESTART_SERVER}`,
   },
   neverRecovers: {
     title: 'The program does not recover',
     workaround:
       'Look for a setting to reconnect or retry, ' +
       `or restart the program when ${HEALTH_CHECK} fails.`,
+  },
+  // the command may be a job, or a script that sends requests to a server
+  givesUpSilently: {
+    title: 'The program does not recover',
+    workaround:
+      'Look for a setting to reconnect or retry. ' +
+      `Check a job's results instead of its exit code. ${RESTART_SERVER}`,
   },
   losesRequests: {
     title: 'The server loses requests',
@@ -40,7 +48,9 @@ const SYMPTOMS = {
   },
 } satisfies Record<string, Symptom>;
 
-const SDK_RETRIES = 'Try AWS_RETRY_MODE=standard and AWS_MAX_ATTEMPTS=5, which most AWS SDKs read.';
+const SDK_RETRIES =
+  'Try AWS_RETRY_MODE=standard and AWS_MAX_ATTEMPTS=5, which most AWS SDKs read. ' +
+  "Retry settings in the program's code override them.";
 
 /** What to try before the symptom's workaround. */
 const FIRST_STEPS: Partial<Record<FailureName, string>> = {
@@ -58,7 +68,7 @@ function findSymptom({ result, reason, probes, failure, run, recovery }: DrillRo
   if (failure === 'kms-away') return SYMPTOMS.neverRecovers;
 
   if (run?.code !== 0) return SYMPTOMS.commandFails;
-  return hasNotRecovered(recovery) ? SYMPTOMS.neverRecovers : SYMPTOMS.leavesWorkUndone;
+  return hasNotRecovered(recovery) ? SYMPTOMS.givesUpSilently : SYMPTOMS.leavesWorkUndone;
 }
 
 export function describeSymptom(row: DrillRow): string {

@@ -65,6 +65,27 @@ test('a program that has retried is not told to retry when its command fails', a
   expect(report).not.toContain('AWS_MAX_ATTEMPTS');
 });
 
+test.each([
+  ['fails before its last call', 'process.exit(3)'],
+  ['hangs', 'setInterval(() => {}, 1_000)'],
+])('a program that may have retried, and %s, is told of other causes', async (_name, fault) => {
+  const body = `let hasRetried = false;
+    for (let i = 0; i < 8; i++) {
+      await random().catch(() => { hasRetried = true; return random(); });
+      if (i === 5 && hasRetried) ${fault};
+    }`;
+  const report = await drill('--only kms-internal-error --timeout 10', body);
+  expect(report).toContain('Later calls succeeded, so the program may already do this.');
+  // the calls do not show whether one was a retry
+  expect(report).toMatch(/The application then called GenerateRandom \d times/);
+});
+
+test('the operator of a job that gives up with exit code 0 is told not to trust that code', async () => {
+  const body = 'try { for (let i = 0; i < 8; i++) await random(); } catch {}';
+  const report = await drill('--strict --only kms-internal-error', body);
+  expect(report).toContain("Check a job's results instead of its exit code");
+});
+
 test('a terminal gets the rows that passed only with --all', async () => {
   const command = writeProgram('await random().catch(random);');
   const show = (...options: string[]) => {
