@@ -31,9 +31,6 @@ import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../../installation/requirements.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
 
-/** The limit for socket paths on Linux. */
-const SOCKET_PATH_MAX_BYTES = 107;
-
 /** Checks everything between an application and the cluster. */
 export async function diagnose(
   home: Home,
@@ -200,7 +197,7 @@ async function socket(home: Home): Promise<Finding[]> {
   const path = applicationSocket(home);
   const isGroups = path !== home.pkcs11Socket;
   const found: Finding[] = [];
-  if (Buffer.byteLength(path) > SOCKET_PATH_MAX_BYTES) {
+  if (Buffer.byteLength(path) >= LIMITS.socket_path_max_bytes) {
     const advice = 'Set XDG_RUNTIME_DIR to a shorter directory, and start the daemon again.';
     found.push(wrong(`${path} is too long for a socket`, advice));
   }

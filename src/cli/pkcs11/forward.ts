@@ -1,8 +1,8 @@
 // Connects PKCS #11 applications on this machine to a remote cluster.
 import { once } from 'node:events';
-import { lstatSync, rmSync } from 'node:fs';
+import { existsSync, lstatSync, rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { isFatal } from '../../client/connection.js';
 import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-stream.js';
@@ -44,6 +44,7 @@ export async function forwardApplications(
   if (failure && folderCluster && isFatal(failure)) throw failure;
   if (failure) printError(failure);
   const path = resolve(options.listen);
+  requireUsablePath(path);
   await removeStaleSocket(path);
   // a client folder is read again for each application, because it may have been renewed
   const openStream = async (): Promise<Duplex> =>
@@ -84,6 +85,18 @@ async function testConnection(cluster: Pkcs11StreamOptions): Promise<KeyspanErro
   } catch (error) {
     if (!isKeyspanError(error) || error.code !== 'KeyspanConnection') throw error;
     return error;
+  }
+}
+
+/** Node.js would cut a long path short, and report a missing folder as EACCES. */
+function requireUsablePath(path: string): void {
+  const maxBytes = LIMITS.socket_path_max_bytes - 1;
+  if (Buffer.byteLength(path) > maxBytes) {
+    const message = `${path} is too long for a socket. Choose a path of at most ${maxBytes} bytes.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  if (!existsSync(dirname(path))) {
+    throw new KeyspanError('KeyspanConfig', `Cannot listen on ${path}: its folder does not exist.`);
   }
 }
 

@@ -40,8 +40,8 @@ export const PKCS11_LIMITS = {
   /** direct uses per login and HSM */
   direct_uses_max: 1_024,
   direct_ticket_chars: 32,
-  /** the length of a socket path (sockaddr_un) */
-  direct_path_max_bytes: 108,
+  /** the length of a socket path with its final NUL (sockaddr_un) */
+  socket_path_max_bytes: 108,
   /** how often an application repeats an operation before it requests a direct HSM connection */
   direct_after_uses: 8,
   /** bytes in flight in each direction to a remote application */

@@ -76,7 +76,7 @@ export function tablesHeader(version: string): string {
     define('TICKET_CHARS', LIMITS.direct_ticket_chars),
     // give up on a hung HSM as quickly as the daemon does
     define('DIRECT_TIMEOUT_MS', LIMITS.heartbeat_missed_ms),
-    define('DIRECT_PATH_BYTES', LIMITS.direct_path_max_bytes),
+    define('DIRECT_PATH_BYTES', LIMITS.socket_path_max_bytes),
     define('DIRECT_DATA_MAX', LIMITS.p11_chunk_max_bytes),
     define('MECHANISMS_MAX', LIMITS.p11_mechanisms_max),
     define('TOKEN_PIN_MIN', LIMITS.partition_pin_min_bytes),

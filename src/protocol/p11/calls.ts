@@ -106,7 +106,7 @@ function call<const Q extends string, const R extends string, const A extends st
  * may go directly to an HSM. The reply has the HSM's socket, and the ticket to present there.
  */
 const DIRECT_USE = {
-  ...call(128, 'uuuu', 'ss', { sizes: [LIMITS.direct_path_max_bytes, LIMITS.direct_ticket_chars] }),
+  ...call(128, 'uuuu', 'ss', { sizes: [LIMITS.socket_path_max_bytes, LIMITS.direct_ticket_chars] }),
   since: P11_DIALECT,
 } as const;
 

@@ -83,6 +83,11 @@ describe('keyspan pkcs11 forward', () => {
     expect(existsSync(socket)).toBe(false);
   });
 
+  test('refuses a path that the system would cut short', async () => {
+    const forwarder = forward(join(temporaryDirectory(), 'x'.repeat(110)));
+    await expect.poll(() => forwarder.child.exitCode, { timeout: 30_000 }).toBe(252);
+  });
+
   test('replaces the socket of a process that has exited, but no other file', async () => {
     const run = async (socket: string): Promise<string> =>
       (await keyspan(['pkcs11', 'forward', '--listen', socket, ...remote])).stderr;
@@ -95,7 +100,7 @@ describe('keyspan pkcs11 forward', () => {
     await once(server, 'listening');
     expect(await run(taken)).toContain('Another process is listening on');
     server.close();
-    expect(await run(join(folder, 'nowhere', 'p11.sock'))).toContain('Cannot listen on');
+    expect(await run(join(folder, 'nowhere', 'p11.sock'))).toContain('folder does not exist');
     const left = join(folder, 'left.sock');
     const killed = forward(left);
     await killed.line();
