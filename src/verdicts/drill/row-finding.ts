@@ -1,4 +1,5 @@
 // Explains a row of a drill that needs attention.
+import { LIMITS } from '../../core/limits.js';
 import { printable, printableLines } from '../../core/text/printable-text.js';
 import type { FiredFailure } from '../../protocol/keyspan/drill.js';
 import { formatFinding, indent, type FindingText } from '../finding-text.js';
@@ -9,6 +10,7 @@ import { formatCall, formatResult } from './row-text.js';
 import { describeLastingError, hasFailed, nameCall, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
 import { LOOK_ELSEWHERE } from './advice.js';
+import { hasNotRecovered } from './verdict.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
 
@@ -18,6 +20,9 @@ const BY_CLOCK =
 const OTHER_CAUSES =
   'Later calls succeeded, so the program may already do this. If it does, look for the cause in ' +
   "the command's output, and check that the command can run twice.";
+const MORE_TIME =
+  'If the server does recover, but later, raise --recover-within. ' +
+  `By default, the drill waits ${LIMITS.drill_recovery_s} s.`;
 const UNTESTED = 'The drill has not shown whether the program survives this failure.';
 
 export function formatDetails(row: DrillRow): string {
@@ -66,9 +71,10 @@ function explainRow(row: DrillRow): Explanation {
   };
 }
 
-/** The calls do not show whether a later success was a retry or the next piece of work. */
 function suggestOtherCauses({ recovery, run, probes }: DrillRow): string[] {
-  if (probes || run?.code === 0) return [];
+  if (probes) return hasNotRecovered(recovery) ? [MORE_TIME] : [];
+  if (run?.code === 0) return [];
+  // the calls do not show whether a later success was a retry or the next piece of work
   return recovery?.recovered && !recovery.restarted ? [OTHER_CAUSES] : [];
 }
 

@@ -49,6 +49,7 @@ test('one dead session in a pool of 16 fails the row, which shows the last probe
   const options = '--only session-lost --recover-within 1';
   const { code, stdout } = await probeServer(options, { sessions: 'none' });
   expect(stdout).toMatch(/FAILED, never recovered, \d+ of \d+ probes failed/);
+  expect(stdout).toContain('raise --recover-within');
   expect(stdout).toMatch(/The last probe that failed:\n.*500\n +\(exit code 22\)/);
   expect(code).toBe(1);
 });
