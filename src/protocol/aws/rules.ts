@@ -392,7 +392,7 @@ const UNCERTAIN_RULES = {
     reason: 'AWS takes backups only daily, at activation, and when an HSM joins or leaves',
     advice:
       'If you need these changes, add an HSM to trigger a new backup, and use that backup. To ' +
-      'see what a backup lacks, run keyspan backup show.',
+      'see what a backup lacks, run keyspan backup show BACKUP.',
     source: 'CloudHSM guide, "Cluster backups in AWS CloudHSM"',
   },
 } satisfies Record<string, AwsRule>;

@@ -67,9 +67,15 @@ function namesItsSubject({ subject, advice }: Finding): boolean {
   return name !== undefined && advice.includes(`${name} `);
 }
 
-function listFixes(findings: readonly Finding[]): string[] {
+function listFixes(rule: Finding['rule'], findings: readonly Finding[]): string[] {
   const fixes = [...new Set(findings.map(({ advice }) => advice))];
   if (fixes.length === 1 || findings.every(namesItsSubject)) return fixes.flatMap(splitAdvice);
+  // some rules put a detail before their usual advice, which need not be repeated
+  const { advice: usual } = CHECK_RULES[rule];
+  if (fixes.every((fix) => fix.endsWith(usual))) {
+    const details = fixes.map((fix) => fix.slice(0, -usual.length).trim()).filter(Boolean);
+    return [...details, usual].flatMap(splitAdvice);
+  }
   return fixes.flatMap((fix) => [
     `For "${joinSubjects(findings.filter(({ advice }) => advice === fix))}":`,
     ...indent(splitAdvice(fix)),
@@ -97,6 +103,6 @@ export function describeGroup(
     title: describeProblem(first),
     seen: [...subjects, ...listOrigin(first, earlier)],
     why: [...new Set(shown.map(({ reason }) => `${capitalize(reason)}.`))],
-    fix: listFixes(shown),
+    fix: listFixes(first.rule, shown),
   };
 }

@@ -68,6 +68,7 @@ test('the changes that a backup would undo are named', async () => {
     ]);
     const report = await quickKeyspan(['report'], { home: home.root });
     expect(String(report.stdout)).toMatch(/deleted\s+users:\s+dave/);
+    expect(String(report.stdout).match(/keyspan backup show BACKUP/g)).toHaveLength(1);
   });
 
   await step('without an HSM, they are unknown', async () => {
