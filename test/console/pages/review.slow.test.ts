@@ -1,5 +1,7 @@
 // @module-tag chrome
 // What the console says about a cluster and about its restored copy.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
 import type { Browser, Locator } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -12,6 +14,9 @@ import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { testedFile } from '../../support/daemon/tested-copy.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const ADMIN = { username: 'admin', role: 'admin', password: 'changeme-please' } as const;
 const CAROL = { username: 'carol', role: 'crypto-user', password: 'first-of-carol' } as const;
@@ -21,10 +26,11 @@ let browser: Browser;
 let tab: ConsolePage;
 let original = '';
 let backup = '';
+let ca = '';
 /** it lacks carol, and enforces mutual TLS */
 let restored = '';
 
-async function enforceMtls(cluster: string, ca: string): Promise<void> {
+async function enforceMtls(cluster: string): Promise<void> {
   const { home } = account.daemon;
   using authorities = new OpensslAuthorities();
   const root = authorities.certify('clients', { extensions: CA, key: 'P-256' });
@@ -50,7 +56,7 @@ beforeAll(async () => {
   original =
     (await account.create({ TagList: [{ Key: 'Name', Value: 'payments' }] })).ClusterId ?? '';
   await account.createHsm(original);
-  const ca = await account.initialize(original);
+  ca = await account.initialize(original);
   await account.activate(original, ADMIN.password);
   backup = (await callOperator(home, 'BackupCreate', { cluster: original })).id;
   const { session } = await callOperator(home, 'UserLogin', { cluster: original, ...ADMIN });
@@ -62,7 +68,7 @@ beforeAll(async () => {
   );
   await account.createHsm(restored);
   await account.active(restored, 1);
-  await enforceMtls(restored, ca);
+  await enforceMtls(restored);
   browser = await launchChromium();
   tab = await ConsolePage.open(browser, (await callOperator(home, 'ConsoleOpen', {})).url);
 });
@@ -93,6 +99,22 @@ test('a review has its verdict first, and then each finding with its steps', asy
     );
   }
   await tab.expectAccessible();
+});
+
+test("the page's commands set up AWS's client for the cluster", async () => {
+  await tab.go(`review?cluster=${original}`);
+  await tab.panel('Findings').waitFor();
+  const commands = await tab.page.locator('.review-instructions .command code').allTextContents();
+  const folder = temporaryDirectory();
+  writeFileSync(join(folder, 'ca.crt'), ca);
+  const script = [
+    `keyspan() { ${process.execPath} ${testedFile('dist/cli/keyspan.cjs')} "$@"; }`,
+    ...commands,
+    'command -v configure-cli',
+    `CLOUDHSM_PIN=carol:${CAROL.password} cloudhsm-cli user list`,
+  ];
+  const variables = { CUSTOMER_CA: 'ca.crt' };
+  expect(await outputIn(folder, ['bash', '-ec', script.join('\n')], variables)).toContain('carol');
 });
 
 test('a command for cloudhsm-cli is copied without its prompt', async () => {

@@ -16,12 +16,12 @@ const MARKS = {
 /** An old AWS CLI ignores the endpoint in the environment, and would reach the real AWS. */
 const USE_THIS_INSTALLATION = 'eval "$(keyspan env)"; aws() { keyspan aws "$@"; }';
 
-export function Findings({ findings }: Review) {
+export function Findings({ findings, cluster }: Review) {
   if (findings.length === 0) return null;
   const commands = findings.flatMap(({ steps }) => steps).flatMap((step) => step.commands);
   return (
     <Panel title="Findings" flush>
-      {commands.length > 0 && <Instructions commands={commands} />}
+      {commands.length > 0 && <Instructions commands={commands} cluster={cluster} />}
       <ul class="findings">
         {findings.map(({ subject, kind, rule, title, text, harm, steps }) => (
           <FindingItem
@@ -39,7 +39,7 @@ export function Findings({ findings }: Review) {
   );
 }
 
-const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
+const Instructions = ({ commands, cluster }: { commands: readonly string[]; cluster: string }) => (
   <div class="panel-body review-instructions">
     <ul class="bulleted muted">
       <li>
@@ -54,19 +54,34 @@ const Instructions = ({ commands }: Pick<RemedyStep, 'commands'>) => (
           {FIX_INSTRUCTIONS.session} {FIX_INSTRUCTIONS.tokens} <code>{DELETE_TOKENS}</code>
         </li>
       )}
-      {commands.some((command) => command.startsWith('configure-cli')) && (
-        <li>
-          <code>configure-cli</code> is a part of AWS's client. For this installation, set that
-          client up with <code>keyspan cloudhsm-client install</code>.
-        </li>
-      )}
     </ul>
     <p>The commands are written for AWS. First point your shell at this installation:</p>
     <Command
       text={sh`export KEYSPAN_HOME=${installation.value?.home ?? ''}; ` + USE_THIS_INSTALLATION}
     />
+    {commands.some((command) => command.startsWith('configure-cli')) && (
+      <ClientSetUp cluster={cluster} />
+    )}
   </div>
 );
+
+function ClientSetUp({ cluster }: Pick<Review, 'cluster'>) {
+  const lines = [
+    'keyspan cloudhsm-client install --prefix cloudhsm',
+    'export PATH="$PWD/cloudhsm/bin:$PATH"',
+    'cp "${CUSTOMER_CA:-$KEYSPAN_HOME/public/customerCA.crt}" cloudhsm/etc/customerCA.crt',
+    sh`configure-cli --cluster-id ${cluster}`,
+  ];
+  return (
+    <>
+      <p>
+        Then set up AWS's client, which has <code>configure-cli</code>. If you initialized the
+        cluster with your own CA, first set <code>CUSTOMER_CA</code> to its certificate file.
+      </p>
+      <Command text={lines.join('\n')} />
+    </>
+  );
+}
 
 const Steps = ({ steps }: { steps: readonly RemedyStep[] }) => (
   <ol class="review-steps">
