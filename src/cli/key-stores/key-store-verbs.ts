@@ -109,7 +109,7 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   // the login comes first, so that a wrong password leaves the store as it is
   using passwords = new Passwords();
   await using admin = resetPassword ? await logInAdmin(onCluster, passwords) : undefined;
-  if (admin) await requireNoUserQuorum(admin, store.id);
+  if (admin) await requireNoUserQuorum(admin, store);
   if (state === 'DISCONNECTING') await waitUntilSettled(steps, store.id);
   else if (state === 'FAILED' || (isRepair && state !== 'DISCONNECTED')) {
     await disconnect(steps, store.id);

@@ -84,6 +84,6 @@ function defineConnect(command: Command): void {
     .option('--ca <file>', "first give an external store this CA for its proxy's certificate")
     .option('--reset-password', 'first give kmsuser and the store a new password, as the admin')
     .addOption(clusterOption('first move the store to this cluster, restored from a backup'));
-  withPasswordFile(command, 'first give the store the password of kmsuser in this file');
+  withPasswordFile(command, 'first disconnect, and give the store this password of kmsuser');
   withAdmin(command).handleLazily(async () => (await loadVerbs()).connectKeyStore);
 }

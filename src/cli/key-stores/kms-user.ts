@@ -1,6 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { ServiceError } from '../../client/service-error.js';
-import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
+import {
+  findKmsUserChange,
+  KMS_USER,
+  type KeyStoreSummary,
+} from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { CliSession } from '../../cloudhsm-client/cli/session.js';
 import { ShownAs, type AwsSteps } from '../clusters/aws-steps.js';
@@ -33,14 +37,25 @@ export function requireFreeCluster(
 }
 
 /** Refuses before the store is disconnected, because this command cannot collect approvals. */
-export async function requireNoUserQuorum(admin: CliSession, store: string): Promise<void> {
+export async function requireNoUserQuorum(
+  admin: CliSession,
+  store: KeyStoreSummary,
+): Promise<void> {
   const { user: approvals } = await admin.query('QuorumListValues');
   if (typeof approvals !== 'number' || approvals <= 1) return;
   const message = `A new password for kmsuser needs ${approvals} approvals. Nothing was changed.`;
-  const hint =
-    `Run \`keyspan key-store disconnect ${store}\`. Set the password with cloudhsm-cli's ` +
-    '`user change-password --approval FILE`, and then connect with --password-file instead.';
-  throw withHint(new ServiceError('HsmQuorumRequired', message), hint);
+  throw withHint(new ServiceError('HsmQuorumRequired', message), adviseOnApprovals(store));
+}
+
+function adviseOnApprovals({ id, cluster, error = '' }: KeyStoreSummary): string {
+  if (findKmsUserChange(error)) {
+    return `\`keyspan cluster review ${cluster}\` prints the commands, with the approvals.`;
+  }
+  return (
+    `Run \`keyspan key-store disconnect ${id}\`. Set the password with cloudhsm-cli's ` +
+    '`user change-password --approval FILE`, and then connect with --password-file instead. ' +
+    '"Require approvals" in docs/guides/hsm-users.md shows how to get that FILE.'
+  );
 }
 
 /** Gives `kmsuser` a password on every active HSM, and creates the user where it is missing. */

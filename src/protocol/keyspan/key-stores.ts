@@ -80,7 +80,8 @@ export interface KeyStoreRepair {
 /** The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). */
 const ADVICE: Readonly<Record<string, string>> = {
   INVALID_CREDENTIALS:
-    "The store's password is not that of kmsuser on every active HSM. Set a new one for both.",
+    "The store's password is not that of kmsuser on every active HSM. Set a new one for both. " +
+    'An earlier one will not work, because KMS replaces the password when it connects.',
   USER_LOCKED_OUT:
     'An HSM has seen five wrong passwords for kmsuser. Only a new password unlocks it.',
   USER_NOT_FOUND:
