@@ -11,15 +11,33 @@ type Key = Item<'keys'>;
 const findHighestQuorum = (key: Key): number =>
   Math.max(0, ...Object.values(key['key-info']?.['key-quorum-values'] ?? {}));
 
+function listHolders({ 'key-info': info }: Key): string[] {
+  if (!info) return [];
+  return [...info['key-owners'], ...info['shared-users']].map(({ username }) => username);
+}
+
 function describeQuorum(key: Key, { evidence }: Case): string | false {
-  const info = key['key-info'];
   const needed = findHighestQuorum(key);
-  if (!info || needed <= 1) return false;
-  const names = [...info['key-owners'], ...info['shared-users']].map(({ username }) => username);
+  if (needed <= 1) return false;
+  const names = listHolders(key);
   const { length } = listApprovers(
     evidence.need('users').filter(({ username }) => names.includes(username)),
   );
   return length < needed && `needs ${needed} approvals, and ${length} of its users can approve`;
+}
+
+/**
+ * A list does not name its cluster, but a crypto-user sees the keys that it owns or shares.
+ * @throws Unchecked if a page has only the keys of users whom this cluster lacks
+ */
+function requireKnownHolders({ evidence }: Case): void {
+  const users = evidence.find('users');
+  if (!users) return;
+  for (const { file, items } of evidence.listPages('keys')) {
+    const holders = new Set(items.flatMap(listHolders));
+    if (holders.size === 0 || users.some(({ username }) => holders.has(username))) continue;
+    throw new Unchecked(`${file} may be from another cluster: user list lacks its keys' owners`);
+  }
 }
 
 /** @param describe says what is wrong with a key, after its name */
@@ -36,6 +54,7 @@ const judgeEach = (
     }
     if (given.evidence.need('keys').some(({ attributes }) => attributes.class === undefined))
       throw new Unchecked('it needs key list with --verbose, as a crypto-user');
+    requireKnownHolders(given);
   };
 
 export const KEY_RULES = {

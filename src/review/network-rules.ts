@@ -99,6 +99,12 @@ function* judgeKeyStore(given: Case): Iterable<Issue> {
   const { evidence, cluster } = given;
   if (!backsKeyStore(given)) evidence.need('keyStores');
   for (const [about, text] of findObstacles(given)) yield { about, text, repair: repairKeyStore };
+  for (const { ConnectionState: state } of listStores(given)) {
+    if (state === 'CONNECTED' || state === 'FAILED') continue;
+    throw new Unchecked(
+      `the key store is ${state}, and only a connection shows whether its password is right`,
+    );
+  }
   for (const name of ['users', 'subnets'] as const) evidence.need(name);
   if (cluster.HsmType !== 'hsm1.medium') evidence.need('enforcement');
   needGroup(given);

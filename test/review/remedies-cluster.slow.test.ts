@@ -7,6 +7,13 @@ import { describe, expect, test } from 'vitest';
 import { AS_ADMIN, ReviewedCluster } from '../support/review/reviewed-cluster.js';
 import { MANY_STEPS } from '../support/step.js';
 
+test('the collecting script stops if the cluster is in another region', MANY_STEPS, async () => {
+  const cluster = await ReviewedCluster.create();
+  const script = await cluster.keyspan('cluster', 'review', cluster.id, '--commands');
+  const elsewhere = `export AWS_REGION=eu-west-1 AWS_DEFAULT_REGION=eu-west-1\n${script}`;
+  await expect(cluster.shell(elsewhere)).rejects.toThrow(`${cluster.id} was not found`);
+});
+
 describe('before activation', MANY_STEPS, () => {
   test('a wrong certificate and a short-lived CA, and then the missing activation', async () => {
     const cluster = await ReviewedCluster.create();

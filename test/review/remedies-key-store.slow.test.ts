@@ -125,7 +125,26 @@ test('--reset-password changes nothing if managing users needs a quorum', MANY_S
   await cluster.shell(`${AS_ADMIN} quorum token-sign set-quorum-value --service user --value 2
     echo ${PASSWORD} > password`);
   const login = ['--admin-password-file', `${cluster.folder}/password`];
-  const reset = cluster.keyspan('key-store', 'connect', 'ours', '--reset-password', ...login);
-  await expect(reset).rejects.toThrow('HsmQuorumRequired');
+  const connect = (...words: string[]) => cluster.keyspan('key-store', 'connect', 'ours', ...words);
+  await expect(connect('--reset-password', ...login)).rejects.toThrow('HsmQuorumRequired');
   expect(await cluster.keyspan('key-store', 'list')).toContain(' CONNECTED');
+
+  const withOldPassword = connect('--password-file', `${cluster.folder}/password`);
+  await expect.soft(withOldPassword).rejects.toThrow('KMS replaces the password');
+  await expect(connect('--reset-password', ...login)).rejects.toThrow(
+    `keyspan cluster review ${cluster.id}`,
+  );
+});
+
+test('a disconnected store does not pass, because its password may be wrong', async () => {
+  const cluster = await ReviewedCluster.start();
+  const findRule = async () =>
+    (await cluster.review()).rules.find(({ id }) => id === 'key-store-unfit');
+  await cluster.createStore();
+  expect(await findRule()).toMatchObject({ result: 'passed' });
+  await cluster.switchStore('Disconnect');
+  expect(await findRule()).toMatchObject({
+    result: 'not checked',
+    reason: expect.stringContaining('DISCONNECTED'),
+  });
 });

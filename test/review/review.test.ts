@@ -45,6 +45,19 @@ test("says what to do if EC2 does not know the cluster's VPC", async () => {
   }
 });
 
+test.each([
+  ['carol', 'passed'],
+  ['user_of_another_cluster', 'not checked'],
+])('a list of keys that %s owns is %s', async (username, result) => {
+  const key = {
+    'key-reference': '0x1',
+    'key-info': { 'key-owners': [{ username }] },
+    attributes: { class: 'secret-key' },
+  };
+  const keys = cli({ matched_keys: [key] });
+  expect(getResult(await review({ keys }), 'trusted-key-decrypts')).toBe(result);
+});
+
 test('a cluster without HSMs needs only a backup, however old', async () => {
   const idle = { ...withCluster({ Hsms: [] }), users: undefined, values: undefined };
   const old = { Backups: [{ ...BACKUP, CreateTimestamp: '2020-01-01T10:00:00.123000+02:00' }] };

@@ -34,7 +34,8 @@ export function createHsm(
   const create = sh`cloudhsmv2 create-hsm --cluster-id ${cluster} --availability-zone ${zone}`;
   const state = { quoted: `"Clusters[0].Hsms[?HsmId=='$HSM'].State"` };
   plan.add(
-    `${text} It is billed by the hour. Change no user or policy while it joins.`,
+    `${text} It is billed by the hour, and counts toward the region's quota of HSMs. ` +
+      'Change no user or policy while it joins.',
     [`HSM=$(${plan.query(create, 'Hsm.HsmId')})`, plan.describeCluster(state, cluster)],
     { until: 'ACTIVE' },
   );

@@ -105,7 +105,8 @@ export function enforceMtls(plan: Plan): void {
   const lookup = evidence.find('keyStores') ? [] : [plan.aws('kms describe-custom-key-stores')];
   plan.add(
     'Go on only if this cluster is not meant for a KMS key store, because KMS cannot use ' +
-      'mutual TLS. If it is meant for a key store, accept this finding with --baseline.',
+      "mutual TLS. If it is meant for a key store, or is Keyspan's default cluster, accept this " +
+      'finding with --baseline.',
     lookup,
   );
   const newest = needAnchors(plan).at(-1);

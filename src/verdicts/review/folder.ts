@@ -74,6 +74,10 @@ set -eu
 cluster=${id}
 describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }
 describe --output json > clusters.json
+if ! grep -q '"ClusterId"' clusters.json; then
+  echo "$cluster was not found. Check the account, AWS_REGION and AWS_DEFAULT_REGION." >&2
+  exit 1
+fi
 aws cloudhsmv2 describe-backups --output json > backups.json
 
 # Copies may be in any enabled region. If you may not list the regions, set REMOTE_REGION.

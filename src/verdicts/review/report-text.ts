@@ -2,6 +2,7 @@
 import { line } from '../../core/text/printable-text.js';
 import type { RemedyStep, Review, ReviewFinding } from '../../protocol/cloudhsm/review.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
+import { KEY_RULES } from '../../review/key-rules.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { explainExitCode, formatFinding } from '../finding-text.js';
 import { EXIT } from '../../terminal/output.js';
@@ -74,11 +75,21 @@ const failsForInput = ({ strict, problems }: Review): boolean => strict && probl
 const describeMissing = ({ missing }: Review): string =>
   line`--production also needs: ${missing.join('; ')}.`;
 
-function listRemarks({ rules, problems }: Review): Remark[] {
+function describeUnchecked({ rules, cluster }: Review): string[] {
   const unchecked = rules.filter(isUnchecked);
+  const lines = unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`);
+  if (!unchecked.some(({ id }) => id in KEY_RULES)) return lines;
   return [
-    { title: 'Problems with the input', lines: problems.map((one) => line`${one}`) },
-    { title: UNCHECKED, lines: unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
+    ...lines,
+    line`To collect the keys, run the script from: keyspan cluster review ${cluster} --commands`,
+    'First set CLOUDHSM_ROLE=crypto-user and CLOUDHSM_PIN=USER:PASSWORD for this cluster.',
+  ];
+}
+
+function listRemarks(review: Review): Remark[] {
+  return [
+    { title: 'Problems with the input', lines: review.problems.map((one) => line`${one}`) },
+    { title: UNCHECKED, lines: describeUnchecked(review) },
   ].filter(({ lines }) => lines.length > 0);
 }
 
