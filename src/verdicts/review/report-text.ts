@@ -2,7 +2,6 @@
 import { line } from '../../core/text/printable-text.js';
 import type { RemedyStep, Review, ReviewFinding } from '../../protocol/cloudhsm/review.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
-import { KEY_RULES } from '../../review/key-rules.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { explainExitCode, formatFinding } from '../finding-text.js';
 import { EXIT } from '../../terminal/output.js';
@@ -78,7 +77,9 @@ const describeMissing = ({ missing }: Review): string =>
 function describeUnchecked({ rules, cluster }: Review): string[] {
   const unchecked = rules.filter(isUnchecked);
   const lines = unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`);
-  if (!unchecked.some(({ id }) => id in KEY_RULES)) return lines;
+  // this rule needs nothing but the list of keys
+  const lacksKeys = unchecked.some(({ id }) => id === 'key-exportable');
+  if (!lacksKeys) return lines;
   return [
     ...lines,
     line`To collect the keys, run the script from: keyspan cluster review ${cluster} --commands`,
