@@ -3,8 +3,13 @@ import { asBuffer } from '../core/bytes.js';
 import type { ProxyAccess } from './signed-request.js';
 
 const HIDDEN = '[secret hidden]';
-/** Base64 or hex, also with the escapes of JSON, URLs and HTML, and wrapped into long lines */
-const WORD = /(?:[\w+/%\\-]|&#\w{2,4};|&plus;|&sol;|(?<=\S{60})\r?\n)+/g;
+/** A character of Base64 or hex, also with the escapes of JSON, URLs and HTML */
+const CHARACTER = /[\w+/%\\-]|&#\w{2,4};|&plus;|&sol;/;
+/** The end of a long line, and the indentation of the next line */
+const WRAP = /(?:\r?\n|\\n)(?<=\S{60}\s{0,2}) */;
+const WORD = new RegExp(`(?:${WRAP.source}|${CHARACTER.source})+`, 'g');
+/** Bytes in hex, which spaces, colons or line ends may separate */
+const HEX_BYTES = /[\da-f]{2}(?:(?:[\s:]|\\[rn]){0,8}[\da-f]{2}){15,}/gi;
 /** A piece of this length identifies a secret that was cut short. */
 const PIECE_CHARS = 16;
 /**
@@ -30,6 +35,9 @@ const removeEscapes = (word: string): string =>
 const decodeBase64 = (word: string): string =>
   [0, 1, 2, 3].map((start) => Buffer.from(word.slice(start), 'base64').toString('latin1')).join();
 
+const decodeHex = (text: string): string =>
+  Buffer.from(text.replaceAll(/[^\da-f]/gi, ''), 'hex').toString('latin1');
+
 function hideSecret(text: string, secret: Buffer): string {
   const plain = secret.toString();
   const pieces = [plain, secret.toString('base64')].flatMap(listPieces);
@@ -37,7 +45,8 @@ function hideSecret(text: string, secret: Buffer): string {
   // a short secret is hidden only as a whole word, because it may be a part of any other word
   const isShortWord = plain.length < PIECE_CHARS && /^\w+$/.test(plain);
   const rest = isShortWord ? text : text.replaceAll(plain, HIDDEN);
-  return rest.replaceAll(WORD, (escaped) => {
+  const withoutHex = rest.replaceAll(HEX_BYTES, (hex) => (hasPiece(decodeHex(hex)) ? HIDDEN : hex));
+  return withoutHex.replaceAll(WORD, (escaped) => {
     const word = removeEscapes(escaped);
     if (word === plain || hasPiece(word)) return HIDDEN;
     const decoded = decodeBase64(word);

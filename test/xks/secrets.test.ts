@@ -4,6 +4,7 @@ import { hideSecrets } from '../../src/xks/secrets.js';
 import type { ProxyAccess } from '../../src/xks/signed-request.js';
 
 const SECRET = 'FYtE5EFA5F/T0mCc3DrGU+e2sti527Bi/tkQ0Zr9MO9';
+const HEX = Buffer.from(SECRET).toString('hex');
 const toAccess = (secret: string) =>
   ({ secretAccessKey: new TextEncoder().encode(secret) }) as ProxyAccess;
 const plan = { access: toAccess(SECRET), otherAccess: toAccess('key') };
@@ -16,7 +17,10 @@ test.each([
   ['in Base64', Buffer.from(SECRET).toString('base64').replaceAll('=', '')],
   ['with the escapes of HTML', SECRET.replaceAll('/', '&#x2F;').replace('+', '&#43;')],
   ['with the named escapes of HTML', SECRET.replaceAll('/', '&sol;').replace('+', '&plus;')],
-  ['in hex', Buffer.from(SECRET).toString('hex')],
+  ['in hex', HEX],
+  ['in hex with spaces', HEX.match(/../g)!.join(' ')],
+  ['in hex with colons', HEX.match(/../g)!.join(':')],
+  ['in wrapped hex', HEX.match(/.{1,60}/g)!.join('\\n')],
   ['within other text in Base64', Buffer.from(`AWS4${SECRET}`).toString('base64url')],
   ['of the second credential', 'key'],
 ])('a secret %s is hidden', (_name, text) => {
@@ -28,13 +32,15 @@ test('a signature in Base64 is hidden', () => {
   expect(hideSecrets(`got ${header}`, plan)).toBe('got [secret hidden]');
 });
 
-test.each(['\n', '\r\n', '\\n', '\\r\\n'])('Base64 whose lines end with %j is hidden', (end) => {
+const LINE_ENDS = ['\n', '\r\n', '\\n', '\\r\\n', '\n  ', '\\n  '];
+
+test.each(LINE_ENDS)('Base64 whose lines end with %j is hidden', (end) => {
   for (const secret of [SECRET, '5d67'.repeat(16)]) {
     for (let offset = 0; offset < 120; offset++) {
       const encoded = Buffer.from('-'.repeat(offset) + secret).toString('base64url');
       const lines = encoded.match(/.{1,76}/g)!;
       const text = ['got', ...lines].join(end);
-      expect(hideSecrets(text, plan)).toMatch(/^(?:got\s+)?\[secret hidden\]$/);
+      expect(hideSecrets(text, plan)).toMatch(/^(?:got[\s\\n]+)?\[secret hidden\]$/);
     }
   }
 });
