@@ -300,19 +300,18 @@ export async function noteMissedChanges(
   // the request has succeeded, whatever happens here
   const compared = await backups.compare(record).catch(() => undefined);
   const { keys = [], users = [] } = compared?.gains ?? {};
+  const note = (subject: string, change: string): void => {
+    const rule = 'backup-misses-changes';
+    const advice = `Since ${record.id}, its cluster has ${change}. ${AWS_RULES[rule].advice}`;
+    noteBreach(call, { rule, subject, advice });
+  };
   for (const [what, { length }] of Object.entries({ keys, users })) {
-    const subject = `${use} a backup that lacks ${what} of its cluster`;
-    if (length > 0) noteBreach(call, { rule: 'backup-misses-changes', subject });
+    if (length > 0) note(`${use} a backup that lacks ${what} of its cluster`, `gained ${what}`);
   }
   for (const [kind, items = []] of Object.entries(describeChanges(compared?.changes))) {
     if (items.length === 0) continue;
-    const rule = 'backup-misses-changes';
     const named = items.slice(0, LIMITS.backup_changes_named_max);
     const rest = items.length > named.length ? ` and ${items.length - named.length} more` : '';
-    noteBreach(call, {
-      rule,
-      subject: `${use} a backup from before its cluster ${kind}`,
-      advice: `The cluster has ${kind}: ${named.join(', ')}${rest}. ${AWS_RULES[rule].advice}`,
-    });
+    note(`${use} a backup from before its cluster ${kind}`, `${kind}: ${named.join(', ')}${rest}`);
   }
 }

@@ -67,7 +67,7 @@ test('the changes that a backup would undo are named', async () => {
       'copying a backup from before its cluster changed trust anchors',
     ]);
     const report = await quickKeyspan(['report'], { home: home.root });
-    expect(String(report.stdout)).toMatch(/deleted\s+users:\s+dave/);
+    expect(String(report.stdout)).toContain(`Since ${id}, its cluster has deleted users: dave.`);
     expect(String(report.stdout).match(/keyspan backup show BACKUP/g)).toHaveLength(1);
   });
 
