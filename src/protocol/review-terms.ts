@@ -1,5 +1,5 @@
 // What every reader of a review needs. It imports no schema, so that a browser can load it.
-import type { ReviewedRule } from './cloudhsm/review.js';
+import type { Review, ReviewedRule } from './cloudhsm/review.js';
 
 /** Begins each command that is typed into `cloudhsm-cli interactive`, as in AWS's guide. */
 export const CLI_PROMPT = 'aws-cloudhsm > ';
@@ -23,3 +23,13 @@ export const FIX_INSTRUCTIONS = {
 /** Whether a rule that applies was not checked, or only in part. */
 export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
   reason !== undefined && result !== 'not applicable';
+
+/** Says how to collect the cluster's keys, if the review lacks them. */
+export function explainKeyCollection({ rules, cluster }: Review): string[] {
+  // this rule needs nothing but the list of keys
+  if (!rules.some((rule) => rule.id === 'key-exportable' && isUnchecked(rule))) return [];
+  return [
+    `To collect the keys, use the script from "keyspan cluster review ${cluster} --commands".`,
+    'Read its first lines, which say how to choose the account and the login.',
+  ];
+}

@@ -28,15 +28,21 @@ function describeQuorum(key: Key, { evidence }: Case): string | false {
 
 /**
  * A list does not name its cluster, but a crypto-user sees the keys that it owns or shares.
- * @throws Unchecked if a page has only the keys of users whom this cluster lacks
+ * @throws Unchecked if it is empty, or if a page has only the keys of users whom this cluster lacks
  */
 function requireKnownHolders({ evidence }: Case): void {
+  if (evidence.listKnown('keys').length === 0) {
+    throw new Unchecked('key list is empty. List the keys of a crypto-user who owns some');
+  }
   const users = evidence.find('users');
   if (!users) return;
   for (const { file, items } of evidence.listPages('keys')) {
     const holders = new Set(items.flatMap(listHolders));
     if (holders.size === 0 || users.some(({ username }) => holders.has(username))) continue;
-    throw new Unchecked(`${file} may be from another cluster: user list lacks its keys' owners`);
+    throw new Unchecked(
+      `user list lacks the owners of the keys in ${file}. ` +
+        'Delete that file if it is from another cluster',
+    );
   }
 }
 

@@ -58,6 +58,11 @@ test.each([
   expect(getResult(await review({ keys }), 'trusted-key-decrypts')).toBe(result);
 });
 
+test('an empty list of keys passes nothing', async () => {
+  const keys = cli({ matched_keys: [], total_key_count: 0 });
+  expect(getResult(await review({ keys }), 'trusted-key-decrypts')).toBe('not checked');
+});
+
 test('a cluster without HSMs needs only a backup, however old', async () => {
   const idle = { ...withCluster({ Hsms: [] }), users: undefined, values: undefined };
   const old = { Backups: [{ ...BACKUP, CreateTimestamp: '2020-01-01T10:00:00.123000+02:00' }] };

@@ -67,9 +67,11 @@ export function saveFolder(folder: string, files: readonly EvidenceFile[]): void
 /** @param id must have the form of a cluster's id */
 export const formatCommands = (id: string): string => `#!/bin/sh
 # Saves what "keyspan cluster review ." reads about ${id}, in the current folder.
-# It changes nothing. First run configure-cli --cluster-id. It logs in only if you set CLOUDHSM_ROLE
-# and CLOUDHSM_PIN, and never as kmsuser. Any login shows the enforcement of mutual TLS, and a
-# crypto-user's also shows its keys.
+# It changes nothing, and uses this shell's AWS account and region. On AWS, first run
+# configure-cli --cluster-id. For a cluster in Keyspan, first run: eval "$(keyspan env)"
+# Then set CLOUDHSM_ROLE and CLOUDHSM_PIN for a user of this cluster, or unset them for no login.
+# Any login shows the enforcement of mutual TLS, and a crypto-user's also shows its keys.
+# The script never logs in as kmsuser.
 set -eu
 cluster=${id}
 describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }

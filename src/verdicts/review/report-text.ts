@@ -8,6 +8,7 @@ import { EXIT } from '../../terminal/output.js';
 import {
   CLI_PROMPT,
   DELETE_TOKENS,
+  explainKeyCollection,
   FIX_INSTRUCTIONS,
   isUnchecked,
 } from '../../protocol/review-terms.js';
@@ -74,17 +75,9 @@ const failsForInput = ({ strict, problems }: Review): boolean => strict && probl
 const describeMissing = ({ missing }: Review): string =>
   line`--production also needs: ${missing.join('; ')}.`;
 
-function describeUnchecked({ rules, cluster }: Review): string[] {
-  const unchecked = rules.filter(isUnchecked);
-  const lines = unchecked.map(({ id, reason = '' }) => line`${id}: ${reason}`);
-  // this rule needs nothing but the list of keys
-  const lacksKeys = unchecked.some(({ id }) => id === 'key-exportable');
-  if (!lacksKeys) return lines;
-  return [
-    ...lines,
-    line`To collect the keys, run the script from: keyspan cluster review ${cluster} --commands`,
-    'First set CLOUDHSM_ROLE=crypto-user and CLOUDHSM_PIN=USER:PASSWORD for this cluster.',
-  ];
+function describeUnchecked(review: Review): string[] {
+  const reasons = review.rules.filter(isUnchecked).map(({ id, reason }) => `${id}: ${reason}`);
+  return [...reasons, ...explainKeyCollection(review)].map((text) => line`${text}`);
 }
 
 function listRemarks(review: Review): Remark[] {

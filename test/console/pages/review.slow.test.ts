@@ -87,6 +87,7 @@ test('a review has its verdict first, and then each finding with its steps', asy
   const verdict = tab.page.locator('main .notice').first();
   await tab.sees(`0 faults and ${findings.length} pieces of advice`, verdict);
   await tab.sees(`${rules.filter(isUnchecked).length} rules could not be checked`, verdict);
+  await tab.sees(`${original} --commands`, tab.panel('Not checked, or only in part'));
   await tab.sees(`KEYSPAN_HOME=${account.daemon.home.root};`, tab.panel('Findings'));
   for (const [at, { title, text, harm, steps }] of findings.entries()) {
     const shown = listFindings('Findings').nth(at);

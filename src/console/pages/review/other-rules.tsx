@@ -1,6 +1,6 @@
 import { printable } from '../../../core/text/printable-text.js';
 import type { Review, ReviewedRule } from '../../../protocol/cloudhsm/review.js';
-import { isUnchecked } from '../../../protocol/review-terms.js';
+import { explainKeyCollection, isUnchecked } from '../../../protocol/review-terms.js';
 import { Panel } from '../components/layout.js';
 
 /** Only a rule that has passed gets its expectation as a statement. */
@@ -19,7 +19,8 @@ const RuleList = ({ rules }: Pick<Review, 'rules'>) => (
   </ul>
 );
 
-export function UncheckedRules({ rules, cluster }: Review) {
+export function UncheckedRules(review: Review) {
+  const { rules, cluster } = review;
   const unchecked = rules.filter(isUnchecked);
   if (unchecked.length === 0) return null;
   return (
@@ -28,7 +29,7 @@ export function UncheckedRules({ rules, cluster }: Review) {
       <p class="muted">
         To supply a missing file or option, run{' '}
         <code>keyspan cluster review {cluster} --save FOLDER</code>, and then review that folder on
-        the command line.
+        the command line. {explainKeyCollection(review).join(' ')}
       </p>
     </Panel>
   );
