@@ -68,12 +68,6 @@ describe.each([
     await expect(buffer(output)).rejects.toThrow('the source has failed');
   });
 
-  test('releases the source if KMS fails', async () => {
-    const source = openSource();
-    await expect(buffer(transform(source, refuseKey))).rejects.toThrow('KMS has refused');
-    expect(source.destroyed).toBe(true);
-  });
-
   test.each([0, 1, 2])(
     'releases the source if the consumer stops after %i chunks',
     async (chunks) => {
@@ -118,4 +112,11 @@ describe.each([
     const response = await fetch(`http://127.0.0.1:${port}`, { method: 'PUT', body: encrypted });
     expect(await response.text()).toBe('KMS has refused');
   });
+});
+
+// envelope-retry.test.ts covers what encryptStream does instead
+test('decryptStream releases the source at once if KMS fails', async () => {
+  const source = openSource();
+  await expect(buffer(decrypt(source, refuseKey))).rejects.toThrow('KMS has refused');
+  expect(source.destroyed).toBe(true);
 });

@@ -2,42 +2,34 @@ import type { Readable } from 'node:stream';
 
 export type ByteSource = AsyncIterable<Uint8Array>;
 
-/** If it starts to read its source, it must also close it. */
-type Transform = (source: ByteSource) => ByteSource;
-
 /**
- * Transforms a source, and owns it from this call on: the output reports the source's errors, and
- * releases the source however it ends. Nothing is read until the output is.
+ * Returns a generator that calls `cleanUp` however it ends, even if it is closed before its first
+ * read. Nothing is read from `output` until then.
  */
-export function transformSource(
-  source: ByteSource,
-  transform: Transform,
+export function withCleanUp(
+  output: ByteSource,
+  cleanUp: () => Promise<void> | void,
 ): AsyncGenerator<Uint8Array> {
-  const output = runTransform(new OwnedSource(source), transform);
-  // a generator that is closed before it has started would skip its `finally`
-  void output.next();
-  return output;
-}
-
-/** The first chunk is a placeholder, which the caller discards. */
-async function* runTransform(
-  source: OwnedSource,
-  transform: Transform,
-): AsyncGenerator<Uint8Array> {
-  try {
-    yield new Uint8Array();
-    yield* transform(source);
-  } finally {
-    // a failure to release must not hide why the output has ended
-    await source.releaseIfUnread().catch(() => undefined);
+  async function* run(): AsyncGenerator<Uint8Array> {
+    try {
+      // a placeholder, which is discarded below
+      yield new Uint8Array();
+      yield* output;
+    } finally {
+      await cleanUp();
+    }
   }
+  const generator = run();
+  // a generator that is closed before it has started would skip its `finally`
+  void generator.next();
+  return generator;
 }
 
 /**
  * Looks after a source until its first read. Only from then on does the iterator of a Node.js
  * stream handle errors and destroy the stream.
  */
-class OwnedSource implements ByteSource {
+export class OwnedSource implements ByteSource {
   readonly #source: ByteSource;
   #error: Error | undefined;
   #hasStarted = false;
@@ -54,16 +46,21 @@ class OwnedSource implements ByteSource {
     yield* this.#source;
   }
 
-  async releaseIfUnread(): Promise<void> {
+  /** Closes the source, unless reading has started: its reader closes it then. Never fails. */
+  async release(): Promise<void> {
     if (this.#hasStarted) return;
     const source = this.#source;
-    if (!isNodeStream(source)) await source[Symbol.asyncIterator]().return?.();
-    else if (!isServerRequest(source)) source.destroy();
+    try {
+      if (!isNodeStream(source)) await source[Symbol.asyncIterator]().return?.();
+      else if (!isServerRequest(source)) source.destroy();
+    } catch {
+      // a failure to release must not hide why the output has ended
+    }
   }
 }
 
 /** `instanceof` would miss the streams of packages such as readable-stream. */
-function isNodeStream(source: ByteSource): source is Readable {
+export function isNodeStream(source: ByteSource): source is Readable {
   const stream = source as Partial<Readable> | undefined;
   return typeof stream?.on === 'function' && typeof stream.destroy === 'function';
 }

@@ -19,7 +19,8 @@ import {
   parseContext,
   type EnvelopeHeader,
 } from './envelope-header.js';
-import { transformSource, type ByteSource } from './envelope-source.js';
+import { OwnedSource, withCleanUp, type ByteSource } from './envelope-source.js';
+import { PlaintextSource } from './plaintext-source.js';
 import type { EncryptionContext, KmsActions } from '../kms-actions.js';
 
 export type { ByteSource };
@@ -27,24 +28,41 @@ export type { ByteSource };
 /**
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
  * memory and applies backpressure to the source. It owns the source from the call on, and releases
- * it also if KMS fails or you stop reading.
- * @throws any error from the source or from GenerateDataKey
+ * it if you stop reading. If KMS fails, the unread source stays open for 30 seconds, so that you can
+ * pass it to another call.
+ * @throws KeyspanError (KeyspanUsage) for a stream or generator that an earlier call has read or
+ * released; any error from the source or from GenerateDataKey
  */
 export function encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
   source: ByteSource,
   options: { readonly keyId: string; readonly context?: EncryptionContext },
 ): AsyncGenerator<Uint8Array> {
-  return transformSource(source, (owned) => encryptUnderNewKey(kms, owned, options));
+  const plaintext = PlaintextSource.take(source);
+  let hasKmsFailed = false;
+  const generateDataKey: GenerateDataKey = async (request) => {
+    try {
+      return await kms.generateDataKey(request);
+    } catch (error) {
+      hasKmsFailed = true;
+      throw error;
+    }
+  };
+  return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, options), () =>
+    hasKmsFailed ? plaintext.holdForRetry() : plaintext.release(),
+  );
 }
 
+type GenerateDataKey = KmsActions['generateDataKey'];
+
 async function* encryptUnderNewKey(
-  kms: Pick<KmsActions, 'generateDataKey'>,
-  source: ByteSource,
+  generateDataKey: GenerateDataKey,
+  source: PlaintextSource,
   options: { readonly keyId: string; readonly context?: EncryptionContext },
 ): AsyncGenerator<Uint8Array> {
+  source.requireWhole();
   const context = options.context ?? {};
-  const answer = await kms.generateDataKey({
+  const answer = await generateDataKey({
     KeyId: options.keyId,
     KeySpec: 'AES_256',
     ...contextField(context),
@@ -61,8 +79,8 @@ async function* encryptUnderNewKey(
  * Decrypts the output of `encryptStream`. It yields only authenticated data, but truncation is
  * detected only at the end, so do not use the output until the stream has ended without an error.
  * `options.context` is merged over the file's context, so KMS rejects the file if it lacks one of
- * those pairs. With `keyId`, files encrypted under other keys are rejected. It owns the source as
- * `encryptStream` does.
+ * those pairs. With `keyId`, files encrypted under other keys are rejected. It owns the source from
+ * the call on, and releases it also if KMS fails or you stop reading.
  * @throws KeyspanError (KeyspanFileFormat) if the file has another format or was modified; any
  * error from the source or from Decrypt
  */
@@ -79,7 +97,8 @@ export function decryptStream(
     });
     return answer.Plaintext;
   };
-  return transformSource(source, (owned) => openEnvelope(owned, decryptDataKey));
+  const owned = new OwnedSource(source);
+  return withCleanUp(openEnvelope(owned, decryptDataKey), () => owned.release());
 }
 
 const contextField = (context: EncryptionContext): { EncryptionContext?: EncryptionContext } =>

@@ -26,6 +26,8 @@ export const CLIENT_LIMITS = {
   /** addresses of deleted HSMs that clients are still told not to dial */
   client_retired_addresses_max: 1_000,
   client_answer_max_bytes: 4 << 20,
+  /** how long `encryptStream` keeps an unread source open for a retry after KMS has failed */
+  client_source_hold_ms: 30_000,
   // operator's tools
   /** the certificates of `cert issue` that have neither expired nor been revoked */
   client_certificates_max: 10_000,
