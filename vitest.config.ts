@@ -48,6 +48,7 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     'archive',
     'archive-sample',
     'follower-sample',
+    'guard',
   ];
   const tags = new Map<string, object>(names.map((name) => [name, { name }]));
   for (const [name, isMet, description] of needs) {

@@ -1,6 +1,8 @@
 import { X509Certificate } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import {
   createServer as createTlsServer,
   type Server as TlsServer,
@@ -18,7 +20,7 @@ import {
   isValidClientCertificate,
   rememberChain,
 } from './client-certificate.js';
-import { refuse, unauthorized, type Refusal } from './refusal.js';
+import { badRequest, refuse, unauthorized, type Refusal } from './refusal.js';
 
 /** The cluster's key and certificate, and the client CA, all in PEM format. */
 export interface TlsIdentity {
@@ -36,7 +38,7 @@ export interface EniListenerOptions {
   /** the number of connections to all ENIs */
   readonly connections: { count: number };
   /** handles a WebSocket handshake */
-  upgrade(request: import('node:http').IncomingMessage, socket: Socket, head: Buffer): void;
+  upgrade(request: IncomingMessage, socket: TLSSocket, head: Buffer): void;
 }
 
 const NEEDS_ANCHOR =
@@ -45,6 +47,13 @@ const NEEDS_ANCHOR =
 const TUNNEL_NEEDS_CERTIFICATE = unauthorized(
   'The tunnel needs a client certificate, from keyspan cert issue or from a trust anchor.',
 );
+
+const UNKNOWN_CONNECTION = unauthorized('The connection has not completed a TLS handshake here.');
+
+const HAS_BODY = badRequest('A WebSocket upgrade must not have a body.');
+
+const announcesBody = ({ headers }: IncomingMessage): boolean =>
+  headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) !== 0;
 
 const toServerOptions = ({ key, cert }: TlsIdentity): TlsOptions => ({
   key,
@@ -81,11 +90,7 @@ export class EniListener {
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#server.on('clientError', (_error, socket) => socket.destroy());
-    this.#server.on('upgrade', (request, socket: TLSSocket, head) => {
-      const refusal = this.#judge(socket);
-      if (refusal) refuse(socket, refusal);
-      else options.upgrade(request, socket, head);
-    });
+    this.#server.on('upgrade', (request, stream, head) => this.#upgrade(request, stream, head));
     this.#server.on('request', (_request, response) => {
       response.writeHead(426, { upgrade: 'websocket', connection: 'close' });
       response.end('Upgrade to WebSocket required.\n');
@@ -153,6 +158,19 @@ export class EniListener {
       setTimeout(() => socket.destroy(), LIMITS.close_grace_ms).unref();
   }
 
+  /**
+   * @param stream the request's socket, or from Node.js 26 on a wrapper while a body is outstanding.
+   * The wrapper says nothing about the client, and repeats the socket's errors.
+   */
+  #upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {
+    stream.on('error', () => stream.destroy());
+    const socket = request.socket as TLSSocket;
+    const hasBody = stream !== socket || announcesBody(request);
+    const refusal = this.#judge(socket) ?? (hasBody ? HAS_BODY : undefined);
+    if (refusal) refuse(socket, refusal);
+    else this.#options.upgrade(request, socket, head);
+  }
+
   /** Closes the connections that the cluster's policy for mutual TLS no longer admits. */
   applyMtls(): void {
     for (const socket of this.#secured) if (this.#judge(socket)) socket.destroy();
@@ -180,6 +198,7 @@ export class EniListener {
 
   /** A certificate from the client CA, or none, is enough only while mutual TLS is not enforced. */
   #findRefusal(socket: TLSSocket): Refusal | undefined {
+    if (!this.#secured.has(socket)) return UNKNOWN_CONNECTION;
     const { mtls } = this.#options;
     const chain = getChain(socket);
     if (mtls.trusts(chain)) return undefined;

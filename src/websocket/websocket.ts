@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { createWebSocketStream, WebSocketServer, type WebSocket } from 'ws';
 import { isRegion } from '../core/arn.js';
 import { monotonic } from '../core/clock.js';
@@ -93,7 +92,7 @@ export class WebSocketEndpoint {
   }
 
   /** @param hsm the HSM whose ENI received the handshake */
-  upgrade(hsm: HsmId, request: IncomingMessage, socket: Socket, head: Buffer): void {
+  upgrade(hsm: HsmId, request: IncomingMessage, socket: TLSSocket, head: Buffer): void {
     socket.on('error', () => socket.destroy());
     if (P11_PATH.test(request.url ?? '')) return this.#pkcs11(request, socket, head);
     const region = this.#parseRegion(request.url ?? '/');
@@ -127,13 +126,12 @@ export class WebSocketEndpoint {
   /** Authenticates the caller by client certificate, or else by signature. */
   #authenticate(
     request: IncomingMessage,
-    socket: Socket,
+    socket: TLSSocket,
     region: string,
   ): AuthenticatedCaller | Refusal {
     const { callers, revocations, events } = this.#options;
     try {
-      const certified =
-        socket instanceof TLSSocket && readCertifiedCaller(socket, revocations, callers?.keys);
+      const certified = readCertifiedCaller(socket, revocations, callers?.keys);
       if (certified) return certified;
       return callers && isSigned(request) ? signedCaller(request, region, callers) : NO_CREDENTIALS;
     } catch (error) {
@@ -145,13 +143,12 @@ export class WebSocketEndpoint {
   }
 
   /** Handles a remote PKCS #11 application, using the same protocol as the local socket. */
-  #pkcs11(request: IncomingMessage, socket: Socket, head: Buffer): void {
+  #pkcs11(request: IncomingMessage, socket: TLSSocket, head: Buffer): void {
     const { pkcs11 } = this.#options;
     const region = P11_PATH.exec(request.url ?? '')?.[1] ?? '';
     if (!pkcs11 || !isRegion(region)) return refuse(socket, NOT_FOUND);
     const header = request.headers[P11_CLOUDHSM_HEADER];
-    const isCertified = socket instanceof TLSSocket && socket.authorized;
-    if (!isCertified && !header) return refuse(socket, NO_CERTIFICATE);
+    if (!socket.authorized && !header) return refuse(socket, NO_CERTIFICATE);
     const caller = this.#authenticate(request, socket, region);
     if ('status' in caller) return refuse(socket, caller);
     const cloudHsm = header === undefined ? undefined : readCloudHsmSettings(String(header));
@@ -177,7 +174,7 @@ export class WebSocketEndpoint {
   }
 
   /** Handles a stream that this daemon does not have. */
-  async #relay(request: IncomingMessage, socket: Socket, { arn }: Principal): Promise<void> {
+  async #relay(request: IncomingMessage, socket: TLSSocket, { arn }: Principal): Promise<void> {
     const { streamRelay, cluster } = this.#options;
     const headers = pickRelayedHeaders(request.headers);
     const resumption = { cluster, principal: { arn }, url: request.url, headers };

@@ -1,6 +1,7 @@
 // Who gets in from a second network namespace.
 // @module-tag linux
 // @module-tag network
+// @module-tag guard
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

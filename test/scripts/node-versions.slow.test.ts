@@ -1,10 +1,14 @@
+// @module-tag network
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, inject, test } from 'vitest';
+import { listTests, readTags } from '../../scripts/test-files.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { otherNode } from '../support/programs/other-node.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const NEWEST = 26;
 
 /** Processes of the cluster run on the same Node.js as the program that starts it. */
 const PROGRAM = `
@@ -27,7 +31,7 @@ try {
   await keyspan.stop();
 }`;
 
-test.for([22, 24, 26])(
+test.for([22, 24, NEWEST])(
   'a cluster serves requests, and survives the loss of an HSM, on Node.js %i',
   { timeout: 600_000 },
   async (major, { skip }) => {
@@ -37,5 +41,26 @@ test.for([22, 24, 26])(
     writeFileSync(join(folder, 'program.mjs'), PROGRAM);
     const printed = await outputIn(folder, [node, 'program.mjs']);
     expect(printed).toMatch(new RegExp(`^v${major}\\.\\S+ secret$`, 'm'));
+  },
+);
+
+test(
+  "the tests of the listeners' guards pass on the newest Node.js",
+  { timeout: 900_000 },
+  async ({ skip }) => {
+    const node = otherNode(NEWEST);
+    if (node === undefined) return skip('nodejs.org cannot be reached');
+    const files = listTests().filter((file) => readTags(file).includes('guard'));
+    expect(files).toContain('test/auth/listener-guards.slow.test.ts');
+    const vitest = [
+      node,
+      'node_modules/vitest/vitest.mjs',
+      'run',
+      '--mode=files',
+      '--maxWorkers=1',
+    ];
+    const env = { PATH: inject('machinePath') };
+    const printed = await outputIn(packageFile('.'), [...vitest, ...files], env);
+    expect(printed).toMatch(new RegExp(`Test Files +\\d+ passed.* \\(${files.length}\\)`));
   },
 );

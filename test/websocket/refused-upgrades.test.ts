@@ -1,6 +1,10 @@
+// @module-tag guard
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import { Server as HttpsServer } from 'node:https';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KNOWN_ACCESS_KEY } from '../../src/auth/callers/access-keys.js';
@@ -82,6 +86,16 @@ describe('an upgrade is refused', () => {
       'The tunnel needs a client certificate',
     );
   });
+});
+
+test('the listener refuses a socket whose handshake it has not seen', async () => {
+  const listen = vi.spyOn(HttpsServer.prototype, 'listen');
+  onTestFinished(() => listen.mockRestore());
+  const eni = await InProcessEni.start();
+  const socket = new PassThrough();
+  listen.mock.contexts[0].emit('upgrade', { headers: {}, socket }, socket, Buffer.alloc(0));
+  expect(eni.sockets).toEqual([]);
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 401/);
 });
 
 describe('a PKCS #11 stream', () => {

@@ -70,7 +70,7 @@ export class AwsServer implements AsyncDisposable {
     );
     // S3 asks for a body only after it has accepted the request
     server.on('checkContinue', serve);
-    server.on('connect', (request, _socket, early) => this.#connect(request, early));
+    server.on('connect', (request, stream, early) => this.#connect(request, stream, early));
     server.maxConnections = LIMITS.aws_connections_max;
     this.#listener = new Listener({ server, identity: options.identity, log: options.log });
   }
@@ -105,9 +105,11 @@ export class AwsServer implements AsyncDisposable {
   }
 
   /** @param early the bytes that the client has sent without waiting for our response */
-  #connect({ url = '', socket }: IncomingMessage, early: Buffer): void {
+  #connect({ url = '', socket }: IncomingMessage, stream: Duplex, early: Buffer): void {
     const { tunnel } = this.#options;
-    socket.on('error', () => socket.destroy());
+    stream.on('error', () => stream.destroy());
+    // Node.js may pass a wrapper, and then still reads from the socket itself
+    if (stream !== socket) return void stream.destroy();
     // the response to a pipelined request would be written into the tunnel
     const isBusy = this.#lastResponses.get(socket)?.writableFinished === false;
     if (!tunnel || isBusy) return void socket.destroy();

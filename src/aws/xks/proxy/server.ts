@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
@@ -45,6 +45,8 @@ export class XksServer implements AsyncDisposable {
   readonly #options: XksServerOptions;
   readonly #server: Server;
   readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
+  /** the connections whose handshake has passed all checks */
+  readonly #admitted = new WeakSet<Socket>();
   #inflight = 0;
 
   constructor(options: XksServerOptions) {
@@ -67,9 +69,10 @@ export class XksServer implements AsyncDisposable {
     );
     this.#server.maxConnections = LIMITS.xks_connections_max;
     const commonName = clients?.commonName;
-    if (commonName === undefined) return;
     this.#server.on('secureConnection', (socket) => {
-      if (getCommonName(socket) !== commonName) socket.destroy();
+      const isExpected = commonName === undefined || getCommonName(socket) === commonName;
+      if (isExpected) this.#admitted.add(socket);
+      else socket.destroy();
     });
   }
 
@@ -99,6 +102,7 @@ export class XksServer implements AsyncDisposable {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (!this.#admitted.has(request.socket)) return void request.socket.destroy();
     this.#inflight += 1;
     try {
       const { status, body } = await this.#answer(request, response);

@@ -1,4 +1,8 @@
-import { afterEach, expect, test } from 'vitest';
+// @module-tag guard
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Server } from 'node:https';
+import { Socket } from 'node:net';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import {
   XksServer,
   type XksServerOptions,
@@ -59,6 +63,17 @@ test('with a client CA, only a certificate with the configured name is accepted'
   for (const name of ['other', 'foreign', 'none']) {
     expect([name, await outcome(name)]).toEqual([name, 'disconnected']);
   }
+});
+
+test('a socket whose handshake the server has not seen is closed', async () => {
+  const listen = vi.spyOn(Server.prototype, 'listen');
+  onTestFinished(() => listen.mockRestore());
+  await open(createCertificates().server);
+  const request = new IncomingMessage(new Socket());
+  const response = new ServerResponse(request);
+  response.assignSocket(request.socket);
+  listen.mock.contexts[0].emit('request', request, response);
+  expect(request.socket.destroyed).toBe(true);
 });
 
 test('the body of an oversized request does not reach the proxy, and the next request works', async () => {
