@@ -93,11 +93,12 @@ async function printReport(
   { all, report, fails }: CheckPlan,
 ): Promise<void> {
   const { formatReport } = await import('./report-text.js');
+  const isPiped = !process.stderr.isTTY;
   // the log is often all that is left of a failed job
-  const isFailedJob = fails && verdict.fresh.length > 0 && !process.stderr.isTTY;
+  const isFailedJob = fails && verdict.fresh.length > 0 && isPiped;
   if (all || isFailedJob) return note(formatReport(verdict, ending));
   const { formatSummary } = await import('./summary-text.js');
-  const { text, isWhole } = formatSummary(verdict, ending);
+  const { text, isWhole } = formatSummary(verdict, ending, { isPiped });
   if (isWhole) return note(text);
   const path = report ?? keepFile('check.txt', `${formatReport(verdict, ending)}\n`);
   const place = path === undefined ? '' : line`The whole report is in ${path}, and `;

@@ -41,7 +41,7 @@ export function joinSubjects(findings: readonly Finding[]): string {
   return [first, ...others.map((subject) => subject.slice(shared))].join(', ');
 }
 
-/** The message of a failure in JUnit. CI systems compare it between runs, so it must not change. */
+/** A finding in one line, for JUnit and for scripts (docs/upgrading.md). It must not change. */
 export function formatMessage(group: Group): string {
   const [{ outcome, rule, subject }] = group;
   const title = group.length === 1 ? subject : CHECK_RULES[rule].title;

@@ -4,7 +4,7 @@ import { count, formatRemark } from '../../record/record-text.js';
 import { formatFinding } from '../finding-text.js';
 import { listCoverage } from '../../record/coverage.js';
 import { nameCurves } from './curve-names.js';
-import { describeGroup } from './group-text.js';
+import { describeGroup, formatMessage } from './group-text.js';
 import { listAllRemarks, listSections, type Section } from './sections.js';
 import { findObstacle, groupByRule, type Verdict } from './verdict.js';
 
@@ -53,25 +53,30 @@ function explainSection(section: Section): Block {
   return formatRemark({ title: section.title, lines });
 }
 
+/** Repeats the findings of each rule in one line, for the reader of a long log and for scripts. */
+export function listRecap({ fresh }: Verdict): Block {
+  return fresh.length === 0 ? [] : ['In short:', ...groupByRule(fresh).map(formatMessage)];
+}
+
 /** @param ending the lines that explain the exit code */
-export function listReport(
-  verdict: Verdict,
-  ending: Block,
-  formatSection = explainSection,
-): string[] {
+export const listClosing = (verdict: Verdict, ending: Block): Block[] => [
+  listCoverage(verdict),
+  ending,
+];
+
+/** Everything above the recap and the closing lines. */
+export function listBody(verdict: Verdict, formatSection = explainSection): Block[] {
   const groups = groupByRule(verdict.fresh);
   const findings = groups.map((group, at) =>
     describeGroup(group, { earlier: groups.slice(0, at) }),
   );
-  return toLines([
+  return [
     listOpening(verdict),
     ...findings.map(formatFinding),
     ...listAllRemarks(verdict).map(formatRemark),
     ...listSections(verdict).map(formatSection),
-    listCoverage(verdict),
-    ending,
-  ]);
+  ];
 }
 
 export const formatReport = (verdict: Verdict, ending: Block): string =>
-  listReport(verdict, ending).join('\n');
+  toLines([...listBody(verdict), listRecap(verdict), ...listClosing(verdict, ending)]).join('\n');

@@ -2,9 +2,15 @@
 import { LIMITS } from '../../core/limits.js';
 import { count, formatRemark, type Remark } from '../../record/record-text.js';
 import { formatFinding } from '../finding-text.js';
-import { listCoverage } from '../../record/coverage.js';
 import { describeGroup, joinSubjects } from './group-text.js';
-import { listOpening, listReport, toLines, type Block } from './report-text.js';
+import {
+  listBody,
+  listClosing,
+  listOpening,
+  listRecap,
+  toLines,
+  type Block,
+} from './report-text.js';
 import { listAllRemarks, listSections } from './sections.js';
 import { groupByRule, type Group, type Verdict } from './verdict.js';
 
@@ -21,7 +27,8 @@ const cut = (line: string): string =>
   isTooWide(line) ? `${line.slice(0, LIMITS.p11_check_summary_columns - 1)}…` : line;
 
 /** One line is left to say where the whole report is. */
-const fitsScreen = (lines: Block): boolean => lines.length < LIMITS.p11_check_summary_lines;
+const fitsScreen = (blocks: readonly Block[]): boolean =>
+  toLines(blocks).length < LIMITS.p11_check_summary_lines;
 
 function shortenRemark({ title, lines }: Remark): Remark {
   const more = lines.length - REMARK_LINES_SHOWN;
@@ -40,7 +47,7 @@ interface Sizes {
   readonly brief: number;
 }
 
-function listShort(verdict: Verdict, ending: Block, { detailed, brief }: Sizes): string[] {
+function listShort(verdict: Verdict, { detailed, brief }: Sizes): Block[] {
   const groups = groupByRule(verdict.fresh);
   const findings = groups
     .slice(0, detailed)
@@ -50,7 +57,7 @@ function listShort(verdict: Verdict, ending: Block, { detailed, brief }: Sizes):
   const others = groups.slice(detailed, detailed + brief).flatMap(formatBriefly);
   const unlisted = groups.length - detailed - brief;
   if (unlisted > 0) others.push(`… and ${count(unlisted, 'more rule')}`);
-  return toLines([
+  return [
     listOpening(verdict),
     ...findings.map(formatFinding),
     others,
@@ -59,9 +66,7 @@ function listShort(verdict: Verdict, ending: Block, { detailed, brief }: Sizes):
       `${section.title}:`,
       cut(`  ${joinSubjects(section.findings)}`),
     ]),
-    listCoverage(verdict),
-    ending,
-  ]);
+  ];
 }
 
 /** From the longest summary to the shortest, which still explains one rule. */
@@ -70,23 +75,32 @@ function* listSizes(rules: number): Iterable<Sizes> {
   for (let brief = rules - 1; brief > 0; brief--) yield { detailed: 1, brief };
 }
 
-function shorten(verdict: Verdict, ending: Block): string[] {
-  const withShortNotes = listReport(verdict, ending, formatRemark);
-  if (fitsScreen(withShortNotes)) return withShortNotes;
+function shorten(verdict: Verdict, closing: readonly Block[]): Block[] {
+  const withShortNotes = listBody(verdict, formatRemark);
+  if (fitsScreen([...withShortNotes, ...closing])) return withShortNotes;
   for (const sizes of listSizes(groupByRule(verdict.fresh).length)) {
-    const lines = listShort(verdict, ending, sizes);
-    if (fitsScreen(lines)) return lines;
+    const body = listShort(verdict, sizes);
+    if (fitsScreen([...body, ...closing])) return body;
   }
-  return listShort(verdict, ending, { detailed: 1, brief: 0 });
+  return listShort(verdict, { detailed: 1, brief: 0 });
 }
 
-/** @param ending the lines that explain the exit code */
-export function formatSummary(verdict: Verdict, ending: Block): { text: string; isWhole: boolean } {
-  const whole = listReport(verdict, ending);
-  const lines = fitsScreen(whole) ? whole : shorten(verdict, ending);
+/**
+ * A pipe has no screen to fit, so it also gets the recap, with every rule.
+ * @param ending the lines that explain the exit code
+ */
+export function formatSummary(
+  verdict: Verdict,
+  ending: Block,
+  { isPiped = false } = {},
+): { text: string; isWhole: boolean } {
+  const closing = listClosing(verdict, ending);
+  const whole = listBody(verdict);
+  const body = fitsScreen([...whole, ...closing]) ? whole : shorten(verdict, closing);
+  const lines = toLines([...body, isPiped ? listRecap(verdict) : [], ...closing]);
   const narrow = lines.map((line) =>
     CALL_LINE.test(line) || LIST_LINE.test(line) ? cut(line) : line,
   );
   const losesNames = lines.some((line) => LIST_LINE.test(line) && isTooWide(line));
-  return { text: narrow.join('\n'), isWhole: lines === whole && !losesNames };
+  return { text: narrow.join('\n'), isWhole: body === whole && !losesNames };
 }
