@@ -1,0 +1,23 @@
+# The last release's tests that fail with today's build (CONTRIBUTING.md, "Testing the last release").
+# Each new version begins with an empty list.
+since: 0.9.0
+changes:
+  - file: test/client/envelope-source.test.ts
+    test: encryptStream > releases the source if KMS fails
+    failure: expected false to be true
+    reason: corrected
+    why: >-
+      Closing the source at once made a retry write an empty file. The source is now released after
+      30 seconds, or when the process is idle.
+
+  - file: test/verdicts/check/whole-reports.slow.test.ts
+    test: a failing check
+    failure: 'In short:'
+    reason: wording
+    why: In a pipe, the report repeats its failing findings. All earlier lines remain.
+
+  - file: test/verdicts/check/whole-reports.slow.test.ts
+    test: a failing report, which only a terminal shortens
+    failure: 'In short:'
+    reason: wording
+    why: In a pipe, the report repeats its failing findings. All earlier lines remain.

@@ -1,0 +1,113 @@
+// Builds the folder in which a release's tests meet today's product (scripts/previous/DESIGN.md).
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { Refusal } from './refusal.mjs';
+
+/** The stage's folder with the whole release. */
+export const RELEASED = 'released';
+
+const FROM_RELEASE = ['test', 'README.md', 'docs', 'examples'];
+
+/** These helpers run a command's code in the test's own process, so today's take their place. */
+export const ADAPTERS = [
+  'test/support/cluster/cloudhsm-lines.ts',
+  'test/support/daemon/quick-command.ts',
+  'test/support/pkcs11/client-layout.ts',
+];
+
+/** Tests find every program and file through this module. */
+const PACKAGE_FILE = 'dist/core/package-file.js';
+
+/** Without their times, the copied sources would look newer than the build. */
+const COPY = { recursive: true, preserveTimestamps: true, verbatimSymlinks: true };
+
+const listFiles = (folder) =>
+  readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name));
+
+/** @throws Refusal if the release's tests are too old to run on a stage */
+export function extractRelease({ root, stage, release }) {
+  const folder = join(stage, RELEASED);
+  const archive = join(stage, 'released.tar');
+  mkdirSync(folder);
+  execFileSync('git', ['archive', '--output', archive, release.commit], { cwd: root });
+  execFileSync('tar', ['-xf', archive, '-C', folder]);
+  const needed = ['scripts/test-files.mjs', 'scripts/pack-library.mjs', 'test/support/runner'];
+  const missing = needed.find((path) => !existsSync(join(folder, path)));
+  if (missing) throw new Refusal(`${release.version} is too old for this: it lacks ${missing}.`);
+}
+
+function copyToday({ root, stage }) {
+  const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+  const files = execFileSync('git', args, { cwd: root, encoding: 'utf8' }).split('\0');
+  for (const path of [...files, 'dist', 'bin']) {
+    const isWanted = path !== '' && !FROM_RELEASE.includes(path.split('/')[0]);
+    if (isWanted && existsSync(join(root, path))) cpSync(join(root, path), join(stage, path), COPY);
+  }
+  symlinkSync(join(root, 'node_modules'), join(stage, 'node_modules'));
+}
+
+/** A user who upgrades changes the version in a `pom.xml` or an install command too. */
+function raiseVersion({ stage, release }) {
+  const { version } = JSON.parse(readFileSync(join(stage, 'package.json'), 'utf8'));
+  const files = ['docs', 'examples'].flatMap((folder) => listFiles(join(stage, folder)));
+  const old = new RegExp(`(?<![\\d.])${release.version.replaceAll('.', '\\.')}(?!\\.?\\d)`, 'g');
+  for (const path of [...files, join(stage, 'README.md')]) {
+    // this encoding keeps every byte
+    writeFileSync(path, readFileSync(path, 'latin1').replaceAll(old, version), 'latin1');
+  }
+}
+
+/** Makes a module export these names from another, and its other names as before. */
+function redirectExports(module, names, target) {
+  const original = module.replace(/\.js$/, '.original.js');
+  renameSync(module, original);
+  const lines = [
+    `export * from './${basename(original)}';`,
+    `export { ${names.join(', ')} } from ${JSON.stringify(target)};`,
+  ];
+  writeFileSync(module, lines.join('\n'));
+}
+
+const declares = (text, name) =>
+  new RegExp(`^export (?:async )?(?:function\\*?|class|const) ${name}\\b`, 'm').test(text);
+
+/** A test may import a public name from the library's entry, or from the module that declares it. */
+async function redirectLibrary({ stage }) {
+  const released = join(stage, RELEASED);
+  const { LIBRARY } = await import(join(released, 'scripts/pack-library.mjs'));
+  const redirections = [];
+  for (const [name, path] of Object.entries(LIBRARY.input)) {
+    const entry = join(released, path);
+    const names = Object.keys(await import(entry));
+    const target = join(stage, LIBRARY.dir, `${name}.mjs`);
+    for (const module of listFiles(dirname(entry)).filter((file) => file.endsWith('.js'))) {
+      const text = readFileSync(module, 'utf8');
+      const own = module === entry ? names : names.filter((exported) => declares(text, exported));
+      if (own.length > 0) redirections.push({ module, own, target });
+    }
+  }
+  for (const { module, own, target } of redirections) redirectExports(module, own, target);
+}
+
+/** The release's programs are never bundled, so no test can start its commands or its daemon. */
+async function compileRelease({ root, stage }) {
+  const options = ['-p', join(stage, RELEASED), '--noCheck', '--declaration', 'false'];
+  execFileSync(join(root, 'node_modules/.bin/tsc'), options, { stdio: 'inherit' });
+  const today = JSON.stringify(join(stage, PACKAGE_FILE));
+  writeFileSync(join(stage, RELEASED, PACKAGE_FILE), `export * from ${today};`);
+  await redirectLibrary({ stage });
+}
+
+/** Completes a stage that has the extracted release. The checkout must have been built. */
+export async function assembleStage(run) {
+  const { root, stage } = run;
+  copyToday(run);
+  for (const path of FROM_RELEASE) cpSync(join(stage, RELEASED, path), join(stage, path), COPY);
+  for (const path of ADAPTERS) cpSync(join(root, path), join(stage, path));
+  raiseVersion(run);
+  await compileRelease(run);
+}
