@@ -13,6 +13,22 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  previous:
+    runs-on: ubuntu-24.04
+    # test.yml explains the container and the steps that prepare it
+    container:
+      image: node:22-bookworm
+      options: --privileged --init
+      volumes: ['/dev:/dev']
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        # the last release comes from the history
+        with: { fetch-depth: 0 }
+      - run: chown root:root . "$HOME"
+      - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - run: ./scripts/test --previous
+
   native:
     # `scripts/release` decides which platforms a release must have
     continue-on-error: true
@@ -147,7 +163,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [test, archive, kits, try]
+    needs: [test, previous, archive, kits, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

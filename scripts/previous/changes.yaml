@@ -21,3 +21,9 @@ changes:
     failure: 'In short:'
     reason: wording
     why: In a pipe, the report repeats its failing findings. All earlier lines remain.
+
+  - file: test/verdicts/check/check.slow.test.ts
+    test: many findings fit on one screen, with the names of their curves
+    failure: to be less than or equal to 40
+    reason: wording
+    why: The repeated findings make the report longer in a pipe. On a terminal, it still fits one screen.

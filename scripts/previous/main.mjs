@@ -11,7 +11,7 @@ import { LIST, readChanges } from './change-list.mjs';
 import { judge } from './judgement.mjs';
 import { Refusal } from './refusal.mjs';
 import { findRelease } from './release.mjs';
-import { isChosen } from './selection.mjs';
+import { isChosen, listUnusedNames } from './selection.mjs';
 import { readStableLines } from './stable-lines.mjs';
 import { assembleStage, extractRelease, RELEASED } from './stage.mjs';
 import { listManualStarts } from './wording.mjs';
@@ -36,6 +36,13 @@ async function choose(stage, revision, ...filters) {
   extractRelease({ root, stage, release });
   const files = await import(join(stage, RELEASED, 'scripts/test-files.mjs'));
   const chosen = files.listTests().filter(isChosen);
+  const unused = release.isLast ? listUnusedNames(chosen) : [];
+  if (unused.length > 0) {
+    const names = unused.join(', ');
+    throw new Refusal(
+      `${release.version} has no tests in ${names}. Update scripts/previous/selection.mjs.`,
+    );
+  }
   const tests = narrow(chosen, filters, release);
   writeFileSync(join(stage, 'plan.json'), JSON.stringify({ release, changes, chosen, tests }));
   const lines = files.listToolLines(tests.flatMap(files.readTags));

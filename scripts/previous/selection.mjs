@@ -1,33 +1,33 @@
 // Chooses the tests that reach Keyspan as its users do: through the commands, the endpoints, the
 // JavaScript library and the kits, or by running the manual's examples.
 
-/** A path below `test`, without the suffix of its tier. It names a file or a whole folder. */
-const toName = (test) => test.replace(/^test\/|(?:\.slow)?\.test\.ts$/g, '');
+/** A name is the start of a path below `test`. */
+const matches = (test, name) => test.startsWith(`test/${name}`);
 
-const isAmong = (test, names) =>
-  names.some((name) => toName(test) === name || toName(test).startsWith(`${name}/`));
+const isAmong = (test, names) => names.some((name) => matches(test, name));
 
 /** Of these, the slow tier's files run. The default tier tests modules, and not interfaces. */
 const SLOW_TESTS = [
-  'auth',
-  'aws',
-  'cli',
-  'client',
-  'clients',
-  'cloudhsm-client',
-  'examples',
-  'hsm-users',
-  'installation',
-  'jce',
-  'kits',
-  'operator',
-  'pkcs11/check',
+  'auth/',
+  'aws/',
+  'cli/',
+  'client/',
+  'clients/',
+  'cloudhsm-client/',
+  'examples/',
+  'faults/application-actions',
+  'hsm-users/',
+  'installation/',
+  'jce/',
+  'kits/',
+  'operator/',
+  'pkcs11/check/',
   'pkcs11/module/cloudhsm',
   'pkcs11/module/module',
   'pkcs11/module/softhsm',
-  'record',
+  'record/',
   'recorder/disclosure',
-  'review',
+  'review/',
   'scripts/ceremony',
   'scripts/ci-jobs',
   'scripts/container',
@@ -36,13 +36,13 @@ const SLOW_TESTS = [
   'scripts/operators',
   'scripts/readme',
   'scripts/transcripts',
-  'seeds',
-  'settings',
-  'snapshots',
-  'terminal',
-  'testing',
-  'verdicts',
-  'websocket',
+  'seeds/',
+  'settings/',
+  'snapshots/',
+  'terminal/',
+  'testing/',
+  'verdicts/',
+  'websocket/',
 ];
 
 /** The default tier's files that use only an interface. */
@@ -51,17 +51,25 @@ const QUICK_TESTS = [
   'cli/users/sign-token',
   'client/client',
   'client/declarations',
-  'client/envelope',
-  'client/envelope-retry',
-  'client/envelope-source',
+  'client/envelope-',
   'review/review',
-  'tour',
+  'tour/',
   'verdicts/report-targets',
 ];
 
 const LEFT_OUT = [
-  // these take minutes, and the other tests use the same interfaces
+  // these call the release's own modules, and not a command
+  'verdicts/xks/examination',
+  'verdicts/xks/planted-faults',
+  // these take long, and other tests use the same interfaces
+  'auth/rules/dependent-actions',
+  'cli/softhsm/any-program',
+  'installation/nested-up',
+  'jce/provider-tools',
+  'pkcs11/check/agreement',
+  'review/remedies-',
   'verdicts/drill/generated-servers',
+  'verdicts/permissions/real-policies',
   'verdicts/runner/generated-scripts',
 ];
 
@@ -69,3 +77,7 @@ export function isChosen(test) {
   if (isAmong(test, LEFT_OUT) || test.endsWith('.containers.test.ts')) return false;
   return isAmong(test, test.endsWith('.slow.test.ts') ? SLOW_TESTS : QUICK_TESTS);
 }
+
+/** Tests that have moved would otherwise be left out without a word. */
+export const listUnusedNames = (tests) =>
+  [...SLOW_TESTS, ...QUICK_TESTS].filter((name) => !tests.some((test) => matches(test, name)));

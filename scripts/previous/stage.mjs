@@ -10,9 +10,10 @@ export const RELEASED = 'released';
 
 const FROM_RELEASE = ['test', 'README.md', 'docs', 'examples'];
 
-/** These helpers run a command's code in the test's own process, so today's take their place. */
+/** These helpers use a command's code in the test's own process, so today's take their place. */
 export const ADAPTERS = [
   'test/support/cluster/cloudhsm-lines.ts',
+  'test/support/cluster/recorded-requests.ts',
   'test/support/daemon/quick-command.ts',
   'test/support/pkcs11/client-layout.ts',
 ];

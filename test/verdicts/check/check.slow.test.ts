@@ -72,7 +72,12 @@ test('many findings fit on one screen, with the names of their curves', async ()
   ].map((words) => `${TOOL} ${words}`);
   const { code, stderr, report, json } = await check('--no-fail', script.join('\n'));
   expect(code).toBe(0);
-  const lines = stderr.slice(stderr.indexOf('CloudHSM check')).trimEnd().split('\n');
+  // only a pipe has the recap, which lists even the rules that the summary only counts
+  const [recap] = /^In short:\n(?:.+\n)+\n/m.exec(stderr);
+  const failing = report.findings.filter(({ kind }) => kind !== 'token');
+  for (const { rule } of failing) expect(recap).toContain(` [${rule}]\n`);
+  const summary = stderr.replace(recap, '');
+  const lines = summary.slice(summary.indexOf('CloudHSM check')).trimEnd().split('\n');
   expect(lines.length).toBeLessThanOrEqual(40);
   expect(stderr).toMatch(/is secp192r1[^]*secp192k1[^]*brainpoolP224r1[^]*brainpoolP320r1/);
   expect(stderr).not.toContain('The exit code');
