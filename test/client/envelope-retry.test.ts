@@ -49,6 +49,11 @@ const SINGLE_USE = {
   "a web stream's iterator": () => openWebStream().values(),
 };
 
+function repeatIterator(): ByteSource {
+  const generator = generate();
+  return { [Symbol.asyncIterator]: () => generator };
+}
+
 const REPEATABLE = {
   'an array': () => [...CHUNKS],
   'an iterable that starts afresh': () => ({ [Symbol.asyncIterator]: generate }),
@@ -80,7 +85,7 @@ const ENDINGS = {
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(async () => {
-  await vi.runAllTimersAsync();
+  await vi.advanceTimersByTimeAsync(HOLD_MS);
   vi.useRealTimers();
 });
 
@@ -128,11 +133,40 @@ test('a generator that has thrown is refused before KMS is called', async () => 
   await expect(encrypt(source, refuseKey).next()).rejects.toMatchObject(REFUSED);
 });
 
+test.each(Object.entries(ENDINGS).filter(([ending]) => ending !== 'read all of it'))(
+  'an iterable with only one iterator is refused after a call that %s',
+  async (_ending, end) => {
+    const source = repeatIterator();
+    await end(source);
+    await expect(roundTrip(source)).rejects.toMatchObject(REFUSED);
+  },
+);
+
 test('an iterable that only wraps a generator is refused once that is closed', async () => {
   const generator = generate();
-  const source = { [Symbol.asyncIterator]: () => generator };
+  const source = {
+    async *[Symbol.asyncIterator]() {
+      yield* generator;
+    },
+  };
   await stopAfter(3, source);
   await expect(roundTrip(source)).rejects.toMatchObject(REFUSED);
+});
+
+test.each([
+  ['a stream', (generator) => Readable.from(generator, { highWaterMark: 1 })],
+  ['a web stream', (generator) => ReadableStream.from(generator)],
+  ['an iterable', (generator) => ({ [Symbol.asyncIterator]: () => generator })],
+])('a long retry that wraps the generator in %s again is not cut short', async (_name, wrap) => {
+  const generator = generate();
+  await failAtKms(wrap(generator));
+  async function* readSlowly(output: ByteSource) {
+    for await (const chunk of output) {
+      await vi.advanceTimersByTimeAsync(HOLD_MS);
+      yield chunk;
+    }
+  }
+  expect(await decrypt(readSlowly(encrypt(wrap(generator))))).toBe(WHOLE);
 });
 
 test('of two calls that read one generator at once, the second is refused', async () => {
@@ -168,6 +202,25 @@ describe('a source that is held for a retry', () => {
     expect([stream.destroyed, cancel.mock.calls.length]).toEqual([false, 0]);
     await vi.advanceTimersByTimeAsync(1);
     expect([stream.destroyed, cancel.mock.calls.length]).toEqual([true, 1]);
+  });
+
+  test('waits only for the calls that began within those 30 seconds', async () => {
+    const start = async () => {
+      const output = encrypt(generate());
+      await output.next();
+      return output;
+    };
+    const stream = new PassThrough();
+    const earlier = await start();
+    await failAtKms(stream);
+    const possibleRetry = await start();
+    await vi.advanceTimersByTimeAsync(HOLD_MS);
+    const later = await start();
+    expect(stream.destroyed).toBe(false);
+    await possibleRetry.return(undefined);
+    await vi.advanceTimersByTimeAsync(HOLD_MS);
+    expect(stream.destroyed).toBe(true);
+    await Promise.all([earlier.return(undefined), later.return(undefined)]);
   });
 
   test('has its error caught, and reported by the retry', async () => {

@@ -21,6 +21,7 @@ import {
 } from './envelope-header.js';
 import { OwnedSource, withCleanUp, type ByteSource } from './envelope-source.js';
 import { PlaintextSource } from './plaintext-source.js';
+import { registerCall } from './retry-hold.js';
 import type { EncryptionContext, KmsActions } from '../kms-actions.js';
 
 export type { ByteSource };
@@ -40,7 +41,9 @@ export function encryptStream(
 ): AsyncGenerator<Uint8Array> {
   const plaintext = PlaintextSource.take(source);
   let hasKmsFailed = false;
+  let endCall: (() => void) | undefined;
   const generateDataKey: GenerateDataKey = async (request) => {
+    endCall = registerCall();
     try {
       return await kms.generateDataKey(request);
     } catch (error) {
@@ -48,9 +51,11 @@ export function encryptStream(
       throw error;
     }
   };
-  return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, options), () =>
-    hasKmsFailed ? plaintext.holdForRetry() : plaintext.release(),
-  );
+  return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, options), async () => {
+    endCall?.();
+    if (hasKmsFailed) plaintext.holdForRetry();
+    else await plaintext.release();
+  });
 }
 
 type GenerateDataKey = KmsActions['generateDataKey'];

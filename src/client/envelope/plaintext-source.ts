@@ -2,16 +2,13 @@
 // module therefore tracks each source across calls (src/client/DESIGN.md, "Encrypted files").
 import { Socket } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { isNodeStream, OwnedSource, type ByteSource } from './envelope-source.js';
+import { RetryHold } from './retry-hold.js';
 
 /** `abandoned` also covers a source that a call is still reading. */
 type Progress = 'unread' | 'abandoned' | 'finished';
 
 const sources = new WeakMap<ByteSource, PlaintextSource>();
-
-/** The sources that wait for a retry, with the timers that release them. */
-const held = new Map<PlaintextSource, NodeJS.Timeout>();
 
 /** The source of `encryptStream`, shared by all calls that are given it. */
 export class PlaintextSource implements ByteSource {
@@ -23,10 +20,15 @@ export class PlaintextSource implements ByteSource {
   #hasGivenData = false;
   /** the calls that have taken the source, and whose output has not ended */
   #calls = 0;
+  #hold: RetryHold | undefined;
+  /** the last iterator that an iterable has returned, unless it was read to its end */
+  #unfinishedIterator: AsyncIterator<Uint8Array> | undefined;
 
   private constructor(source: ByteSource) {
     this.#source = source;
-    this.#owned = new OwnedSource(source);
+    const isIterable = !isSingleUse(source) && Symbol.asyncIterator in Object(source);
+    const watched = { [Symbol.asyncIterator]: () => this.#openIterable() };
+    this.#owned = new OwnedSource(isIterable ? watched : source);
     this.#wasReadBefore = wasRead(source);
     if (source instanceof Socket) keepFromDraining(source);
   }
@@ -35,7 +37,7 @@ export class PlaintextSource implements ByteSource {
   static take(source: ByteSource): PlaintextSource {
     const taken = sources.get(source) ?? new PlaintextSource(source);
     if (typeof source === 'object' && source !== null) sources.set(source, taken);
-    taken.#stopHolding();
+    taken.#hold?.cancel();
     taken.#calls += 1;
     return taken;
   }
@@ -63,6 +65,7 @@ export class PlaintextSource implements ByteSource {
     }
     if (isEmpty && expectsData) throw alreadyUsed();
     this.#progress = 'finished';
+    this.#unfinishedIterator = undefined;
   }
 
   /** Ends a call, and releases the source unless another call has it too. */
@@ -75,29 +78,22 @@ export class PlaintextSource implements ByteSource {
   holdForRetry(): void {
     this.#calls -= 1;
     if (this.#calls > 0 || this.#progress !== 'unread') return;
-    if (held.size === 0) process.on('beforeExit', PlaintextSource.#expireAll);
-    held.set(this, setTimeout(() => this.#expire(), LIMITS.client_source_hold_ms).unref());
+    this.#hold = new RetryHold(() => {
+      // otherwise the caller has given up on encryption, and is reading the source itself
+      if (!this.#isReadElsewhere()) void this.#releaseIfUnread();
+    });
   }
 
-  /** An idle process makes no retry, but it may be waiting for a source to close. */
-  static readonly #expireAll = (): void => {
-    for (const source of held.keys()) source.#expire();
-  };
-
-  #expire(): void {
-    this.#stopHolding();
-    // the caller has given up on encryption, and is reading the source itself
-    if (!this.#isReadElsewhere()) void this.#releaseIfUnread();
+  /** An iterable that returns the same iterator again does not start afresh. */
+  #openIterable(): AsyncIterator<Uint8Array> {
+    const iterator = this.#source[Symbol.asyncIterator]();
+    if (iterator === this.#unfinishedIterator) throw alreadyUsed();
+    this.#unfinishedIterator = iterator;
+    return iterator;
   }
 
   #isReadElsewhere(): boolean {
     return !this.#wasReadBefore && wasRead(this.#source);
-  }
-
-  #stopHolding(): void {
-    clearTimeout(held.get(this));
-    held.delete(this);
-    if (held.size === 0) process.off('beforeExit', PlaintextSource.#expireAll);
   }
 
   async #releaseIfUnread(): Promise<void> {
