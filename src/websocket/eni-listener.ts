@@ -86,6 +86,8 @@ export class EniListener {
     this.#tls = options.tls;
     this.#clientCa = new X509Certificate(options.tls.clientCa);
     this.#server = createServer({ ...toServerOptions(options.tls), ...HTTP_TIMEOUTS });
+    // Node.js would drop the headers beyond its limit in silence; their total size is limited anyway
+    this.#server.maxHeadersCount = 0;
     this.#server.on('connection', (socket: Socket) => this.#count(socket));
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());

@@ -103,6 +103,11 @@ describe.each([
     expect(await send(client, [...UPGRADE, header])).toBe(expected);
     await resetAndExpectDaemon(client);
   });
+
+  test('cannot hide its body behind many headers', async () => {
+    const padding = Array<string>(2_000).fill('a: b');
+    expect(await send(await open(), [...UPGRADE, ...padding, BODIES[0]])).toBe(withBody);
+  });
 });
 
 describe.each([
