@@ -94,12 +94,25 @@ async function redirectLibrary({ stage }) {
   for (const { module, own, target } of redirections) redirectExports(module, own, target);
 }
 
+/**
+ * Tools that the tests install outlive the stage in the checkout's `node_modules`. They must not see
+ * the stage's link to it, because a Python environment, for example, remembers its paths.
+ */
+function redirectPackageFile({ root, stage }) {
+  const quote = (...parts) => JSON.stringify(join(...parts));
+  const module = `
+    import { packageFile as findInStage } from ${quote(stage, PACKAGE_FILE)};
+    export * from ${quote(stage, PACKAGE_FILE)};
+    export const packageFile = (path) =>
+      path.startsWith('node_modules') ? ${quote(root, '/')} + path : findInStage(path);`;
+  writeFileSync(join(stage, RELEASED, PACKAGE_FILE), module);
+}
+
 /** The release's programs are never bundled, so no test can start its commands or its daemon. */
 async function compileRelease({ root, stage }) {
   const options = ['-p', join(stage, RELEASED), '--noCheck', '--declaration', 'false'];
   execFileSync(join(root, 'node_modules/.bin/tsc'), options, { stdio: 'inherit' });
-  const today = JSON.stringify(join(stage, PACKAGE_FILE));
-  writeFileSync(join(stage, RELEASED, PACKAGE_FILE), `export * from ${today};`);
+  redirectPackageFile({ root, stage });
   await redirectLibrary({ stage });
 }
 

@@ -35,14 +35,14 @@ function copyAsRelease(): string {
   return root;
 }
 
-/** Runs the steps of scripts/test that follow the build. */
+/** Runs the steps of scripts/test that follow the build, and returns the stage. */
 async function runPrevious(root: string): Promise<string> {
   const stage = temporaryDirectory();
   const main = ['node', 'scripts/previous/main.mjs'];
   const env = { PATH: inject('machinePath') };
   await outputIn(root, [...main, 'choose', stage, 'HEAD', ...TESTS], env);
   await outputIn(root, [...main, 'run', stage, join(stage, 'counts'), '--maxWorkers=1'], env);
-  return readFileSync(join(stage, 'counts'), 'utf8');
+  return stage;
 }
 
 /** The sources stay as they are, so a test that used the release's code would still pass. */
@@ -58,7 +58,11 @@ function breakBuild(folder: string, from: string, to: string): void {
 test("a release's tests reach today's library and commands", MANY_STEPS, async () => {
   const root = copyAsRelease();
   await step('they pass with the same build', async () => {
-    expect(await runPrevious(root)).toMatch(/^[1-9]\d* 0 0\n$/);
+    const stage = await runPrevious(root);
+    expect(readFileSync(join(stage, 'counts'), 'utf8')).toMatch(/^[1-9]\d* 0 0\n$/);
+    // the tools that tests install there must still work when the stage is gone
+    const released = await import(join(stage, 'released/dist/core/package-file.js'));
+    expect(released.packageFile('node_modules/.cache')).toBe(join(root, 'node_modules/.cache'));
   });
   await step('they fail with a broken one', async () => {
     for (const [, folder, from, to] of BREAKS) breakBuild(join(root, folder), from, to);
