@@ -99,6 +99,6 @@ export function authorize(
   for (const { request, policies } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;
-    throw new DeniedError(denied, formatDenial(request, decision.reason), explainDenial(checks));
+    throw new DeniedError(denied, formatDenial(request, decision), explainDenial(checks));
   }
 }

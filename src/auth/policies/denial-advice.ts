@@ -84,8 +84,8 @@ function findGaps(request: AccessRequest, given: Policies): PolicyType[] | undef
   for (let policies = given; ;) {
     const decision = evaluate(request, policies);
     if (decision.allowed) return gaps;
-    const gap = decision.reason.slice('no '.length) as PolicyType;
-    if (!decision.reason.startsWith('no ') || gaps.includes(gap)) return undefined;
+    const gap = decision.policy;
+    if (decision.kind === 'explicit-deny' || gaps.includes(gap)) return undefined;
     gaps.push(gap);
     policies = fillGap(request, policies, gap);
   }

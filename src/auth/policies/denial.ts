@@ -28,5 +28,7 @@ export const formatUndisclosedDenial = (denial: DeniedAction, on = 'on this reso
 const opening = ({ principal, action }: DeniedAction): string =>
   `User: ${principal.arn} is not authorized to perform: ${action}`;
 
-const because = (reason: DenyReason, action: string): string =>
-  reason.startsWith('no ') ? `because ${reason} allows the ${action} action` : `with an ${reason}`;
+function because({ kind, policy }: DenyReason, action: string): string {
+  if (kind === 'implicit-deny') return `because no ${policy} allows the ${action} action`;
+  return `with an explicit deny in ${policy === 'identity-based policy' ? 'an' : 'a'} ${policy}`;
+}

@@ -84,19 +84,22 @@ export const POLICY_TYPES: readonly PolicyType[] = [
   'session policy',
 ];
 
-/** Why a request is denied, as worded in AWS's messages. */
-export type DenyReason = (typeof EXPLICIT)[PolicyType] | `no ${PolicyType}`;
+/** Why a request is denied. Only an implicit deny can be overridden, for example by a grant. */
+export interface DenyReason {
+  readonly kind: 'explicit-deny' | 'implicit-deny';
+  /** the type of policy that has the Deny, or that lacks an Allow */
+  readonly policy: PolicyType;
+}
 
-const EXPLICIT = {
-  'resource-based policy': 'explicit deny in a resource-based policy',
-  'identity-based policy': 'explicit deny in an identity-based policy',
-  'permissions boundary': 'explicit deny in a permissions boundary',
-  'session policy': 'explicit deny in a session policy',
-} as const satisfies Record<PolicyType, string>;
+export type Denied = DenyReason & { readonly allowed: false };
 
-export type Decision =
-  | { readonly allowed: true }
-  | { readonly allowed: false; readonly reason: DenyReason };
+export type Decision = { readonly allowed: true } | Denied;
+
+export const denyImplicitly = (policy: PolicyType): Denied => ({
+  allowed: false,
+  kind: 'implicit-deny',
+  policy,
+});
 
 /** How the policies match one request, computed lazily as the decision needs it. */
 export interface PolicyMatches {
@@ -136,13 +139,12 @@ export function decide(
   findings: PolicyMatches,
 ): Decision {
   const denying = findings.denying();
-  if (denying) return { allowed: false, reason: EXPLICIT[denying] };
+  if (denying) return { allowed: false, kind: 'explicit-deny', policy: denying };
   if (policies.resource) {
     const naming = findings.naming();
     const isOwn = policies.resource.account === principal.account;
     const isNeeded = !isOwn || !policies.resource.isOptional;
-    if (naming === 'none' && isNeeded)
-      return { allowed: false, reason: 'no resource-based policy' };
+    if (naming === 'none' && isNeeded) return denyImplicitly('resource-based policy');
     if (isOwn) {
       if (naming === 'direct') return ALLOWED;
       if (naming === 'named') return limited(policies, findings);
@@ -150,16 +152,16 @@ export function decide(
   }
   // the root has all permissions in its account, unless denied
   const isAllowed = principal.type === 'Account' || findings.allows('identity-based policy');
-  if (!isAllowed) return { allowed: false, reason: 'no identity-based policy' };
+  if (!isAllowed) return denyImplicitly('identity-based policy');
   return limited(policies, findings);
 }
 
 function limited({ boundary, session }: Policies, findings: PolicyMatches): Decision {
   if (boundary && !findings.allows('permissions boundary')) {
-    return { allowed: false, reason: 'no permissions boundary' };
+    return denyImplicitly('permissions boundary');
   }
   if (session && session.length > 0 && !findings.allows('session policy')) {
-    return { allowed: false, reason: 'no session policy' };
+    return denyImplicitly('session policy');
   }
   return ALLOWED;
 }

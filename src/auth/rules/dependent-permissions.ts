@@ -44,7 +44,7 @@ export function requireDependent(
 ): void {
   const missing = checks.flatMap((check) => {
     const decision = evaluate(check.request, check.policies);
-    return decision.allowed ? [] : { check, reason: decision.reason };
+    return decision.allowed ? [] : { check, reason: decision };
   });
   const [first] = missing;
   const isInDoubt = lacksKeys && first && testsResource(first.check);

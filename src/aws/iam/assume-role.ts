@@ -9,7 +9,12 @@ import {
 } from '../../auth/policies/action-conditions.js';
 import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
 import { formatDenial } from '../../auth/policies/denial.js';
-import { evaluate, ownPolicies, type Policies } from '../../auth/policies/evaluate.js';
+import {
+  denyImplicitly,
+  evaluate,
+  ownPolicies,
+  type Policies,
+} from '../../auth/policies/evaluate.js';
 import { cachedPolicy } from '../../auth/policies/policy-document.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
 import {
@@ -244,7 +249,7 @@ function authorized(
   const resource = params.RoleArn;
   if (!role) {
     const refused = { principal, action: 'sts:AssumeRole', resource };
-    const message = formatDenial(refused, 'no resource-based policy');
+    const message = formatDenial(refused, denyImplicitly('resource-based policy'));
     throw new DeniedError('AccessDeniedException', message, `There is no role ${resource}.`);
   }
   const policies = { ...ownPolicies(identity), resource: getTrustPolicy(parts, role, principal) };
@@ -256,7 +261,7 @@ function authorized(
   for (const { request } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;
-    const message = formatDenial(request, decision.reason);
+    const message = formatDenial(request, decision);
     throw new DeniedError('AccessDeniedException', message, explainDenial(checks));
   }
   if (checks.some((check) => reliesOnPredecessor(parts.directory, role.principalIds, check))) {

@@ -77,6 +77,6 @@ export async function permitCreation(
     evaluate(accessRequest(parts, permission, caller), accountPolicies(parts, caller));
   const decision = decide(current);
   // AWS does not say that the deprecated permission overrides an explicit deny
-  if (decision.allowed || decision.reason.startsWith('explicit deny')) return [creation, current];
+  if (decision.allowed || decision.kind === 'explicit-deny') return [creation, current];
   return [creation, decide(deprecated).allowed ? deprecated : current];
 }

@@ -121,7 +121,7 @@ function explainCheck(check: ReturnType<typeof buildCheck>): PolicyExplanation {
     allowed: decision.allowed,
   };
   if (!decision.allowed) {
-    const reason = formatS3Denial(check, decision.reason);
+    const reason = formatS3Denial(check, decision);
     return { ...result, reason, denial: explainDenial([check]) };
   }
   const who = `User: ${principal.arn} is authorized to perform: ${action}`;

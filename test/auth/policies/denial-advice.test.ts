@@ -91,7 +91,7 @@ test('the statements allow the request and none is spare, unless a Deny or a con
     if (decision.allowed) return;
     const { fixes, reason, failsOnCondition = false } = explainDenial([check]);
     counts.add(fixes.length);
-    const isExplicit = decision.reason.startsWith('explicit');
+    const isExplicit = decision.kind === 'explicit-deny';
     expect(reason.includes('explicitly denies')).toBe(isExplicit);
     expect(reason.includes('fails on')).toBe(failsOnCondition);
     expect(isAllowed(scene, fixes)).toBe(!isExplicit && !failsOnCondition);

@@ -60,7 +60,11 @@ describe('explain', () => {
       request(alice, { 'kms:encryptioncontext:team': ['sales'] }),
       policies,
     );
-    expect(explanation.decision).toEqual({ allowed: false, reason: 'no identity-based policy' });
+    expect(explanation.decision).toEqual({
+      allowed: false,
+      kind: 'implicit-deny',
+      policy: 'identity-based policy',
+    });
     const [policy] = explanation.policies;
     expect(policy?.type).toBe('resource-based policy');
     expect(policy?.statements).toEqual([

@@ -1,4 +1,4 @@
-import { evaluate, type DenyReason } from '../../../src/auth/policies/evaluate.js';
+import { evaluate } from '../../../src/auth/policies/evaluate.js';
 import {
   parsePolicy,
   parseSeededPolicy,
@@ -28,7 +28,7 @@ export const deny = (AWS: string | string[], rest: object = {}): object => ({
 export const identityAllow = { Effect: 'Allow', Action: 'kms:Encrypt', Resource: '*' };
 export const identityDeny = { ...identityAllow, Effect: 'Deny' };
 
-export type Expected = 'allow' | DenyReason;
+export type Expected = string;
 /** A request, the policies that apply to it, and AWS's decision. */
 export interface Row {
   readonly name: string;
@@ -73,5 +73,8 @@ export function decide(row: Row, version = '2012-10-17'): Expected {
       session: row.session && [read(row.session)],
     },
   );
-  return decision.allowed ? 'allow' : decision.reason;
+  if (decision.allowed) return 'allow';
+  const { kind, policy } = decision;
+  if (kind === 'implicit-deny') return `no ${policy}`;
+  return `explicit deny in ${policy.startsWith('i') ? 'an' : 'a'} ${policy}`;
 }

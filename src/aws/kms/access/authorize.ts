@@ -10,6 +10,7 @@ import {
   formatUndisclosedDenial,
 } from '../../../auth/policies/denial.js';
 import {
+  denyImplicitly,
   evaluate,
   isWithinLimits,
   ownPolicies,
@@ -111,11 +112,11 @@ export function authorizeKey<A extends KmsAction>(
         !isGranted(one, evaluate(toAccessRequest(one, one.key.arn), policiesOn(one)), tokens),
     )
     .map((one) => ({ access: one, resource: one.key.arn }));
-  throw denied(denialMessage(access, key.arn, decision.reason), checks);
+  throw denied(denialMessage(access, key.arn, decision), checks);
 }
 
 const BY_ID = { isById: true };
-const NOT_NAMED: Decision = { allowed: false, reason: 'no resource-based policy' };
+const NOT_NAMED = denyImplicitly('resource-based policy');
 
 /** Notes if the key policy has allowed an access only by the name of a deleted principal. */
 function notePredecessor(
@@ -168,7 +169,7 @@ export function authorizeAccount<A extends KmsAction>(
     const tagging = { ...access, action: permissionName('TagResource') };
     checks.push({ access: tagging, resource: anyKeyArn(access), isNew: true });
   }
-  throw denied(denialMessage(access, resource, decision.reason), checks);
+  throw denied(denialMessage(access, resource, decision), checks);
 }
 
 /**
@@ -190,8 +191,7 @@ export function authorizeAlias(
     if (access.key) request.key = resource;
     kms.identities.observer?.note(toObserved(request, { access, resource }));
     const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
-    if (!decision.allowed)
-      throw denied(denialMessage(access, resource, decision.reason), questions);
+    if (!decision.allowed) throw denied(denialMessage(access, resource, decision), questions);
     notePredecessor(request, access);
   }
 }
@@ -227,7 +227,7 @@ export function authorizeTags(
   kms.identities.observer?.note(toObserved({ call }, { access, resource: arn, isNew: true }));
   const decision = evaluate(toAccessRequest(access, arn), policiesOn(access));
   if (decision.allowed) return;
-  const message = formatRefusal({ principal: caller.principal, action }, '', decision.reason);
+  const message = formatRefusal({ principal: caller.principal, action }, '', decision);
   throw denied(message, [{ access, resource: arn, isNew: true }]);
 }
 
@@ -254,7 +254,7 @@ export function isGranted(
   tokens?: ReadonlySet<string>,
   { isById = matchesById(access.kms.identities), own }: { isById?: boolean; own?: Policies } = {},
 ): boolean {
-  if (decision.allowed || decision.reason.startsWith('explicit deny')) return false;
+  if (decision.allowed || decision.kind === 'explicit-deny') return false;
   const { kms, caller, key, action, details } = access;
   const policies = (): Policies => own ?? callerPolicies(access);
   return grantAllows(kms, {
@@ -288,7 +288,7 @@ export function identityVerdict(
 ): IdentityVerdict {
   const decision = evaluate(toAccessRequest(access, access.key.arn), policies);
   if (decision.allowed) return 'allowed';
-  return decision.reason.startsWith('explicit deny') ? 'denied' : 'not allowed';
+  return decision.kind === 'explicit-deny' ? 'denied' : 'not allowed';
 }
 
 export function toAccessRequest(access: Access, resource: string): AccessRequest {
@@ -370,7 +370,7 @@ function denialMessage(access: Access, resource: string, reason: DenyReason): st
   }
   const denial = { principal, action };
   const on = details.isOfCiphertext ? OF_CIPHERTEXT : undefined;
-  if (reason.endsWith('resource-based policy')) return formatUndisclosedDenial(denial, on);
+  if (reason.policy === 'resource-based policy') return formatUndisclosedDenial(denial, on);
   return formatRefusal(denial, on ?? `on resource: ${resource}`, reason);
 }
 

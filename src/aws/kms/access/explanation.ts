@@ -74,7 +74,7 @@ function explainOne({ access, resource }: KeyAuthorization): PolicyExplanation {
   }
   const reason = decision.allowed
     ? formatPermission(access, resource, explanation)
-    : formatDenial(request, decision.reason);
+    : formatDenial(request, decision);
   return { ...result, allowed: decision.allowed, reason };
 }
 

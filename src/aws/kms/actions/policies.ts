@@ -116,7 +116,8 @@ function checkLockout(
   const asked = toObserved(request, { access, resource: keyArn, isNew: !key });
   const resource = { document, account: caller.principal.account };
   const alone = evaluate(asked.request, { resource, identity: [] });
-  if (!alone.allowed && alone.reason !== 'no identity-based policy')
+  // the key policy may leave the decision to IAM
+  if (!alone.allowed && alone.policy !== 'identity-based policy')
     throw new KeyspanError('MalformedPolicyDocumentException', LOCKOUT);
   // KMS does not check the policy that it has chosen itself
   if (isDefault) return;

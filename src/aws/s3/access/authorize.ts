@@ -124,7 +124,7 @@ export function lacksOnlyAllow(
 ): boolean {
   const check = checkFor(s3, request, permission);
   const decision = evaluate(check.request, check.policies);
-  if (decision.allowed || decision.reason.startsWith('explicit deny')) return false;
+  if (decision.allowed || decision.kind === 'explicit-deny') return false;
   return isWithinLimits(check.request, check.policies);
 }
 
@@ -145,7 +145,7 @@ export function authorize(s3: AccessParts, request: S3Request, permission: Permi
     }
     return;
   }
-  throw refuse(request, check, decision.reason);
+  throw refuse(request, check, decision);
 }
 
 /** Unlike `authorize`, it refuses only if the rule is enforced. */
