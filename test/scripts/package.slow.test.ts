@@ -230,7 +230,7 @@ describe('the package, installed into an empty folder', () => {
 
   test(
     'runs a cluster with one command, and serves its console',
-    { tags: 'chrome' },
+    { tags: 'chrome', timeout: INSTALL_MS },
     async ({ skip }) => {
       skip(unreachable !== undefined, unreachable);
       expect((await keyspan('version')).stdout).toContain('(npm tarball in ');
@@ -251,7 +251,6 @@ describe('the package, installed into an empty folder', () => {
         expect(cached).toContain(`${part}.cjs`);
       }
     },
-    INSTALL_MS,
   );
 
   test(

@@ -355,15 +355,10 @@ test('gateways, routes and network ACLs refer to each other as on AWS', async ()
   expect(await ec2.list('RouteTables', { 'route.state': ['blackhole'] })).toEqual([]);
 });
 
-test(
-  "the manual's example runs as printed",
-  { tags: 'aws-cli' },
-  async () => {
-    const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
-    const env = { PATH, KEYSPAN_HOME: account.daemon.home.root, AWS_EC2_METADATA_DISABLED: 'true' };
-    await expectWalkthrough(['docs/guides/vpc.md'], (script) =>
-      outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
-    );
-  },
-  120_000,
-);
+test("the manual's example runs as printed", { tags: 'aws-cli' }, async () => {
+  const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
+  const env = { PATH, KEYSPAN_HOME: account.daemon.home.root, AWS_EC2_METADATA_DISABLED: 'true' };
+  await expectWalkthrough(['docs/guides/vpc.md'], (script) =>
+    outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
+  );
+});

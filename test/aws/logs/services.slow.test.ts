@@ -150,30 +150,25 @@ describe('CloudWatch Logs', () => {
     expect(await readOn({ startFromHead: !startFromHead })).toEqual(second);
   });
 
-  test(
-    '`aws logs tail --follow` prints each new entry once',
-    { tags: 'aws-cli' },
-    async () => {
-      await failLogin('early');
-      const words = ['logs', 'tail', logGroupName, '--follow', '--filter-pattern', '?early ?later'];
-      const env = { ...(await awsEnvironment(account.daemon)), AWS_EC2_METADATA_DISABLED: 'true' };
-      const tail = spawn(awsProgram(), ['--endpoint-url', account.url, ...words], {
-        env: { ...env, HOME: account.daemon.home.root, PYTHONUNBUFFERED: '1' },
-      });
-      onTestFinished(() => void tail.kill());
-      let printed = '';
-      tail.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()));
-      const users = (count: number) =>
-        eventually(async () => {
-          const found = printed.match(/(?<=User Name : )\w+\n/g) ?? [];
-          return found.length >= count ? found.join('') : undefined;
-        }, `${count} entries are printed`);
-      await users(2);
-      await failLogin('later');
-      expect(await users(4)).toBe('early\nearly\nlater\nlater\n');
-    },
-    90_000,
-  );
+  test('`aws logs tail --follow` prints each new entry once', { tags: 'aws-cli' }, async () => {
+    await failLogin('early');
+    const words = ['logs', 'tail', logGroupName, '--follow', '--filter-pattern', '?early ?later'];
+    const env = { ...(await awsEnvironment(account.daemon)), AWS_EC2_METADATA_DISABLED: 'true' };
+    const tail = spawn(awsProgram(), ['--endpoint-url', account.url, ...words], {
+      env: { ...env, HOME: account.daemon.home.root, PYTHONUNBUFFERED: '1' },
+    });
+    onTestFinished(() => void tail.kill());
+    let printed = '';
+    tail.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()));
+    const users = (count: number) =>
+      eventually(async () => {
+        const found = printed.match(/(?<=User Name : )\w+\n/g) ?? [];
+        return found.length >= count ? found.join('') : undefined;
+      }, `${count} entries are printed`);
+    await users(2);
+    await failLogin('later');
+    expect(await users(4)).toBe('early\nearly\nlater\nlater\n');
+  });
 
   test('shows nothing to other accounts and regions', async () => {
     const logGroupIdentifier = `arn:aws:logs:${REGION}:${ACCOUNT}:log-group:${logGroupName}`;

@@ -303,7 +303,6 @@ test(
     await tab.sees('Daily backup');
     expect(tab.problems).toEqual([]);
   },
-  120_000,
 );
 
 test('a machine without a lease serves no token, and keeps its sessions for later', async () => {
