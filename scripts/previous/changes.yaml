@@ -1,5 +1,5 @@
-# The last release's tests that fail with today's build (CONTRIBUTING.md, "Testing the last release").
-# Each new version begins with an empty list.
+# The last release's tests that fail with today's build. Each new version begins with an empty list.
+# CONTRIBUTING.md, "Testing the last release", explains the fields.
 since: 0.9.0
 changes:
   - file: test/client/envelope-source.test.ts
@@ -26,4 +26,4 @@ changes:
     test: many findings fit on one screen, with the names of their curves
     failure: to be less than or equal to 40
     reason: wording
-    why: The repeated findings make the report longer in a pipe. On a terminal, it still fits one screen.
+    why: The repeated findings make a piped report longer. On a terminal, it still fits one screen.

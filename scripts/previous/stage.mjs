@@ -76,7 +76,7 @@ function redirectExports(module, names, target) {
 const declares = (text, name) =>
   new RegExp(`^export (?:async )?(?:function\\*?|class|const) ${name}\\b`, 'm').test(text);
 
-/** A test may import a public name from the library's entry, or from the module that declares it. */
+/** A test may import a public name from the library's entry, or from its own module. */
 async function redirectLibrary({ stage }) {
   const released = join(stage, RELEASED);
   const { LIBRARY } = await import(join(released, 'scripts/pack-library.mjs'));
@@ -95,8 +95,8 @@ async function redirectLibrary({ stage }) {
 }
 
 /**
- * Tools that the tests install outlive the stage in the checkout's `node_modules`. They must not see
- * the stage's link to it, because a Python environment, for example, remembers its paths.
+ * Tools that the tests install outlive the stage in the checkout's `node_modules`. They must not
+ * see the stage's link to it, because a Python environment, for example, remembers its paths.
  */
 function redirectPackageFile({ root, stage }) {
   const quote = (...parts) => JSON.stringify(join(...parts));

@@ -1,4 +1,4 @@
-// Finds the changes of text that a script may notice, so that "only the wording" cannot excuse them.
+// Finds the changes of text that a script may notice, which the reason `wording` cannot excuse.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -20,7 +20,7 @@ export function listManualStarts(root) {
 
 const squeeze = (text) => text.trim().replaceAll(/[ \t]+/g, ' ');
 
-/** vitest prints an expected text in quotes or as a regular expression, possibly inside an object. */
+/** vitest prints an expected text in quotes or as a regular expression, also inside an object. */
 function listExpectedLines(expected) {
   return expected
     .replaceAll(/\(\?:\.\*(?:\\n|\n)\)\*/g, '')

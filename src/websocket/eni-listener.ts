@@ -86,7 +86,7 @@ export class EniListener {
     this.#tls = options.tls;
     this.#clientCa = new X509Certificate(options.tls.clientCa);
     this.#server = createServer({ ...toServerOptions(options.tls), ...HTTP_TIMEOUTS });
-    // Node.js would drop the headers beyond its limit in silence; their total size is limited anyway
+    // Node.js would silently drop the headers beyond its limit. Their total size stays limited
     this.#server.maxHeadersCount = 0;
     this.#server.on('connection', (socket: Socket) => this.#count(socket));
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
@@ -161,8 +161,8 @@ export class EniListener {
   }
 
   /**
-   * @param stream the request's socket, or from Node.js 26 on a wrapper while a body is outstanding.
-   * The wrapper says nothing about the client, and repeats the socket's errors.
+   * @param stream the request's socket, or from Node.js 26 on a wrapper while a body is
+   * outstanding. The wrapper says nothing about the client, and repeats the socket's errors.
    */
   #upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     stream.on('error', () => stream.destroy());

@@ -10,7 +10,8 @@ import { XksProxy } from '../support/xks/xks-proxy.js';
 
 const TOOL = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --pin 1234';
 const SMALL_KEY = `${TOOL} --keypairgen --key-type rsa:1024`;
-const GRANT = `keyspan call CreateGrant '{"KeyId":"'$(keyspan key create)'","Operations":["Decrypt"],
+const GRANT = `keyspan call CreateGrant '{"KeyId":"'$(keyspan key create)'",
+  "Operations":["Decrypt"],
   "GranteePrincipal":"arn:aws:iam::123456789012:role/billing"}'`;
 
 const judge = (words: string, script: string) => runScript(words, seedRole(), script);

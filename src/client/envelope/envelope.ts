@@ -29,8 +29,8 @@ export type { ByteSource };
 /**
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
  * memory and applies backpressure to the source. It owns the source from the call on, and releases
- * it if you stop reading. If KMS fails, the unread source stays open for 30 seconds, so that you can
- * pass it to another call.
+ * it if you stop reading. If KMS fails, the unread source stays open for 30 seconds, so that you
+ * can pass it to another call.
  * @throws KeyspanError (KeyspanUsage) for a stream or generator that an earlier call has read or
  * released; any error from the source or from GenerateDataKey
  */
