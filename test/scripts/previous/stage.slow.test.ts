@@ -71,7 +71,7 @@ test("a release's tests reach today's library and commands", MANY_STEPS, async (
   });
 });
 
-test.each(['--update', '--coverage', '--changed', '--slow'])('%s is refused', (option) => {
+test.each(['--update', '--failed', '--changed', '--slow'])('%s is refused', (option) => {
   const { status, stderr } = spawnSync(packageFile('scripts/test'), ['--previous', option]);
   expect([status, String(stderr)]).toEqual([1, expect.stringContaining('cannot be combined')]);
 });
