@@ -229,6 +229,19 @@ describe('encrypt and decrypt', () => {
     expect(leftovers()).toEqual([]);
   });
 
+  test('with --json, each names its output and counts the bytes that it has written', async () => {
+    const [plain, encrypted, decrypted] = [path('p'), path('s'), path('o')];
+    writeFileSync(plain, 'hello');
+    expect(json(await run(['encrypt', plain, '-o', encrypted, '--json', ...key]))).toEqual({
+      output: encrypted,
+      bytes: readFileSync(encrypted).length,
+    });
+    expect(json(await run(['decrypt', encrypted, '-o', decrypted, '--json']))).toEqual({
+      output: decrypted,
+      bytes: 5,
+    });
+  });
+
   test('through pipes, bound to a context', async () => {
     const plaintext = randomBytes(200_000);
     const encrypted = await runProcess(['encrypt', '-', ...key, '--context', 'a=b=c'], plaintext);
