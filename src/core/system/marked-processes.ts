@@ -16,17 +16,25 @@ const read = (pid: string, name: string): string =>
 /**
  * Finds the processes that have a unique text in their environment or are in a leader's session,
  * and their descendants. Without /proc, it finds none.
+ * @param known what the last search has found. During an exec, a process has no environment.
  * @returns their names by their ids
  */
-function findProcesses(mark: string, leader?: number): Map<number, string> {
+function findProcesses(
+  mark: string,
+  leader?: number,
+  known?: ReadonlyMap<number, string>,
+): Map<number, string> {
+  const hasMark = (pid: string): boolean => {
+    const environment = read(pid, 'environ');
+    return environment === '' ? known?.has(Number(pid)) === true : environment.includes(mark);
+  };
   const pids = tryOr(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
   const all = pids.map((pid) => {
     const stat = read(pid, 'stat');
     const end = stat.lastIndexOf(')');
     // after the name: state, parent, group and session
     const [state, parent, , session] = stat.slice(end + 2).split(' ', 4);
-    const isOurs =
-      state !== 'Z' && (Number(session) === leader || read(pid, 'environ').includes(mark));
+    const isOurs = stat !== '' && state !== 'Z' && (Number(session) === leader || hasMark(pid));
     const name = stat.slice(stat.indexOf('(') + 1, end);
     return { pid: Number(pid), parent: Number(parent), name, isOurs };
   });
@@ -56,9 +64,10 @@ export async function waitForProcesses(
   ms: number,
   leader?: number,
 ): Promise<string[]> {
+  let found: Map<number, string> | undefined;
   for (const deadline = deadlineIn(ms); ; await pause(SEARCH_POLL_MS)) {
-    const names = [...findProcesses(mark, leader).values()];
-    if (names.length === 0 || hasPassed(deadline)) return names;
+    found = findProcesses(mark, leader, found);
+    if (found.size === 0 || hasPassed(deadline)) return [...found.values()];
   }
 }
 

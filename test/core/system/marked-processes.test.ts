@@ -40,6 +40,17 @@ test('between the runs of a drill, only the filter gets time', async () => {
   expect([readLog(), await waitForProcesses(mark, 0)]).toEqual(['finished\n', []]);
 });
 
+test('a process is still awaited while its environment is empty, as during an exec', async () => {
+  const [mark, cwd] = [randomUUID(), temporaryDirectory()];
+  const script = `read -r; exec env -i /bin/sh -c '/bin/sleep 0.2; echo finished > log'`;
+  const child = spawn('bash', ['-c', script], { cwd, env: { ...process.env, mark } });
+  await expect.poll(() => waitForProcesses(mark, 0)).toEqual(['bash']);
+  const waiting = waitForProcesses(mark, 60_000);
+  child.stdin.end();
+  expect(await waiting).toEqual([]);
+  expect(readFileSync(join(cwd, 'log'), 'utf8')).toBe('finished\n');
+});
+
 test('a server that ignores the request is killed', async () => {
   Object.assign(LIMITS, { leftover_stop_ms: 50 });
   const { mark } = await leaveBehind('trap "" TERM');
