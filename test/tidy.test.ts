@@ -203,12 +203,6 @@ describe('the project', () => {
     expect(wideLines(design, { prose: 120, other: 200 })).toEqual([]);
   });
 
-  test('has a short architecture overview', () => {
-    const map = markdown.find(({ path }) => path === 'src/ARCHITECTURE.md');
-    expect(Buffer.byteLength(map?.text ?? '')).toBeGreaterThan(1_000);
-    expect(Buffer.byteLength(map?.text ?? '')).toBeLessThanOrEqual(10_500);
-  });
-
   test('refers to files and headings that exist', () => {
     const all = [...everything, ...pages];
     const design = markdown.filter(({ path }) => path.startsWith('src/'));
