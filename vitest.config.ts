@@ -5,7 +5,7 @@ import type { Plugin } from 'vitest/node';
 import { findAwsCli, findChrome, isDebianAwsCli } from './scripts/programs.mjs';
 import { findTier, listTests, read, readTags, TOOL_LINES } from './scripts/test-files.mjs';
 import { tryOr } from './src/core/fallback.js';
-import { hasBuiltInSqlite } from './src/core/system/built-in-sqlite.js';
+import { hasBuiltInSqlite } from './src/core/packaging/built-in-sqlite.js';
 import { resetEnvironment } from './test/support/runner/environment.js';
 import { LongFirst } from './test/support/runner/long-first.js';
 

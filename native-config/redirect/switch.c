@@ -3,7 +3,7 @@
  * Keyspan's module if an installation with --softhsm is running, and otherwise the real library.
  *
  * The compiler is given REAL_LIBRARY and MODULE (paths), and REGISTRY and ENTRY_PREFIX (see
- * src/core/system/softhsm-library.ts).
+ * src/core/pkcs11-libraries/softhsm-library.ts).
  */
 #define _GNU_SOURCE
 #include <dirent.h>

@@ -9,7 +9,7 @@ import { hasValidDigest } from '../../dist/native-files/build.js';
 import { existsForPlatform } from '../../dist/native-files/lookup.js';
 import { currentPlatform } from '../../dist/native-files/platform.js';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
-import { CHECKSUMS_FILE, hashFile } from '../../dist/core/archive-check.js';
+import { CHECKSUMS_FILE, hashFile } from '../../dist/core/packaging/archive-check.js';
 import { writeComponents } from './components.mjs';
 import { checkNodeSupport } from './node-support.mjs';
 import { addPackages } from './packages.mjs';

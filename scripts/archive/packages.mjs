@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { packageFile } from '../../dist/core/package-file.js';
-import { hasBuiltInSqlite } from '../../dist/core/system/built-in-sqlite.js';
+import { hasBuiltInSqlite } from '../../dist/core/packaging/built-in-sqlite.js';
 import { currentPlatform } from '../../dist/native-files/platform.js';
 
 /** Sources and source maps, which Node.js never loads. */

@@ -3,9 +3,15 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync } from 'nod
 import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { basename, delimiter, dirname, join, relative } from 'node:path';
 import { packageFile } from '../../dist/core/package-file.js';
-import { findUsualLibrary, readModuleProfile } from '../../dist/core/system/module-profile.js';
-import { locateSoftHsmCache, nameCacheFiles } from '../../dist/core/system/softhsm-cache.js';
-import { locateSoftHsm } from '../../dist/core/system/softhsm-library.js';
+import {
+  findUsualLibrary,
+  readModuleProfile,
+} from '../../dist/core/pkcs11-libraries/module-profile.js';
+import {
+  locateSoftHsmCache,
+  nameCacheFiles,
+} from '../../dist/core/pkcs11-libraries/softhsm-cache.js';
+import { locateSoftHsm } from '../../dist/core/pkcs11-libraries/softhsm-library.js';
 import { describeNode, describeSystemFile } from './components.mjs';
 import { findLicence, findLicenceAbove, IS_MACOS } from './system-files.mjs';
 import { listLibraries, readDebianLicence, run } from './system-files.mjs';

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { isOnPath } from '../../dist/core/system/environment.js';
+import { isOnPath } from '../../dist/core/processes/environment.js';
 
 export const IS_MACOS = process.platform === 'darwin';
 

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { equalConstantTime } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { getPeerAddress, isLoopback, listOwnAddresses } from '../core/system/server.js';
+import { getPeerAddress, isLoopback, listOwnAddresses } from '../core/network/server.js';
 import type { ListenerName } from '../protocol/keyspan/operator.js';
 import { KNOWN_ACCESS_KEY } from './callers/access-keys.js';
 import type { AccessKeys } from './callers/credentials.js';

@@ -1,6 +1,6 @@
 // What each command does while KEYSPAN_CLIENT_DIR names an installation on another machine.
 import { KeyspanError } from '../core/errors.js';
-import { CLIENT_DIR, findClientFolderPath } from '../core/system/home.js';
+import { CLIENT_DIR, findClientFolderPath } from '../core/home-paths.js';
 import { withHint } from '../terminal/error-text.js';
 import { errorStyle, note } from '../terminal/output.js';
 

@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { Command as BaseCommand, Option } from 'commander';
-import { expandTilde } from '../core/system/home.js';
+import { expandTilde } from '../core/home-paths.js';
 
 /**
  * Does the work of a command, and returns its exit code. `options` has the options of the command

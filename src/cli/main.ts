@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 // The entry point of every command. It loads as little as possible; each command loads the rest.
-import { runEntryPoint } from '../core/entry-point.js';
+import { runEntryPoint } from '../core/packaging/entry-point.js';
 import { readVersion } from '../core/package-file.js';
-import { cacheCompiledCode } from '../core/system/code-cache.js';
-import { restoreCallerVariables } from '../core/system/distribution.js';
+import { cacheCompiledCode } from '../core/packaging/code-cache.js';
+import { restoreCallerVariables } from '../core/packaging/distribution.js';
 
 async function main(args: readonly string[]): Promise<number> {
   if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {

@@ -2,7 +2,7 @@
 // network. Clients therefore ask the installation where the HSM listens, and never dial `EniIp`.
 import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../core/errors.js';
-import { formatAddress, isLoopback, isWildcardAddress } from '../core/system/server.js';
+import { formatAddress, isLoopback, isWildcardAddress } from '../core/network/server.js';
 import type { HsmAddress, HsmAddresses } from '../protocol/keyspan/hsm-addresses.js';
 import {
   readAddresses,

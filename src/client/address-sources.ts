@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { recoverFrom } from '../core/fallback.js';
-import { readVariable } from '../core/system/environment.js';
-import { findHome } from '../core/system/home.js';
-import { listKnownHomes } from '../core/system/known-homes.js';
+import { readVariable } from '../core/processes/environment.js';
+import { findHome } from '../core/home-paths.js';
+import { listKnownHomes } from '../core/known-homes.js';
 import {
   ADDRESS_FILE,
   parseAddressFile,

@@ -1,5 +1,5 @@
 // What the components differ in. All of them have a configure tool, a configuration file and a log.
-import type { Environment } from '../core/system/environment.js';
+import type { Environment } from '../core/processes/environment.js';
 import type { Switch } from './configure/configure-options.js';
 import type { InstallOptions } from './install-options.js';
 import type { ClientFiles } from './installed-files.js';

@@ -1,4 +1,4 @@
-import { findHome } from '../core/system/home.js';
+import { findHome } from '../core/home-paths.js';
 import { environmentCredentials } from '../installation/caller.js';
 import { usageError } from './cli/context.js';
 import type { SharedOptions } from '../terminal/global-options.js';
@@ -6,7 +6,7 @@ import { findStatus } from '../installation/operator-client.js';
 import type { Component, InstallRecord } from './layout.js';
 import { findClientFolder } from '../client/remote/client-folder.js';
 import { readPemFile } from '../client/remote/cluster-access.js';
-import { readVariable } from '../core/system/environment.js';
+import { readVariable } from '../core/processes/environment.js';
 import { tryOr } from '../core/fallback.js';
 
 export interface InstallOptions extends SharedOptions {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findCluster, type FoundCluster } from '../client/address-lookup.js';
 import { KeyspanError } from '../core/errors.js';
-import { CLIENT_DIR, findHome, type Home } from '../core/system/home.js';
+import { CLIENT_DIR, findHome, type Home } from '../core/home-paths.js';
 import type { Credentials } from '../protocol/aws/signing.js';
 import { ADDRESS_FILE } from '../protocol/keyspan/hsm-addresses.js';
 import { callOperator } from '../installation/operator-client.js';
@@ -16,7 +16,7 @@ import {
 import { readClientFolder, type ClientFolder } from '../client/remote/client-folder.js';
 import { readPemFile } from '../client/remote/cluster-access.js';
 import { tryOr } from '../core/fallback.js';
-import { readVariable } from '../core/system/environment.js';
+import { readVariable } from '../core/processes/environment.js';
 
 /** The root's access key unless the installation's settings change it. */
 const DEFAULT_KEY: Credentials = { accessKeyId: 'test', secretAccessKey: 'test' };

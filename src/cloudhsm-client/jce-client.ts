@@ -1,7 +1,7 @@
 // A JVM cannot change its environment, so the JCE provider is set up by system properties.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { Layout } from './layout.js';
 import { installConfigured } from './ready-client.js';
 

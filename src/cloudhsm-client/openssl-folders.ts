@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
-import type { Environment } from '../core/system/environment.js';
+import type { Environment } from '../core/processes/environment.js';
 
 export interface FolderKind {
   /** the option of `openssl version` that prints the folder */

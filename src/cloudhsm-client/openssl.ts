@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'no
 import { join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { provideArtifact } from '../native-files/lookup.js';
-import { readVariable, type Environment } from '../core/system/environment.js';
+import { readVariable, type Environment } from '../core/processes/environment.js';
 import { writeClientFile, type ClientFiles } from './installed-files.js';
 import type { Layout } from './layout.js';
 import { askOpenSsl, listModuleFolders } from './openssl-folders.js';

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
-import { readVariable, type Environment } from '../core/system/environment.js';
-import type { Home } from '../core/system/home.js';
+import { readVariable, type Environment } from '../core/processes/environment.js';
+import type { Home } from '../core/home-paths.js';
 import { callOperator } from '../installation/operator-client.js';
 import { COMPONENTS } from './components.js';
 import { configure } from './configure/configure.js';

@@ -1,5 +1,5 @@
 import { chmodSync } from 'node:fs';
-import type { Environment } from '../core/system/environment.js';
+import type { Environment } from '../core/processes/environment.js';
 import type { EphemeralInstallation } from '../installation/ephemeral-installation.js';
 import { Layout } from './layout.js';
 

@@ -1,7 +1,7 @@
 import { deadlineIn, within } from '../core/deadline.js';
 import type { BackupId, ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import { Condition } from '../core/tasks/condition.js';
 import type { Channel } from '../supervision/channel.js';

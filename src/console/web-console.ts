@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { KeyspanError } from '../core/errors.js';
-import { isLoopback, isWildcardAddress, originAt } from '../core/system/server.js';
+import { isLoopback, isWildcardAddress, originAt } from '../core/network/server.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import { readAssets } from './server/assets.js';
 import { searchAudit } from './server/audit-search.js';

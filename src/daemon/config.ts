@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util';
 import { isAccount } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
-import { readVariable } from '../core/system/environment.js';
-import { newHome, type Home } from '../core/system/home.js';
-import { readPasswordCost } from '../core/system/password-cost.js';
+import { readVariable } from '../core/processes/environment.js';
+import { newHome, type Home } from '../core/home-paths.js';
+import { readPasswordCost } from '../core/cryptography/password-cost.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
 import { areValidQuotas } from '../aws/kms/requests/request-quotas.js';
 import { requireWatchSupport } from '../native-files/watch-support.js';

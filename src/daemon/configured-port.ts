@@ -1,7 +1,7 @@
 import { isKeyspanError } from '../core/errors.js';
-import { findHome } from '../core/system/home.js';
-import { listKnownHomes } from '../core/system/known-homes.js';
-import { findRunning } from '../core/system/process-identity.js';
+import { findHome } from '../core/home-paths.js';
+import { listKnownHomes } from '../core/known-homes.js';
+import { findRunning } from '../core/processes/process-identity.js';
 import { listLastPorts } from '../settings/last-start.js';
 import { nameVariable } from '../settings/settings.js';
 import type { DaemonContext } from './context.js';

@@ -3,7 +3,7 @@ import { Events } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/logs/log.js';
-import { reportRefusedConnections } from '../core/system/refused-connections.js';
+import { reportRefusedConnections } from '../core/network/refused-connections.js';
 import { setAwsPartition } from '../core/arn.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
-import { loadKoffiBinary } from '../core/system/optional-package.js';
-import { readVariable } from '../core/system/environment.js';
+import { loadKoffiBinary } from '../core/packaging/optional-package.js';
+import { readVariable } from '../core/processes/environment.js';
 import { removeHome } from '../home/home-contents.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';

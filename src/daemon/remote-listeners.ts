@@ -7,7 +7,7 @@ import {
   isLoopback,
   isWildcardAddress,
   listOwnAddresses,
-} from '../core/system/server.js';
+} from '../core/network/server.js';
 import type { ListenerName, RemoteListener } from '../protocol/keyspan/operator.js';
 import type { DaemonContext } from './context.js';
 

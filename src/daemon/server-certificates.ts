@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { wipe } from '../core/bytes.js';
-import { isWildcardAddress, listOwnAddresses } from '../core/system/server.js';
+import { isWildcardAddress, listOwnAddresses } from '../core/network/server.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyServer, privateKeyPem } from '../cluster/trust/certificates.js';
 import type { ServerIdentity } from '../aws/endpoint/listener.js';

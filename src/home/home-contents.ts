@@ -1,10 +1,10 @@
 import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
 import { isBackupId, isHsmId } from '../core/ids.js';
-import { readIdentity } from '../core/system/process-identity.js';
+import { readIdentity } from '../core/processes/process-identity.js';
 
 /**
  * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's

@@ -3,8 +3,8 @@ import { lchownSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { readVariable } from '../core/system/environment.js';
-import { homeDirectory, ownUserId, type Home } from '../core/system/home.js';
+import { readVariable } from '../core/processes/environment.js';
+import { homeDirectory, ownUserId, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 
 const readOwner = (path: string): number | undefined => tryOr(() => statSync(path).uid, undefined);

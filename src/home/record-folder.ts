@@ -4,9 +4,9 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { connect, createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { listOuterFolders, OUTER_RECORDS } from '../core/system/home.js';
-import type { ProcessIdentity } from '../core/system/process-identity.js';
-import { listen } from '../core/system/server.js';
+import { listOuterFolders, OUTER_RECORDS } from '../core/home-paths.js';
+import type { ProcessIdentity } from '../core/processes/process-identity.js';
+import { listen } from '../core/network/server.js';
 import type { Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 
 const COMMAND_FILE = 'command.json';

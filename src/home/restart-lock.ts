@@ -3,8 +3,8 @@ import { lstatSync, rmSync } from 'node:fs';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { createExclusively } from '../core/files/exclusive-file.js';
-import type { Home } from '../core/system/home.js';
-import { findRunning, ownIdentity, readIdentity } from '../core/system/process-identity.js';
+import type { Home } from '../core/home-paths.js';
+import { findRunning, ownIdentity, readIdentity } from '../core/processes/process-identity.js';
 import { withFile } from '../core/text/input-file.js';
 
 const POLL_MS = 100;

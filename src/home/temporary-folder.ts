@@ -2,8 +2,8 @@ import { lstatSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { findHome, ownUserId } from '../core/system/home.js';
-import { hasEnded, readIdentity } from '../core/system/process-identity.js';
+import { findHome, ownUserId } from '../core/home-paths.js';
+import { hasEnded, readIdentity } from '../core/processes/process-identity.js';
 import { FileError } from '../core/text/input-file.js';
 
 const PREFIX = 'keyspan-run-';

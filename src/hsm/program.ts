@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { cacheCompiledCode } from '../core/system/code-cache.js';
+import { cacheCompiledCode } from '../core/packaging/code-cache.js';
 
 /** The entry point of an HSM process. */
 cacheCompiledCode();

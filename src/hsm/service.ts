@@ -3,7 +3,7 @@ import { monotonic } from '../core/clock.js';
 import { KeyspanError, isErrorCode, type ErrorCode } from '../core/errors.js';
 import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
-import { listenPrivately } from '../core/system/server.js';
+import { listenPrivately } from '../core/network/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';
 import { nameForFaults } from '../protocol/fault-names.js';
 import { accept } from '../protocol/schema.js';

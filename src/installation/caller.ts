@@ -1,6 +1,6 @@
 import type { CredentialSource, Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
 import { callOperator } from './operator-client.js';
 import type { ClusterOptions } from '../terminal/global-options.js';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
-import { findHome, type Home } from '../core/system/home.js';
+import { findHome, type Home } from '../core/home-paths.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
 import { CALLER_VARIABLES, endpointVariables } from './client-variables.js';

@@ -1,5 +1,5 @@
 import { LIMITS } from '../core/limits.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { callOperator } from './operator-client.js';
 import { formatClosingLine } from '../protocol/keyspan/request-check.js';
 import { note } from '../terminal/output.js';

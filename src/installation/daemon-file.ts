@@ -1,6 +1,6 @@
 import { accessSync, constants, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { expandTilde } from '../core/system/home.js';
+import { expandTilde } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import { readInputFile, withFile } from '../core/text/input-file.js';
 import { findTarget } from '../terminal/file-target.js';

@@ -1,7 +1,7 @@
 // How a kit, and in rare cases an inner run, uses the installation of the command around it.
 import { isDeepStrictEqual } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';

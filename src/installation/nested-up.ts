@@ -1,7 +1,7 @@
 // `keyspan up` and `down` on the home of a command that judges the script.
 import { existsSync } from 'node:fs';
-import { readVariable } from '../core/system/environment.js';
-import { locateReplacement, newHome, readReplacement } from '../core/system/home.js';
+import { readVariable } from '../core/processes/environment.js';
+import { locateReplacement, newHome, readReplacement } from '../core/home-paths.js';
 import {
   noteGap,
   noteUpState,

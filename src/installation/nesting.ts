@@ -1,11 +1,11 @@
 // Gives a run, a kit or `startKeyspan` the installation that nesting-rule.ts chooses.
-import { readVariable } from '../core/system/environment.js';
+import { readVariable } from '../core/processes/environment.js';
 import {
   findHome,
   findOriginalHome,
   locateReplacement,
   readReplacement,
-} from '../core/system/home.js';
+} from '../core/home-paths.js';
 import { noteJoined, type OuterCommand } from '../home/record-folder.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';

@@ -4,10 +4,10 @@ import { readServiceError } from '../client/service-error.js';
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { describeTimeout } from '../core/limits/timeouts.js';
-import { listOuterFolders, locateReplacement, type Home } from '../core/system/home.js';
+import { listOuterFolders, locateReplacement, type Home } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
-import { findRunning, isSuspended } from '../core/system/process-identity.js';
+import { findRunning, isSuspended } from '../core/processes/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
 import type {
   OPERATOR_ACTIONS,

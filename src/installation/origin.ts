@@ -1,5 +1,5 @@
 // What an inner installation takes over from the outer installation.
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { OuterCommand } from '../home/record-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { addSeedAndTokens, type RunningInstallation } from './joining.js';

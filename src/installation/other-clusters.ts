@@ -1,4 +1,4 @@
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { callOperator } from './operator-client.js';
 
 /** A daemon that hangs must not hold up an error that is already known. */

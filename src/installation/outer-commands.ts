@@ -1,6 +1,6 @@
 // The keyspan commands around this process, which each entry point reads once.
-import { readVariable } from '../core/system/environment.js';
-import type { Home } from '../core/system/home.js';
+import { readVariable } from '../core/processes/environment.js';
+import type { Home } from '../core/home-paths.js';
 import { listOuterCommands, type OuterCommand } from '../home/record-folder.js';
 import { findProjectFile } from './project-settings.js';
 import { OUTER_ROLE } from './role-variables.js';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { delimiter, dirname, join, sep } from 'node:path';
 import { packageFile } from '../core/package-file.js';
-import { isOnPath, readVariable, type Environment } from '../core/system/environment.js';
-import { commandFile, isArchive } from '../core/system/distribution.js';
+import { isOnPath, readVariable, type Environment } from '../core/processes/environment.js';
+import { commandFile, isArchive } from '../core/packaging/distribution.js';
 import { shellWord } from '../core/text/printable-text.js';
 
 const PROGRAM = 'keyspan';

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { isKeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { newHome, type Home } from '../core/system/home.js';
+import { newHome, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import { FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { readSettingVariables } from '../settings/variables.js';

@@ -2,8 +2,8 @@
 // home in the command's folder, and keeps that place for the rest of the run.
 import { existsSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { ServiceError } from '../client/service-error.js';
-import { locateReplacement, newHome, type Home, type Replacement } from '../core/system/home.js';
-import { ownIdentity } from '../core/system/process-identity.js';
+import { locateReplacement, newHome, type Home, type Replacement } from '../core/home-paths.js';
+import { ownIdentity } from '../core/processes/process-identity.js';
 import type { OuterCommand } from '../home/record-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readSettingsFile } from '../settings/read-settings.js';

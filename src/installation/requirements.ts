@@ -4,12 +4,12 @@ import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { provideArtifact } from '../native-files/lookup.js';
-import { loadKoffiBinary, loadOptionalPackage } from '../core/system/optional-package.js';
-import { ownUserId, type Home } from '../core/system/home.js';
+import { loadKoffiBinary, loadOptionalPackage } from '../core/packaging/optional-package.js';
+import { ownUserId, type Home } from '../core/home-paths.js';
 import { listUnrelatedEntries, isHome } from '../home/home-contents.js';
-import { hasBuiltInSqlite } from '../core/system/built-in-sqlite.js';
+import { hasBuiltInSqlite } from '../core/packaging/built-in-sqlite.js';
 import { LIMITS } from '../core/limits.js';
-import { findModuleLibrary } from '../core/system/module-profile.js';
+import { findModuleLibrary } from '../core/pkcs11-libraries/module-profile.js';
 import { requireOwnHome } from '../home/home-owner.js';
 
 /** SQLite's limit for paths, minus the bytes that Keyspan appends: `/store/store.db-journal`. */

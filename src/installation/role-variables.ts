@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSyn
 import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
 import { tryOr } from '../core/fallback.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import { leaveToOwner } from '../home/home-owner.js';
 import { listOuterCommands } from '../home/record-folder.js';

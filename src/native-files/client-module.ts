@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { readVariable } from '../core/system/environment.js';
+import { readVariable } from '../core/processes/environment.js';
 import { KeyspanError } from '../core/errors.js';
-import { homeDirectory, type Home } from '../core/system/home.js';
+import { homeDirectory, type Home } from '../core/home-paths.js';
 
 /** The module that applications load: p11-kit's client, which connects to the daemon's socket. */
 const NAME = 'p11-kit-client.so';

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { describeTimeout } from '../core/limits/timeouts.js';
-import { isOnPath, readVariable } from '../core/system/environment.js';
+import { isOnPath, readVariable } from '../core/processes/environment.js';
 
 export interface BuildJob {
   /** the file to write, in an empty folder that is removed afterwards */

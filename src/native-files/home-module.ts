@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { replaceFile } from './build.js';
 import { provideArtifact } from './lookup.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { leaveToOwner } from '../home/home-owner.js';
 import { applicationSocket } from './client-module.js';
 

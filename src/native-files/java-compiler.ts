@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
-import { isOnPath, readVariable } from '../core/system/environment.js';
+import { isOnPath, readVariable } from '../core/processes/environment.js';
 import { runTool, type BuildJob } from './compiler.js';
 
 /** These short runs end before Java's optimizing compiler pays off. */

@@ -2,8 +2,8 @@
 import { resolve } from 'node:path';
 import { isKeyspanError } from '../core/errors.js';
 import { provideArtifact } from './lookup.js';
-import { readVariable, type Environment } from '../core/system/environment.js';
-import { expandTilde, type Home } from '../core/system/home.js';
+import { readVariable, type Environment } from '../core/processes/environment.js';
+import { expandTilde, type Home } from '../core/home-paths.js';
 import { clientModule, findClientModule } from './client-module.js';
 
 /** The module that applications should load. */

@@ -5,8 +5,12 @@ import { ARTIFACTS, MODULE_FOLDER } from './artifacts.js';
 import { buildArtifact } from './build.js';
 import { compileC, defineString } from './compiler.js';
 import { packageFile } from '../core/package-file.js';
-import { entryPrefix, REGISTRY, type SoftHsmFiles } from '../core/system/softhsm-library.js';
-import { examineLibrary, type WatchedLibrary } from '../core/system/watched-library.js';
+import {
+  entryPrefix,
+  REGISTRY,
+  type SoftHsmFiles,
+} from '../core/pkcs11-libraries/softhsm-library.js';
+import { examineLibrary, type WatchedLibrary } from '../core/pkcs11-libraries/watched-library.js';
 import { findLoadProblem, provideArtifact } from './lookup.js';
 
 const LOADER_FOR_32_BITS = '/lib/ld-linux.so.2';

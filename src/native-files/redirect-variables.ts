@@ -3,11 +3,11 @@ import { dirname, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { packageFile } from '../core/package-file.js';
-import { readVariable, type Environment } from '../core/system/environment.js';
-import type { Home } from '../core/system/home.js';
-import { findCacheInUse } from '../core/system/module-profile.js';
-import { softHsmSocket } from '../core/system/softhsm-library.js';
-import { examineLibrary } from '../core/system/watched-library.js';
+import { readVariable, type Environment } from '../core/processes/environment.js';
+import type { Home } from '../core/home-paths.js';
+import { findCacheInUse } from '../core/pkcs11-libraries/module-profile.js';
+import { softHsmSocket } from '../core/pkcs11-libraries/softhsm-library.js';
+import { examineLibrary } from '../core/pkcs11-libraries/watched-library.js';
 import { line } from '../core/text/printable-text.js';
 import {
   isAuditLibrary,

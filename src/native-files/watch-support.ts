@@ -1,6 +1,6 @@
 // The systems on which Keyspan can watch a library that programs load themselves.
 import { KeyspanError } from '../core/errors.js';
-import { examineLibrary } from '../core/system/watched-library.js';
+import { examineLibrary } from '../core/pkcs11-libraries/watched-library.js';
 
 export const CAN_WATCH = process.platform === 'linux';
 export const INSTALL_ADVICE = "Put Keyspan in the library's place instead: keyspan softhsm install";

@@ -7,7 +7,7 @@ import { newPassword, type Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificates.js';
 import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { parsePrincipal } from '../auth/principal.js';
 import { basicConstraints, readSubject } from '../core/x509.js';
 import type { OperatorHandlers } from './server.js';

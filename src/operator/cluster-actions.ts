@@ -3,7 +3,7 @@ import type { Clusters, ClusterSet } from '../cluster/clusters.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { describeCertificates } from '../cluster/trust/certificate-status.js';
 import { KeyspanError } from '../core/errors.js';
-import { formatAddress, toLocalHost } from '../core/system/server.js';
+import { formatAddress, toLocalHost } from '../core/network/server.js';
 import type { CertificateStatus } from '../protocol/keyspan/credential-actions.js';
 import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';

@@ -3,9 +3,9 @@ import type { AddressInfo } from 'node:net';
 import type { Metrics } from '../audit/metrics.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../core/system/http-limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
-import { describeListenFailure, listen } from '../core/system/server.js';
+import { describeListenFailure, listen } from '../core/network/server.js';
 
 /**
  * Metrics are served only to this machine. They name HSMs and actions, but never keys or

@@ -2,9 +2,9 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Metrics } from '../audit/metrics.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../core/system/http-limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
-import { closeHttp, listenPrivately } from '../core/system/server.js';
+import { closeHttp, listenPrivately } from '../core/network/server.js';
 import {
   OPERATOR_ACTIONS,
   type OperatorAction,

@@ -1,6 +1,6 @@
 // Finds the places in a parsed seed that name a policy file.
 import { resolve } from 'node:path';
-import { expandTilde } from '../core/system/home.js';
+import { expandTilde } from '../core/home-paths.js';
 import { SchemaError } from './schema.js';
 
 /** The fields that hold policies. `*` stands for each entry of a list or a map. */

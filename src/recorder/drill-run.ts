@@ -11,7 +11,7 @@ import {
 } from '../core/faults/counting-drill.js';
 import { sum } from '../core/counts.js';
 import { LIMITS } from '../core/limits.js';
-import { startTime } from '../core/system/process-identity.js';
+import { startTime } from '../core/processes/process-identity.js';
 import type { Events } from '../audit/events.js';
 import type {
   FiredFailure,

@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
-import { startTime } from '../core/system/process-identity.js';
+import { startTime } from '../core/processes/process-identity.js';
 import {
   findRestartSocket,
   SET_UP_VARIABLE,

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { hasEnded, identify, ownIdentity } from '../core/system/process-identity.js';
+import { hasEnded, identify, ownIdentity } from '../core/processes/process-identity.js';
 import { listOuterCommands, register, reportUnreadableFolders } from '../home/record-folder.js';
 import type { OperatorHandlers } from '../operator/server.js';
 import type { RecordPlan, RunRecord } from '../protocol/keyspan/record.js';

@@ -3,7 +3,7 @@ import type { Events } from '../audit/events.js';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { createExclusively } from '../core/files/exclusive-file.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { CallFaults } from '../faults/call-faults.js';
 import type { CloudHsmCheck } from '../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../pkcs11/trace/tracer.js';

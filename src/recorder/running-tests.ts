@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
-import { hasEnded, identify, type ProcessIdentity } from '../core/system/process-identity.js';
+import { hasEnded, identify, type ProcessIdentity } from '../core/processes/process-identity.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../operator/server.js';
 import type { TestRefusal } from '../protocol/keyspan/test-actions.js';

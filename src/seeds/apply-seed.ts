@@ -10,7 +10,7 @@ import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { retry } from '../core/tasks/retry.js';
 import type { OperatorHandlers } from '../operator/server.js';
-import { readVariable } from '../core/system/environment.js';
+import { readVariable } from '../core/processes/environment.js';
 import type { Directory } from '../auth/directory/directory.js';
 import { seedPrincipals } from '../auth/directory/seed.js';
 import type { Kms } from '../aws/kms/kms.js';

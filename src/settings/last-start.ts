@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isAccount } from '../core/arn.js';
 import { tryOr } from '../core/fallback.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { InstallationStatus, StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from './flags.js';
 

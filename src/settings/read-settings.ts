@@ -3,7 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { packageFile } from '../core/package-file.js';
-import { expandTilde, type Home } from '../core/system/home.js';
+import { expandTilde, type Home } from '../core/home-paths.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';

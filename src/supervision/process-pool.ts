@@ -1,9 +1,9 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { HSM_FLAGS } from '../core/node-flags.js';
+import { HSM_FLAGS } from '../core/processes/node-flags.js';
 import { packageFile } from '../core/package-file.js';
-import { findCacheInUse } from '../core/system/module-profile.js';
-import { ownNode } from '../core/system/distribution.js';
+import { findCacheInUse } from '../core/pkcs11-libraries/module-profile.js';
+import { ownNode } from '../core/packaging/distribution.js';
 
 /**
  * Prestarted HSM processes that have not received a launch line yet. Starting Node and loading the

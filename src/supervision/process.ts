@@ -6,8 +6,8 @@ import { monotonic } from '../core/clock.js';
 import { pause, type Deadline, hasPassed } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { identify, isRunning, readIdentity } from '../core/system/process-identity.js';
-import { HSM_PID_FILE } from '../core/system/home.js';
+import { identify, isRunning, readIdentity } from '../core/processes/process-identity.js';
+import { HSM_PID_FILE } from '../core/home-paths.js';
 import { accept } from '../protocol/schema.js';
 import {
   HEARTBEAT_FD,

@@ -1,5 +1,5 @@
-import { describeArchiveDamage } from '../core/archive-check.js';
-import { readVariable } from '../core/system/environment.js';
+import { describeArchiveDamage } from '../core/packaging/archive-check.js';
+import { readVariable } from '../core/processes/environment.js';
 import { isErrorCode, isKeyspanError } from '../core/errors.js';
 import { FileError, toFileError } from '../core/text/input-file.js';
 import { InputError } from '../core/text/input-text.js';

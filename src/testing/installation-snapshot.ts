@@ -1,5 +1,5 @@
 import { callOperator } from '../installation/operator-client.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 
 /**
  * The state that users had created at some point in time. `keyspan.restore` brings it back, any

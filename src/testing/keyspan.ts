@@ -16,7 +16,7 @@ import {
 import { parseArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
 import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js';

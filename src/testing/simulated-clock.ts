@@ -1,6 +1,6 @@
 import { durationMs } from '../core/text/duration.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import type { ClockStatus } from '../protocol/keyspan/operator.js';
 
 /**

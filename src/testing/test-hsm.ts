@@ -1,7 +1,7 @@
 import { callOperator } from '../installation/operator-client.js';
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
 

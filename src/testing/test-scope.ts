@@ -1,7 +1,7 @@
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import type { Waiting } from '../protocol/keyspan/test-actions.js';
 import { formatAuditLine } from '../terminal/audit-line.js';

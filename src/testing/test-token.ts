@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ServiceError } from '../client/service-error.js';
 import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/system/home.js';
+import type { Home } from '../core/home-paths.js';
 import { newTestName } from '../core/ids.js';
 import { CliSession, type Credentials } from '../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';

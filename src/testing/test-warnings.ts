@@ -1,8 +1,8 @@
 // Signs that a test has passed without testing what it was meant to.
 import { readFileSync, realpathSync } from 'node:fs';
 import { tryOr } from '../core/fallback.js';
-import type { Home } from '../core/system/home.js';
-import { locateSoftHsm } from '../core/system/softhsm-library.js';
+import type { Home } from '../core/home-paths.js';
+import { locateSoftHsm } from '../core/pkcs11-libraries/softhsm-library.js';
 import { line } from '../core/text/printable-text.js';
 import { callOperator } from '../installation/operator-client.js';
 

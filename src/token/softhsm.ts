@@ -16,7 +16,7 @@ import { tryOr } from '../core/fallback.js';
 import { packageFile } from '../core/package-file.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { findModuleLibrary, readModuleProfile } from '../core/system/module-profile.js';
+import { findModuleLibrary, readModuleProfile } from '../core/pkcs11-libraries/module-profile.js';
 import { CKR } from '../core/pkcs11.js';
 import { GENERATION_BYTES, hasWholeAttributes, tornReason } from './keys/object-file.js';
 

@@ -43,7 +43,7 @@ import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
 import { serializeRequest, type Idempotency } from './idempotency.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
-import { getPeerAddress } from '../core/system/server.js';
+import { getPeerAddress } from '../core/network/server.js';
 import type { Revocations } from '../auth/callers/client-certificates.js';
 import type { VpcEndpoint } from '../auth/request-origin.js';
 

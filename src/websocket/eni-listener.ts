@@ -11,9 +11,9 @@ import {
 } from 'node:tls';
 import type { Mtls } from '../cluster/trust/mtls.js';
 import { LIMITS } from '../core/limits.js';
-import { HTTP_TIMEOUTS } from '../core/system/http-limits.js';
+import { HTTP_TIMEOUTS } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
-import { listen } from '../core/system/server.js';
+import { listen } from '../core/network/server.js';
 import {
   explainDistrust,
   getChain,

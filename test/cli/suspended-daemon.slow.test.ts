@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { useCommands } from '../support/daemon/everyday.js';
-import { findRunning } from '../../src/core/system/process-identity.js';
+import { findRunning } from '../../src/core/processes/process-identity.js';
 
 const { daemon, home } = useCommands();
 

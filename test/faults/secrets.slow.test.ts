@@ -7,7 +7,7 @@ import { callOperator } from '../../src/installation/operator-client.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { Secrets } from '../../src/cluster/records/secrets.js';
 import { pause } from '../../src/core/deadline.js';
-import { findHome, type Home } from '../../src/core/system/home.js';
+import { findHome, type Home } from '../../src/core/home-paths.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import { openStore } from '../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../src/store/sealed.js';

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { listUnrelatedEntries, isHome, removeHome } from '../../src/home/home-contents.js';
-import { findHome, type Home } from '../../src/core/system/home.js';
+import { findHome, type Home } from '../../src/core/home-paths.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const HSM = 'hsm-aaaaaaaaaaa';

@@ -1,11 +1,11 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
-import { newHome } from '../../src/core/system/home.js';
-import { findRunning } from '../../src/core/system/process-identity.js';
+import { newHome } from '../../src/core/home-paths.js';
+import { findRunning } from '../../src/core/processes/process-identity.js';
 import { lockRestart } from '../../src/home/restart-lock.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-vi.mock('../../src/core/system/process-identity.js', { spy: true });
+vi.mock('../../src/core/processes/process-identity.js', { spy: true });
 
 test('only one of two restarts takes over the lock of a killed one', async () => {
   const home = newHome(temporaryDirectory());

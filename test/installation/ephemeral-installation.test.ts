@@ -1,8 +1,8 @@
 import { mkdirSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { HSM_PID_FILE } from '../../src/core/system/home.js';
-import { ownIdentity } from '../../src/core/system/process-identity.js';
+import { HSM_PID_FILE } from '../../src/core/home-paths.js';
+import { ownIdentity } from '../../src/core/processes/process-identity.js';
 import { EphemeralInstallation } from '../../src/installation/ephemeral-installation.js';
 
 test('the home is removed even if an HSM exits just before it is killed', async () => {

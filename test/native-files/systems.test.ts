@@ -61,7 +61,7 @@ test('descriptors are found without /proc', async () => {
   vi.doMock('node:fs', async (load) => ({ ...(await load()), readlinkSync: undefined }));
   onTestFinished(() => vi.doUnmock('node:fs'));
   const { listInheritedDescriptors } =
-    await import('../../src/core/system/inherited-descriptors.js');
+    await import('../../src/core/processes/inherited-descriptors.js');
   expect(listInheritedDescriptors()).toContain(descriptor);
 });
 

@@ -9,7 +9,7 @@ import { ARTIFACTS, type ArtifactName } from '../../src/native-files/artifacts.j
 import { existsForPlatform } from '../../src/native-files/lookup.js';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
-import { findModuleLibrary } from '../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
 import { inMinimalRoot } from '../support/programs/bare-machine.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { PACK_TIMEOUT_MS, packRelease, unpackArchive } from '../support/programs/release-files.js';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
-import type { Home } from '../../src/core/system/home.js';
+import type { Home } from '../../src/core/home-paths.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { newHome } from '../../src/core/system/home.js';
+import { newHome } from '../../src/core/home-paths.js';
 import { readConfig } from '../../src/daemon/config.js';
 import { readSettings } from '../../src/settings/read-settings.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

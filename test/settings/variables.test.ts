@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { newHome } from '../../src/core/system/home.js';
+import { newHome } from '../../src/core/home-paths.js';
 import { VARIABLES } from '../../src/installation/client-variables.js';
 import { provideArtifact } from '../../src/native-files/lookup.js';
 import { readSettings } from '../../src/settings/read-settings.js';

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { deadlineIn } from '../../src/core/deadline.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { dismiss, takeProcess, warm } from '../../src/supervision/process-pool.js';
-import { startTime } from '../../src/core/system/process-identity.js';
+import { startTime } from '../../src/core/processes/process-identity.js';
 import { killLeftover } from '../../src/supervision/process.js';
 import { HsmHost, soon, type TestHsm } from '../support/hsm/hsm-host.js';
 

@@ -5,7 +5,7 @@ import { LIMITS } from '../../src/core/limits.js';
 import type { Channel } from '../../src/supervision/channel.js';
 import type { Intent } from '../../src/supervision/lifecycle.js';
 import type { Launch } from '../../src/protocol/hsm-launch.js';
-import { startTime } from '../../src/core/system/process-identity.js';
+import { startTime } from '../../src/core/processes/process-identity.js';
 import { Supervisor } from '../../src/supervision/supervisor.js';
 import type { HsmState } from '../../src/protocol/keyspan/operator.js';
 import { HsmHost, type TestHsm } from '../support/hsm/hsm-host.js';

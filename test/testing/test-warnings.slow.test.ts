@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { findModuleLibrary } from '../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
 import { startKeyspan } from '../../src/testing/testing.js';
 import { PYTHON } from '../support/faults/python-application.js';
 

@@ -1,6 +1,6 @@
 // Each verdict passes a correct program, and fails a broken one.
 import { describe, expect, test } from 'vitest';
-import { findModuleLibrary } from '../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
 import { ENCRYPT, runScript, seedRole } from '../support/aws/role-project.js';
 import { curlKms } from '../support/faults/curl-kms.js';
 import { prepareToken } from '../support/pkcs11/softhsm-programs.js';

@@ -9,7 +9,7 @@ import {
   describeListenFailure,
   isWildcardAddress,
   listen,
-} from '../../core/system/server.js';
+} from '../../core/network/server.js';
 
 /** A TLS key and certificate in PEM. */
 export interface ServerIdentity {

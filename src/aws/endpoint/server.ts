@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.js';
 import type { HookState } from '../../protocol/aws/hooks.js';
 import type { Codec } from './codec.js';
 import { Listener, type ListenerOptions } from './listener.js';

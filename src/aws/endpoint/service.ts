@@ -13,7 +13,7 @@ import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';
 import type { RequestOrigin, VpcEndpoint } from '../../auth/request-origin.js';
 import type { AwsAnswer } from './response.js';
-import { getPeerAddress } from '../../core/system/server.js';
+import { getPeerAddress } from '../../core/network/server.js';
 
 /** The caller and region established by a request's signature. */
 export interface AwsCaller {

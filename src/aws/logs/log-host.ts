@@ -1,7 +1,7 @@
 import type { Events } from '../../audit/events.js';
 import { LogFiles } from '../../core/logs/log-files.js';
 import type { HsmId } from '../../core/ids.js';
-import { hsmAuditPath, type Home } from '../../core/system/home.js';
+import { hsmAuditPath, type Home } from '../../core/home-paths.js';
 import { listAuditPaths, listHsmAuditPaths } from '../../core/logs/log-paths.js';
 import { searchHistory, type HistoryEvent, type HistoryQuery } from './event-history.js';
 import {

@@ -3,7 +3,7 @@ import { SEAL_START, type ChainHead } from '../../core/audit-seal.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { LogFiles } from '../../core/logs/log-files.js';
 import { LogFollower } from '../../core/logs/log-follower.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';

@@ -2,7 +2,7 @@
 import { isKmsKeyId } from '../../core/ids.js';
 import { LogFiles } from '../../core/logs/log-files.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { parseEntry, type Entry } from '../../terminal/audit-line.js';
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { note } from '../../terminal/output.js';

@@ -3,7 +3,7 @@ import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { backoff } from '../../core/tasks/backoff.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import { toCliName } from '../../protocol/aws/cli-names.js';

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
 import { isRegion } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { describeChanges, type BackupStatus } from '../../protocol/keyspan/backup-actions.js';

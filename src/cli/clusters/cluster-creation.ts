@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import { createHsm, requestCluster, waitForState } from '../../steps/cluster-steps.js';

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { packageFile } from '../../core/package-file.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import { print } from '../../terminal/output.js';
 import { hasRegionFallback, readsUnsetRegion } from './hook-region.js';

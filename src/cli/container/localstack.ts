@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKmsKeyId } from '../../core/ids.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { findRestartSocket, SERVICE_NAMES } from '../../protocol/aws/hooks.js';

@@ -1,7 +1,7 @@
 // LocalStack's restart and reset. The daemon keeps running, and with it the record and the port.
 import { createServer, type Socket } from 'node:net';
-import type { Home } from '../../core/system/home.js';
-import { listenPrivately } from '../../core/system/server.js';
+import type { Home } from '../../core/home-paths.js';
+import { listenPrivately } from '../../core/network/server.js';
 import { line } from '../../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import type { RestartKind, RestartResult } from '../../protocol/aws/hooks.js';

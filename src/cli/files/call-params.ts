@@ -1,7 +1,7 @@
 import { formatBase64, parseBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { expandTilde } from '../../core/system/home.js';
+import { expandTilde } from '../../core/home-paths.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { decodeJson, parseInputJson } from '../../core/text/input-json.js';
 import { decodeText } from '../../core/text/input-text.js';

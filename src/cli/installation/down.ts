@@ -4,8 +4,8 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
-import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
-import { findRunning, signalUnlessGone } from '../../core/system/process-identity.js';
+import { findHome, homeDirectory, type Home } from '../../core/home-paths.js';
+import { findRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
 import {
   callOperator,

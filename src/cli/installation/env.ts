@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { Option } from 'commander';
-import { readVariable } from '../../core/system/environment.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import {
   CALLER_VARIABLES,
   formatVariables,

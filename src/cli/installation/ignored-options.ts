@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isKeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../../settings/flags.js';
 import { findPorts } from '../../settings/last-start.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { LogFollower } from '../../core/logs/log-follower.js';
 import { archivePaths } from '../../core/logs/log-paths.js';
 import { printable } from '../../core/text/printable-text.js';

@@ -1,4 +1,4 @@
-import { findHome } from '../../core/system/home.js';
+import { findHome } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';

@@ -1,8 +1,8 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { isHome } from '../../home/home-contents.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';

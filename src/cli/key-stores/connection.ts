@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import {
   describeProxyTrouble,
   findRepair,

@@ -13,7 +13,7 @@ import { checked } from '../../terminal/option-values.js';
 import { EXIT, note, printJson } from '../../terminal/output.js';
 import { suggestAction, formatActionHelp } from './action-help.js';
 import { callKms } from './key-verbs.js';
-import { findClientFolderPath } from '../../core/system/home.js';
+import { findClientFolderPath } from '../../core/home-paths.js';
 
 interface CallOptions extends CallerOptions {
   readonly action: string;

@@ -1,5 +1,5 @@
 import { rootArn } from '../../core/arn.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';

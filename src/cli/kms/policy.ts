@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome } from '../../core/home-paths.js';
 import { printable } from '../../core/text/printable-text.js';
 import type {
   ExplainedPart,

@@ -1,4 +1,4 @@
-import { findHome } from '../../core/system/home.js';
+import { findHome } from '../../core/home-paths.js';
 import { callOperator } from '../../installation/operator-client.js';
 
 interface RefusalDetails {

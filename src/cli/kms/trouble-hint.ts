@@ -1,4 +1,4 @@
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { summarizeTrouble, type KeyTrouble } from '../../protocol/keyspan/key-actions.js';
 import { withHint } from '../../terminal/error-text.js';

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
-import type { Environment } from '../../core/system/environment.js';
+import type { Environment } from '../../core/processes/environment.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import { warning, type Finding } from '../finding.js';
 

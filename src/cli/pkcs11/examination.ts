@@ -8,7 +8,7 @@ import { describeTimeout } from '../../core/limits/timeouts.js';
 import { provideArtifact } from '../../native-files/lookup.js';
 import { packageFile } from '../../core/package-file.js';
 import { OWN_PROGRAM } from '../../protocol/keyspan/record.js';
-import { ownNode } from '../../core/system/distribution.js';
+import { ownNode } from '../../core/packaging/distribution.js';
 import type {
   ModuleMessage,
   ModuleQuestion,
@@ -16,8 +16,8 @@ import type {
   ProbeQuestion,
   ProbeReport,
   ShowQuestion,
-} from '../../core/system/module-report.js';
-import { locateSoftHsmCache } from '../../core/system/softhsm-cache.js';
+} from '../../core/pkcs11-libraries/module-report.js';
+import { locateSoftHsmCache } from '../../core/pkcs11-libraries/softhsm-cache.js';
 
 type Variables = Readonly<Record<string, string>>;
 

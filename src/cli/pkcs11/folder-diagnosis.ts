@@ -1,7 +1,7 @@
 // What `doctor` checks in place of a local daemon while KEYSPAN_CLIENT_DIR is set.
 import { readClientFolder, type ClientFolder } from '../../client/remote/client-folder.js';
 import { downloadAddresses } from '../../client/remote/public-files.js';
-import { CLIENT_DIR } from '../../core/system/home.js';
+import { CLIENT_DIR } from '../../core/home-paths.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
 import { findHint, referToDaemonMachine } from '../../terminal/error-text.js';
 import { describeError } from '../../terminal/output.js';

@@ -8,8 +8,8 @@ import { isFatal } from '../../client/connection.js';
 import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-stream.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { readVariable } from '../../core/system/environment.js';
-import { reportRefusedConnections } from '../../core/system/refused-connections.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { reportRefusedConnections } from '../../core/network/refused-connections.js';
 import { printError, note } from '../../terminal/output.js';
 import {
   findFolderCluster,

@@ -1,5 +1,9 @@
 import { line } from '../../core/text/printable-text.js';
-import type { ModuleReport, SlotReport, TokenReport } from '../../core/system/module-report.js';
+import type {
+  ModuleReport,
+  SlotReport,
+  TokenReport,
+} from '../../core/pkcs11-libraries/module-report.js';
 import { table } from '../../terminal/output.js';
 
 /** Formats the result of `pkcs11 show` as human-readable text. */

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { Argument, Option } from 'commander';
-import { findClientFolderPath, findHome } from '../../core/system/home.js';
+import { findClientFolderPath, findHome } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import {

@@ -4,7 +4,10 @@ import { basename, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import type { CKR } from '../../core/pkcs11.js';
-import { readModuleProfile, type ModuleProfileFile } from '../../core/system/module-profile.js';
+import {
+  readModuleProfile,
+  type ModuleProfileFile,
+} from '../../core/pkcs11-libraries/module-profile.js';
 import { examine } from './examination.js';
 
 export interface ProbeOptions {

@@ -1,10 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
-import { examineLibrary, type WatchedLibrary } from '../../core/system/watched-library.js';
+import {
+  examineLibrary,
+  type WatchedLibrary,
+} from '../../core/pkcs11-libraries/watched-library.js';
 import { provideWatchingModule } from '../../native-files/redirect-libraries.js';
-import { readVariable, type Environment } from '../../core/system/environment.js';
-import type { Home } from '../../core/system/home.js';
-import { softHsmSocket } from '../../core/system/softhsm-library.js';
+import { readVariable, type Environment } from '../../core/processes/environment.js';
+import type { Home } from '../../core/home-paths.js';
+import { softHsmSocket } from '../../core/pkcs11-libraries/softhsm-library.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { fine, wrong, type Finding } from '../finding.js';
 import {

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
-import { expandTilde } from '../../core/system/home.js';
+import { expandTilde } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 
 /** The options of the AWS CLI that take a file's content, by how their names end. */

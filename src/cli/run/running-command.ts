@@ -1,5 +1,5 @@
 // What `keyspan run`, `check`, `drill` and `permissions` have in common on the command line.
-import { listInheritedDescriptors } from '../../core/system/inherited-descriptors.js';
+import { listInheritedDescriptors } from '../../core/processes/inherited-descriptors.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';

@@ -13,15 +13,15 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { examineLibrary } from '../../core/system/watched-library.js';
-import { readVariable } from '../../core/system/environment.js';
-import { installCommand } from '../../core/system/package-manager.js';
+import { examineLibrary } from '../../core/pkcs11-libraries/watched-library.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { installCommand } from '../../core/packaging/package-manager.js';
 import {
   findCacheInUse,
   findLibraryPath,
   readModuleProfile,
-} from '../../core/system/module-profile.js';
-import { locateSoftHsm, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
+} from '../../core/pkcs11-libraries/module-profile.js';
+import { locateSoftHsm, type SoftHsmFiles } from '../../core/pkcs11-libraries/softhsm-library.js';
 import { line } from '../../core/text/printable-text.js';
 import {
   compileSwitchLibrary,

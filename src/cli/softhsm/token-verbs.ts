@@ -1,7 +1,7 @@
 import { parse } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import type {
   InstallationStatus,

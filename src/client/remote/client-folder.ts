@@ -4,7 +4,7 @@ import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { expandTilde, findClientFolderPath } from '../../core/system/home.js';
+import { expandTilde, findClientFolderPath } from '../../core/home-paths.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { decodeJson } from '../../core/text/input-json.js';
 import {

@@ -1,7 +1,7 @@
 // Finds out how to reach a cluster: from a client folder, or from the variables of `keyspan env`.
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
 import { formatClusterUrl, type ClientFolder } from './client-folder.js';

@@ -4,7 +4,7 @@ import { createConnection } from 'node:net';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-stream.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';

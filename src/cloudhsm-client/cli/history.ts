@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
 import { leaveToOwner } from '../../home/home-owner.js';
-import { homeDirectory } from '../../core/system/home.js';
+import { homeDirectory } from '../../core/home-paths.js';
 
 /** Lines that match are not saved, since they may contain a password. */
 const SECRET = /--(?:change-)?password\b|\bpin\b/i;

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // The `cloudhsm-cli` executable, for scripts that invoke CloudHSM's CLI by that name.
-import { runEntryPoint } from '../../core/entry-point.js';
-import { cacheCompiledCode } from '../../core/system/code-cache.js';
-import { restoreCallerVariables } from '../../core/system/distribution.js';
+import { runEntryPoint } from '../../core/packaging/entry-point.js';
+import { cacheCompiledCode } from '../../core/packaging/code-cache.js';
+import { restoreCallerVariables } from '../../core/packaging/distribution.js';
 
 async function main(args: readonly string[]): Promise<number> {
   restoreCallerVariables();

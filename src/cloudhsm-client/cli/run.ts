@@ -9,7 +9,7 @@ import { CliSession } from './session.js';
 import { Terminal } from '../../terminal/terminal.js';
 import { splitWords } from './split-words.js';
 import type { Transport } from './transport.js';
-import { findClientFolderPath } from '../../core/system/home.js';
+import { findClientFolderPath } from '../../core/home-paths.js';
 import { FolderTransport } from './folder-transport.js';
 
 /**

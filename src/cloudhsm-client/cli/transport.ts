@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { findHome, type Home } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/home-paths.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
 import {

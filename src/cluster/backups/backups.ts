@@ -6,7 +6,7 @@ import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { toFileError } from '../../core/text/input-file.js';
-import { isEphemeral, type Home } from '../../core/system/home.js';
+import { isEphemeral, type Home } from '../../core/home-paths.js';
 import { isBackupId, newBackupId, type BackupId } from '../../core/ids.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';

@@ -2,7 +2,7 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKR } from '../../core/pkcs11.js';
-import { slotOfSerial } from '../../core/system/token-directory.js';
+import { slotOfSerial } from '../../core/pkcs11-libraries/slot-id.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { TOKEN_FILE, type FileChanges } from '../../protocol/hsm/partition-frames.js';
 import type { PartitionCatalog, TokenInfo } from './catalog.js';

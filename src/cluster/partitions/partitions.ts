@@ -1,7 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { slotOfSerial } from '../../core/system/token-directory.js';
+import { slotOfSerial } from '../../core/pkcs11-libraries/slot-id.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { NativeMechanismInfo } from '../../protocol/hsm/partition-frames.js';
 import type { ServedState } from '../keys/cluster-state.js';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { existsSync, lstatSync, mkdirSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { ownUserId } from '../../core/system/home.js';
-import { reservationFolder } from '../../core/system/known-homes.js';
+import { ownUserId } from '../../core/home-paths.js';
+import { reservationFolder } from '../../core/known-homes.js';
 
 /**
  * Tracks the address blocks that a user's homes have chosen. Probing is not enough to find a free

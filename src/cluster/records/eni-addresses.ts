@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { createServer } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isLoopback, isWildcardAddress, listOwnAddresses } from '../../core/system/server.js';
+import { isLoopback, isWildcardAddress, listOwnAddresses } from '../../core/network/server.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 import type { Reservations } from './address-reservations.js';
 

@@ -2,7 +2,7 @@ import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { isLoopback } from '../../core/system/server.js';
+import { isLoopback } from '../../core/network/server.js';
 import type { HsmStatus } from '../../protocol/keyspan/operator.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import { channelLost, type Channel } from '../../supervision/channel.js';

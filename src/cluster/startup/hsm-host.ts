@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterId, HsmId } from '../../core/ids.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { getApplicationSocket, getPartitionDirectory } from '../../protocol/hsm-launch.js';
 import { permitFilePath } from '../../core/processes/permit-file.js';
 import { killLeftover } from '../../supervision/process.js';

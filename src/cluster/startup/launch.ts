@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { hsmAuditPath, isEphemeral, type Home } from '../../core/system/home.js';
+import { hsmAuditPath, isEphemeral, type Home } from '../../core/home-paths.js';
 import { newBootId, type HsmId } from '../../core/ids.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
 import type { FaultInjector } from '../fault-injector.js';

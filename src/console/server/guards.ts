@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
-import { isLoopback } from '../../core/system/server.js';
+import { isLoopback } from '../../core/network/server.js';
 
 /** Sent with every response. There are no CORS headers, so other origins can read nothing. */
 export const SECURITY_HEADERS = {

@@ -9,7 +9,7 @@ import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import type { TrafficReading } from '../server/traffic-meter.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { DataPlane } from '../../hsm-users/data-plane.js';
 import type { OperatorServer } from '../../operator/server.js';

@@ -1,5 +1,5 @@
 import { pino, type Logger } from 'pino';
-import { readVariable } from '../system/environment.js';
+import { readVariable } from '../processes/environment.js';
 import { LogRotation } from './log-rotation.js';
 import { LIMITS } from '../limits.js';
 

@@ -1,7 +1,7 @@
 import { isAbsolute } from 'node:path';
 import { KeyspanError } from '../errors.js';
 import { LIMITS } from '../limits.js';
-import { expandTilde } from '../system/home.js';
+import { expandTilde } from '../home-paths.js';
 
 /** Where an installation's records are in etcd: `etcd://HOST:PORT,…[/NAME]`. */
 export interface StoreUrl {

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/logs/log.js';
-import { isWildcardAddress, isLoopback, originAt } from '../../core/system/server.js';
-import { resolveAddress } from '../../core/system/resolve-address.js';
+import { isWildcardAddress, isLoopback, originAt } from '../../core/network/server.js';
+import { resolveAddress } from '../../core/network/resolve-address.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
 import { objectToAwsEndpoint } from '../../auth/remote-access.js';
 import { int, object, oneOf } from '../../protocol/schema.js';

@@ -4,7 +4,7 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { isLoopback } from '../../core/system/server.js';
+import { isLoopback } from '../../core/network/server.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';

@@ -7,7 +7,7 @@ import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { formatAddress, isWildcardAddress } from '../../core/system/server.js';
+import { formatAddress, isWildcardAddress } from '../../core/network/server.js';
 import { Broadcast } from '../../websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../../websocket/eni-listener.js';
 import type { EniDataPlane } from '../../hsm-users/data-plane.js';

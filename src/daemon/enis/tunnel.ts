@@ -4,7 +4,7 @@ import { getEniIp } from '../../cluster/records/cluster.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { HsmId } from '../../core/ids.js';
-import { toLocalHost } from '../../core/system/server.js';
+import { toLocalHost } from '../../core/network/server.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 import { parseAddress } from '../../settings/setting-types.js';
 import { refuse, unavailable, type Refusal } from '../../websocket/refusal.js';

@@ -1,7 +1,7 @@
 import { AuditLog, type AuditAnchor } from '../../audit/audit-log.js';
 import type { ChainHead } from '../../core/audit-seal.js';
 import { isKeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import type { Logger } from '../../core/logs/log.js';
 import { int, object, oneOf, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';

@@ -6,7 +6,7 @@ import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust
 import { rootArn } from '../../core/arn.js';
 import { joinParts } from '../../core/commit.js';
 import { tryOr } from '../../core/fallback.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';

@@ -4,7 +4,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { HSM_PID_FILE, newHome, type Home } from '../../core/system/home.js';
+import { HSM_PID_FILE, newHome, type Home } from '../../core/home-paths.js';
 import { isHome } from '../../home/home-contents.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { MemoryStore, type StoreContent } from '../../store/memory.js';

@@ -16,9 +16,9 @@ import {
 } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
-import { ownUserId, type Home } from '../../core/system/home.js';
+import { ownUserId, type Home } from '../../core/home-paths.js';
 import { isPermanent, removeState } from '../../home/home-contents.js';
-import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-identity.js';
+import { isRunning, ownIdentity, readIdentity } from '../../core/processes/process-identity.js';
 import {
   blockName,
   canListen,

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { SHARED_FOLDERS } from '../../home/home-contents.js';
 import { SharedDirectory } from '../../machines/joining/shared-directory.js';
 import { loadIdentity } from '../../machines/records/identity.js';

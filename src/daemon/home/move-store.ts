@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { isKeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome } from '../../core/home-paths.js';
 import { moveStore } from '../../store/move.js';
 import { leaveEtcd } from './leave-etcd.js';
 

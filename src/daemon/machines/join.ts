@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { readVersion } from '../../core/package-file.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { readInvitation, type Invitation } from '../../machines/joining/invitation.js';
 import { joinInstallation } from '../../machines/joining/membership.js';
 import { SharedDirectory } from '../../machines/joining/shared-directory.js';

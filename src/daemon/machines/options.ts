@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { KeyspanError } from '../../core/errors.js';
-import { isWildcardAddress } from '../../core/system/server.js';
+import { isWildcardAddress } from '../../core/network/server.js';
 import type { Application } from '../../machines/joining/admission.js';
 import { loadIdentity, type MachineIdentity } from '../../machines/records/identity.js';
 import { parseAddress } from '../../settings/setting-types.js';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { ownUserId, type Home } from '../../core/system/home.js';
+import { ownUserId, type Home } from '../../core/home-paths.js';
 import type { DaemonConfig } from '../config.js';
 
 /**

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { KeyspanError } from '../../core/errors.js';
-import { resolveAddress } from '../../core/system/resolve-address.js';
-import { formatAddress, isLoopback, isWildcardAddress } from '../../core/system/server.js';
+import { resolveAddress } from '../../core/network/resolve-address.js';
+import { formatAddress, isLoopback, isWildcardAddress } from '../../core/network/server.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { DaemonConfig } from '../config.js';
 import { listenOnConfiguredPort } from '../configured-port.js';

@@ -9,14 +9,14 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { ownUserId, type Home } from '../../core/system/home.js';
+import { ownUserId, type Home } from '../../core/home-paths.js';
 import {
   entryPrefix,
   REGISTRY,
   softHsmLink,
   WATCH_FOLDER_SUFFIX,
   type SoftHsmFiles,
-} from '../../core/system/softhsm-library.js';
+} from '../../core/pkcs11-libraries/softhsm-library.js';
 import type { DaemonContext } from '../context.js';
 
 /**

@@ -1,6 +1,6 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
-import { isLoopback } from '../../core/system/server.js';
+import { isLoopback } from '../../core/network/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
 import { xksHandlers } from '../../operator/xks-actions.js';
 import { XksServer } from '../../aws/xks/proxy/server.js';

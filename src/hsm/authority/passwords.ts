@@ -4,7 +4,7 @@ import { hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import { PASSWORD_COST } from '../../core/system/password-cost.js';
+import { PASSWORD_COST } from '../../core/cryptography/password-cost.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { UserRecord } from './records.js';
 

@@ -4,7 +4,7 @@ import { isSeedless } from '../../core/cryptography/post-quantum.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId, type ClusterId, type HsmKeyId, type MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { PASSWORD_COST } from '../../core/system/password-cost.js';
+import { PASSWORD_COST } from '../../core/cryptography/password-cost.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import {
   SchemaError,

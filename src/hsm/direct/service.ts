@@ -3,7 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { CKR } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
-import { listenPrivately } from '../../core/system/server.js';
+import { listenPrivately } from '../../core/network/server.js';
 import { BusyWait } from '../../core/tasks/busy-wait.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
 import { SINGLE_PART_CALLS, type P11Values } from '../../protocol/p11/calls.js';

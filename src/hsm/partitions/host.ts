@@ -18,7 +18,7 @@ import type { Session } from '../authority/authority.js';
 import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
 import type { Hsm } from '../state/hsm.js';
 import type { Instance } from './instance.js';
-import { removeAfterExit } from '../../core/system/janitor.js';
+import { removeAfterExit } from '../../core/processes/janitor.js';
 import { LibraryPool } from './library-pool.js';
 import { Mount } from './mount.js';
 import { listMechanisms, readInfo } from './native-slots.js';

@@ -6,7 +6,7 @@ import type { Session } from '../authority/authority.js';
 import { listenForApplications } from '../direct/permit.js';
 import type { Hsm } from '../state/hsm.js';
 import type { PartitionHost } from './host.js';
-import { partMissing } from '../../core/algorithm-packages.js';
+import { partMissing } from '../../core/packaging/algorithm-packages.js';
 
 type Operation = keyof PartitionResults;
 type Result<Op extends Operation> = HsmResults[Op] | Promise<HsmResults[Op]>;

@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads';
 import { monotonicOfProcess } from '../../core/clock.js';
-import { HSM_THREAD_LIMITS } from '../../core/node-flags.js';
-import { startThread } from '../../core/system/thread.js';
+import { HSM_THREAD_LIMITS } from '../../core/processes/node-flags.js';
+import { startThread } from '../../core/processes/thread.js';
 import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, isErrorCode } from '../../core/errors.js';
 import type { ClusterId } from '../../core/ids.js';

@@ -1,4 +1,4 @@
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import type { TokenSeedResult } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';

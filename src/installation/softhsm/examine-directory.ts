@@ -4,7 +4,7 @@ import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { DIRECTORY, type TokenDirectory } from '../../protocol/p11/watch.js';
 

@@ -1,14 +1,14 @@
 import { KeyspanError } from '../../core/errors.js';
-import { readVariable } from '../../core/system/environment.js';
-import { findUsualLibrary, readModuleProfile } from '../../core/system/module-profile.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { findUsualLibrary, readModuleProfile } from '../../core/pkcs11-libraries/module-profile.js';
 import {
   findPackageManager,
   installCommand,
   listInstallSteps,
   needsSudo,
   type PackageManager,
-} from '../../core/system/package-manager.js';
-import { locateSoftHsmCache } from '../../core/system/softhsm-cache.js';
+} from '../../core/packaging/package-manager.js';
+import { locateSoftHsmCache } from '../../core/pkcs11-libraries/softhsm-cache.js';
 import { line } from '../../core/text/printable-text.js';
 import { note } from '../../terminal/output.js';
 import { trySetupCommand } from './setup-command.js';

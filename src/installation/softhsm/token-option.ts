@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { tokenSpecs, type TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { SchemaError } from '../../protocol/schema.js';

@@ -16,7 +16,7 @@ import {
 import { dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
-import { nameCacheFiles, type SoftHsmCache } from '../../core/system/softhsm-cache.js';
+import { nameCacheFiles, type SoftHsmCache } from '../../core/pkcs11-libraries/softhsm-cache.js';
 import { line } from '../../core/text/printable-text.js';
 import { runSetupCommand, trySetupCommand } from './setup-command.js';
 

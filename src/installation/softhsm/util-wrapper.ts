@@ -1,9 +1,9 @@
 import { accessSync, constants, existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { packageFile } from '../../core/package-file.js';
-import { isOnPath, readVariable } from '../../core/system/environment.js';
-import type { Home } from '../../core/system/home.js';
-import { ownNode } from '../../core/system/distribution.js';
+import { isOnPath, readVariable } from '../../core/processes/environment.js';
+import type { Home } from '../../core/home-paths.js';
+import { ownNode } from '../../core/packaging/distribution.js';
 import { shellWord } from '../../core/text/printable-text.js';
 import { applicationSocket, formatSocketAddress } from '../../native-files/client-module.js';
 import { applicationModule } from '../../native-files/own-module.js';

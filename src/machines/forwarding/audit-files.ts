@@ -2,7 +2,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { type Home, hsmAuditPath } from '../../core/system/home.js';
+import { type Home, hsmAuditPath } from '../../core/home-paths.js';
 import { LogFiles } from '../../core/logs/log-files.js';
 import { listAuditPaths, listHsmAuditPaths } from '../../core/logs/log-paths.js';
 import type { Machine } from '../machine.js';

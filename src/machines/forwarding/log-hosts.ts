@@ -4,7 +4,7 @@ import type { LogHost, LogHosts } from '../../aws/logs/log-host.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import type { Machine } from '../machine.js';
 import type { Method } from '../peers/messages.js';
 import type { MachineRecord } from '../records/records.js';

@@ -7,7 +7,7 @@ import { getHsmSocket, prepareLaunch } from '../../cluster/startup/launch.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import type { Logger } from '../../core/logs/log.js';
 import { Supervisor } from '../../supervision/supervisor.js';
 import type { Roster } from '../records/roster.js';

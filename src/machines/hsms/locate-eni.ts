@@ -1,6 +1,6 @@
 import type { EniLocation } from '../../cluster/records/eni-addresses.js';
 import type { Member } from '../../cluster/records/member.js';
-import { isLoopback, isWildcardAddress } from '../../core/system/server.js';
+import { isLoopback, isWildcardAddress } from '../../core/network/server.js';
 import type { Machine } from '../machine.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 

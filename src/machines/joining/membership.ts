@@ -5,7 +5,7 @@ import { joinParts } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isLoopback } from '../../core/system/server.js';
+import { isLoopback } from '../../core/network/server.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { notAMember } from '../leases/read-lease.js';

@@ -11,7 +11,7 @@ import type { TLSSocket } from 'node:tls';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { listen } from '../../core/system/server.js';
+import { listen } from '../../core/network/server.js';
 import { readSubject, type Credentials, type Subject } from './certificates.js';
 import { keepAlive } from './keep-alive.js';
 import {

@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream';
 import { deadlineIn, within, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { originAt } from '../../core/system/server.js';
+import { originAt } from '../../core/network/server.js';
 import type { Roster } from '../records/roster.js';
 import { readSubject, type Credentials } from './certificates.js';
 import { keepAlive } from './keep-alive.js';

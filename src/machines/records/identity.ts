@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { object, oneOf, optional, text, type Infer } from '../../protocol/schema.js';
 import { flushPathSync } from '../../core/files/flush.js';
 

@@ -3,7 +3,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { listen } from '../../core/system/server.js';
+import { listen } from '../../core/network/server.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
 import {
   PORT_ACCEPTED,

@@ -1,4 +1,4 @@
-import { loadOptionalPackage } from '../../core/system/optional-package.js';
+import { loadOptionalPackage } from '../../core/packaging/optional-package.js';
 import type { Database, SqlValue, Statement } from './database.js';
 
 type RawRow = Record<string, unknown>;

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { hasBuiltInSqlite } from '../../core/system/built-in-sqlite.js';
+import { hasBuiltInSqlite } from '../../core/packaging/built-in-sqlite.js';
 import type { Database } from './database.js';
 import { LibsqlDatabase } from './libsql-database.js';
 

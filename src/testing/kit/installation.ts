@@ -1,8 +1,8 @@
 // Which installation a kit gets: a surrounding one, that of its run, or one of its own.
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { readVariable } from '../../core/system/environment.js';
-import { findHome } from '../../core/system/home.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { findHome } from '../../core/home-paths.js';
 import { noteGap } from '../../home/record-folder.js';
 import { addSeedAndTokens } from '../../installation/joining.js';
 import { findEphemeral, planNesting } from '../../installation/nesting.js';

@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { deadlineIn, pause, within, type Deadline } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, ownUserId } from '../../core/system/home.js';
+import { findHome, ownUserId } from '../../core/home-paths.js';
 import { Keyspan } from '../keyspan.js';
 
 const ATTEMPTS = 5;

@@ -1,6 +1,6 @@
 import type * as Edwards from '@noble/curves/abstract/edwards';
 import type * as Ed25519 from '@noble/curves/ed25519';
-import { loadAlgorithm } from '../../core/algorithm-packages.js';
+import { loadAlgorithm } from '../../core/packaging/algorithm-packages.js';
 
 /**
  * Curves in JavaScript, for Ed25519ph, which neither SoftHSM nor OpenSSL 3.0 supports. Loading them

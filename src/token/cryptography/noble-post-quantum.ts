@@ -1,7 +1,7 @@
 import type * as Crystals from '@noble/post-quantum/_crystals';
 import type * as MlDsa from '@noble/post-quantum/ml-dsa';
 import type * as MlKem from '@noble/post-quantum/ml-kem';
-import { loadAlgorithm } from '../../core/algorithm-packages.js';
+import { loadAlgorithm } from '../../core/packaging/algorithm-packages.js';
 
 /**
  * ML-DSA and ML-KEM in JavaScript, which neither SoftHSM nor OpenSSL 3.0 supports. Loading them

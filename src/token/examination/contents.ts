@@ -21,7 +21,7 @@ import type {
   ShowQuestion,
   SlotReport,
   TokenReport,
-} from '../../core/system/module-report.js';
+} from '../../core/pkcs11-libraries/module-report.js';
 import { extractCkr } from '../ckr.js';
 import type { Cryptoki } from '../cryptoki.js';
 

@@ -1,7 +1,7 @@
 // A separate process that examines a PKCS #11 module, because the module may crash or hang. It
 // reads a request from standard input and writes messages to descriptor 3.
 import { readFileSync, writeSync } from 'node:fs';
-import type { ModuleMessage, ModuleQuestion } from '../../core/system/module-report.js';
+import type { ModuleMessage, ModuleQuestion } from '../../core/pkcs11-libraries/module-report.js';
 import { ckrName } from '../../core/pkcs11.js';
 import { extractCkr } from '../ckr.js';
 import { loadCryptoki, type Cryptoki } from '../cryptoki.js';

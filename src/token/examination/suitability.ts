@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU, ckrName } from '../../core/pkcs11.js';
-import type { ProbeQuestion, ProbeReport } from '../../core/system/module-report.js';
+import type { ProbeQuestion, ProbeReport } from '../../core/pkcs11-libraries/module-report.js';
 import { extractCkr } from '../ckr.js';
 import { PARAMS, type Cryptoki, type Handle, type NativeTemplate } from '../cryptoki.js';
 import { initialize } from './contents.js';

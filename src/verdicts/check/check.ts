@@ -1,5 +1,5 @@
 // `keyspan check`: runs the command once, and reports on its record.
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';

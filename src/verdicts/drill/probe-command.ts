@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { pause } from '../../core/deadline.js';
-import { signalUnlessGone } from '../../core/system/process-identity.js';
+import { signalUnlessGone } from '../../core/processes/process-identity.js';
 import { waitForExit } from '../../installation/child.js';
 import { abortWhenSettled } from '../runner/command-run.js';
 import { OutputLog } from '../runner/output-log.js';

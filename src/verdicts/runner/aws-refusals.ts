@@ -1,7 +1,7 @@
 // What `keyspan run` says about its command's AWS requests if the command fails.
 import { parseArn, type Arn } from '../../core/arn.js';
 import { isCustomerAlias, isKmsKeyId } from '../../core/ids.js';
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { findSpecAndUsage } from '../../protocol/aws/kms-algorithms.js';

@@ -1,7 +1,7 @@
 // What `keyspan run` says about its command's PKCS #11 calls.
-import { readVariable } from '../../core/system/environment.js';
-import type { Home } from '../../core/system/home.js';
-import { findCacheInUse } from '../../core/system/module-profile.js';
+import { readVariable } from '../../core/processes/environment.js';
+import type { Home } from '../../core/home-paths.js';
+import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';

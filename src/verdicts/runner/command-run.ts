@@ -3,9 +3,13 @@ import { once } from 'node:events';
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
-import { stopGroupAfterExit } from '../../core/system/janitor.js';
-import { drainFilters, endProcesses, killProcesses } from '../../core/system/marked-processes.js';
-import { signalUnlessGone } from '../../core/system/process-identity.js';
+import { stopGroupAfterExit } from '../../core/processes/janitor.js';
+import {
+  drainFilters,
+  endProcesses,
+  killProcesses,
+} from '../../core/processes/marked-processes.js';
+import { signalUnlessGone } from '../../core/processes/process-identity.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
 import type { Launch } from './launch.js';
 import { OutputLog } from './output-log.js';

@@ -1,4 +1,4 @@
-import type { Home } from '../../core/system/home.js';
+import type { Home } from '../../core/home-paths.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 
 /** The command may have added, removed or stopped HSMs with `keyspan`. */

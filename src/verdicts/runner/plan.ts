@@ -4,7 +4,7 @@ import type { EphemeralOptions } from '../../installation/ephemeral-installation
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import type { OuterCommands } from '../../installation/outer-commands.js';
 import { PROJECT_FILE } from '../../installation/project-settings.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 
 /** The command with its arguments. */
 export type Words = readonly string[];

@@ -2,9 +2,9 @@
 import { delimiter } from 'node:path';
 import { isClientTool } from '../../cloudhsm-client/layout.js';
 import { KeyspanError } from '../../core/errors.js';
-import { readVariable } from '../../core/system/environment.js';
-import { findHome } from '../../core/system/home.js';
-import { findCacheInUse } from '../../core/system/module-profile.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { findHome } from '../../core/home-paths.js';
+import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../native-files/redirect-variables.js';
 import { CAN_WATCH, findAuditHazard } from '../../native-files/watch-support.js';

@@ -1,6 +1,6 @@
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import { line } from '../../core/text/printable-text.js';
 import { CommandNotFound, NOT_EXECUTABLE, NOT_FOUND } from './exit-status.js';
 

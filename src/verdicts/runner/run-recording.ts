@@ -2,15 +2,15 @@ import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { readVariable } from '../../core/system/environment.js';
+import { readVariable } from '../../core/processes/environment.js';
 import {
   findOriginalHome,
   locateReplacement,
   newHome,
   readReplacement,
   type Home,
-} from '../../core/system/home.js';
-import { isRunning, signalUnlessGone } from '../../core/system/process-identity.js';
+} from '../../core/home-paths.js';
+import { isRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
 import { waitForExit } from '../../installation/daemon-process.js';
 import {
   announceCommand,

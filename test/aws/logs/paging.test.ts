@@ -8,7 +8,7 @@ import { createLocalHost } from '../../../src/aws/logs/log-host.js';
 import { readPage, type LogSource, type Positions } from '../../../src/aws/logs/paging.js';
 import { newHsmId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { hsmAuditPath, newHome } from '../../../src/core/system/home.js';
+import { hsmAuditPath, newHome } from '../../../src/core/home-paths.js';
 import { HsmAuditLog } from '../../../src/hsm/state/audit-log.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';

@@ -15,7 +15,7 @@ import { serviceRecord } from '../../../src/audit/service-event.js';
 import type { ChainReport } from '../../../src/cli/audit/audit-chain.js';
 import { formatAuditLine } from '../../../src/terminal/audit-line.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findHome, type Home } from '../../../src/core/system/home.js';
+import { findHome, type Home } from '../../../src/core/home-paths.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findHome, hsmAuditPath, type Home } from '../../../src/core/system/home.js';
+import { findHome, hsmAuditPath, type Home } from '../../../src/core/home-paths.js';
 import { newHsmId } from '../../../src/core/ids.js';
 import { auditFile } from '../../../src/core/logs/log-paths.js';
 import { formatAuditEntry, type HsmAuditEntry } from '../../../src/protocol/hsm/audit.js';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { joinKeyspan } from '../../../src/testing/start.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';

@@ -10,7 +10,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { findProxy } from '../../support/pkcs11/libraries.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';

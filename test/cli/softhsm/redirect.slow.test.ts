@@ -16,7 +16,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { digest } from '../../../src/cloudhsm-client/installed-files.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { keyspan as cli } from '../../support/daemon/command.js';

@@ -3,8 +3,8 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { findHome } from '../../../src/core/system/home.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findHome } from '../../../src/core/home-paths.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import type { LiveCluster } from '../../../src/protocol/keyspan/console-frames.js';
 import { startKeyspan } from '../../../src/testing/testing.js';

@@ -11,7 +11,7 @@ import { writeClient } from '../../../src/cloudhsm-client/install.js';
 import { CA_FILE, Layout } from '../../../src/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cloudhsm-client/tools.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import type { CheckTarget, Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { KeyStoreScene, KMS_PASSWORD } from '../../support/kms/key-store-scene.js';

@@ -1,6 +1,6 @@
 // @module-tag linux
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { readVersion } from '../../../src/core/package-file.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
-import { listen } from '../../../src/core/system/server.js';
+import { listen } from '../../../src/core/network/server.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';

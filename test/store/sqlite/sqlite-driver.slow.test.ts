@@ -3,7 +3,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { hasBuiltInSqlite } from '../../../src/core/system/built-in-sqlite.js';
+import { hasBuiltInSqlite } from '../../../src/core/packaging/built-in-sqlite.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { otherNode } from '../../support/programs/other-node.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';

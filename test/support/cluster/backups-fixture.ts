@@ -6,7 +6,7 @@ import { Backups } from '../../../src/cluster/backups/backups.js';
 import { makeAuthority } from '../../../src/cluster/trust/certificates.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { joinParts } from '../../../src/core/commit.js';
-import { findHome, type Home } from '../../../src/core/system/home.js';
+import { findHome, type Home } from '../../../src/core/home-paths.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
 import { temporaryDirectory } from '../temporary-directory.js';

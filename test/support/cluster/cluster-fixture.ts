@@ -11,7 +11,7 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
-import type { Home } from '../../../src/core/system/home.js';
+import type { Home } from '../../../src/core/home-paths.js';
 import { readConfig } from '../../../src/daemon/config.js';
 import { ensureAuthorities } from '../../../src/daemon/home/authorities.js';
 import { loadAddressBlock, prepareHome } from '../../../src/daemon/home/installation.js';

@@ -22,8 +22,8 @@ import { daemonArgs, parseReady } from '../../../src/installation/daemon-process
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { KeyspanClient, type ConnectOptions } from '../../../src/client/client.js';
 import { deadlineIn, hasPassed, pause } from '../../../src/core/deadline.js';
-import { DAEMON_FLAGS } from '../../../src/core/node-flags.js';
-import { findHome, type Home } from '../../../src/core/system/home.js';
+import { DAEMON_FLAGS } from '../../../src/core/processes/node-flags.js';
+import { findHome, type Home } from '../../../src/core/home-paths.js';
 import type { HsmStatus, StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { THROUGH_FOLLOWER } from '../machines/follower.js';
 import { Leader } from '../machines/leader.js';

@@ -3,7 +3,7 @@ import { renameSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
-import { PROLOGUE } from '../../../src/core/node-flags.js';
+import { PROLOGUE } from '../../../src/core/processes/node-flags.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { KeyspanError, isErrorCode } from '../../../src/core/errors.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';

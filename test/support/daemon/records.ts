@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Home } from '../../../src/core/system/home.js';
+import type { Home } from '../../../src/core/home-paths.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import type { CheckTarget } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { RecordPlan } from '../../../src/protocol/keyspan/record.js';

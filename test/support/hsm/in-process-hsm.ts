@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { monotonic } from '../../../src/core/clock.js';
-import { readPasswordCost } from '../../../src/core/system/password-cost.js';
+import { readPasswordCost } from '../../../src/core/cryptography/password-cost.js';
 import {
   newBootId,
   newClusterId,

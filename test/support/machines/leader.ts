@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import type { Home } from '../../../src/core/system/home.js';
+import type { Home } from '../../../src/core/home-paths.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { startEtcd, type Etcd } from './etcd.js';

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { Layout, type Component } from '../../../src/cloudhsm-client/layout.js';
 import { prepareClient } from '../../../src/cloudhsm-client/ready-client.js';
 import { runTool } from '../../../src/cloudhsm-client/tools.js';
-import type { Home } from '../../../src/core/system/home.js';
+import type { Home } from '../../../src/core/home-paths.js';
 import { keyspan } from '../daemon/command.js';
 import { isArchiveTested } from '../daemon/tested-copy.js';
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 
 export interface TestLibrary {
   readonly path: string;

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
-import type { Home } from '../../../src/core/system/home.js';
+import type { Home } from '../../../src/core/home-paths.js';
 import type { ClusterId, HsmId } from '../../../src/core/ids.js';
 import { openStore } from '../../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../../src/store/sealed.js';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, delimiter, dirname, join } from 'node:path';
-import { isOnPath } from '../../../src/core/system/environment.js';
+import { isOnPath } from '../../../src/core/processes/environment.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
 const PROGRAMS = ['npm', 'sh', 'pkcs11-tool'];

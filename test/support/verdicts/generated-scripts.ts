@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 
 const STARTER = `node ${packageFile('test/support/verdicts/starter.mjs')}`;
 const UP = 'keyspan up -d --port 0 --hsms 1 --home "$home" >&2';

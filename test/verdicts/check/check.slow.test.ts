@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import type { CheckReport } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';

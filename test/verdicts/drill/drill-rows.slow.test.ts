@@ -6,7 +6,7 @@ import { readDrillBaseline } from '../../../src/verdicts/drill/baseline.js';
 import { formatRepetition } from '../../../src/verdicts/drill/plan.js';
 import { formatReport } from '../../../src/verdicts/drill/report-text.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { curlKms } from '../../support/faults/curl-kms.js';

@@ -9,7 +9,7 @@ import { formatRepetition } from '../../../src/verdicts/drill/plan.js';
 import { formatReport } from '../../../src/verdicts/drill/report-text.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory, type RunOutcome } from '../../support/daemon/run-directory.js';
 import { APPLICATION, PYTHON } from '../../support/faults/python-application.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
 import { sample } from '../../support/sample.js';

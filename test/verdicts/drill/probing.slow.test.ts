@@ -2,7 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { curlKms } from '../../support/faults/curl-kms.js';

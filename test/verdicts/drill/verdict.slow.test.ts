@@ -1,7 +1,7 @@
 // @module-tag python
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { readDrillBaseline } from '../../../src/verdicts/drill/baseline.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
 import { drill } from '../../support/faults/drill-command.js';

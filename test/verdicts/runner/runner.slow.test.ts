@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';

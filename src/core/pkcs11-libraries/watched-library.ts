@@ -4,7 +4,7 @@ import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';
 import { findModuleLibrary } from './module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from './softhsm-library.js';
-import { isTruncated } from './truncated-library.js';
+import { isTruncated } from '../files/truncated-library.js';
 
 export interface WatchedLibrary extends SoftHsmFiles {
   /** whether it is a build of SoftHSM2, whose configuration and errors Keyspan can explain */

@@ -1,8 +1,8 @@
 // Compares an unpacked archive with the checksums that were recorded when it was packed.
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { packageFile } from './package-file.js';
-import { isArchive } from './system/distribution.js';
+import { packageFile } from '../package-file.js';
+import { isArchive } from './distribution.js';
 
 /** A file in the archive's top folder, in the format of `sha256sum`. */
 export const CHECKSUMS_FILE = 'SHA256SUMS';

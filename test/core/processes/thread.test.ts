@@ -1,7 +1,7 @@
 // @module-tag disk
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
-import { startThread } from '../../../src/core/system/thread.js';
+import { startThread } from '../../../src/core/processes/thread.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('a bundle of the package runs in a thread, with its data', async () => {

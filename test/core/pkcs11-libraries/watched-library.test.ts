@@ -3,8 +3,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
-import { examineLibrary } from '../../../src/core/system/watched-library.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
+import { examineLibrary } from '../../../src/core/pkcs11-libraries/watched-library.js';
 import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { installCommand } from '../../../src/core/system/package-manager.js';
+import { installCommand } from '../../../src/core/packaging/package-manager.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const PACKAGES = { 'apt-get': 'softhsm2', dnf: 'softhsm', apk: 'softhsm', brew: 'softhsm' };

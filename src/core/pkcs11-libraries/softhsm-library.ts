@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { tryOr } from '../fallback.js';
-import type { Home } from './home.js';
+import type { Home } from '../home-paths.js';
 
 /** The files at SoftHSM2's place. All but `path` exist only while Keyspan is installed there. */
 export interface SoftHsmFiles {

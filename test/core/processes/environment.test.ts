@@ -2,7 +2,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { isOnPath, readVariable } from '../../../src/core/system/environment.js';
+import { isOnPath, readVariable } from '../../../src/core/processes/environment.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('an empty variable counts as unset', () => {

@@ -1,7 +1,7 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { tryOr } from '../fallback.js';
-import { ownUserId } from './home.js';
+import { tryOr } from './fallback.js';
+import { ownUserId } from './home-paths.js';
 
 /**
  * The folder in which a user's homes reserve addresses, each with a link to a folder of its own.

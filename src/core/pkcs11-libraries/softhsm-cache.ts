@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import { packageFile } from '../package-file.js';
-import { isArchive } from './distribution.js';
-import { readVariable } from './environment.js';
-import { homeDirectory } from './home.js';
+import { isArchive } from '../packaging/distribution.js';
+import { readVariable } from '../processes/environment.js';
+import { homeDirectory } from '../home-paths.js';
 
 /**
  * A copy of SoftHSM2 that is not installed: the archive's, or the one that `keyspan doctor --fix`

@@ -10,7 +10,7 @@ import {
   ownIdentity,
   readIdentity,
   type ProcessIdentity,
-} from '../../../src/core/system/process-identity.js';
+} from '../../../src/core/processes/process-identity.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('distinguishes a process from an earlier one with the same pid', () => {

@@ -5,8 +5,8 @@ import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { limitPipelining } from '../../../src/core/system/http-limits.js';
-import { listen } from '../../../src/core/system/server.js';
+import { limitPipelining } from '../../../src/core/network/http-limits.js';
+import { listen } from '../../../src/core/network/server.js';
 
 const request = (path: string, more = ''): string =>
   `GET ${path} HTTP/1.1\r\nhost: a\r\n${more}\r\n`;

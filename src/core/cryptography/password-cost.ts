@@ -1,5 +1,5 @@
 import { KeyspanError } from '../errors.js';
-import { readVariable, type Environment } from './environment.js';
+import { readVariable, type Environment } from '../processes/environment.js';
 
 const VARIABLE = 'KEYSPAN_PASSWORD_COST';
 

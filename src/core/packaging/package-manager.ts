@@ -1,4 +1,4 @@
-import { isOnPath, type Environment } from './environment.js';
+import { isOnPath, type Environment } from '../processes/environment.js';
 
 /** Supported package managers, in the order of detection (as in scripts/lib.sh). */
 const MANAGERS = ['apt-get', 'dnf', 'apk', 'brew'] as const;

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { KeyspanError } from '../errors.js';
-import { isTruncated } from './truncated-library.js';
+import { isTruncated } from '../files/truncated-library.js';
 
 /**
  * Loads one of the optional dependencies, which have a binary for each platform.

@@ -20,7 +20,7 @@ const cacheFile = (): string => join(root, 'cache', readdirSync(join(root, 'cach
 
 /** Runs a program that loads the bundle as Keyspan's programs do, and returns its output. */
 function run(expression: string): string {
-  const subject = packageFile('dist/core/system/code-cache.js');
+  const subject = packageFile('dist/core/packaging/code-cache.js');
   const program = `
     import { createRequire } from 'node:module';
     import { cacheCompiledCode } from ${JSON.stringify(subject)};

@@ -4,7 +4,7 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { closeHttp, listen, listenPrivately } from '../../../src/core/system/server.js';
+import { closeHttp, listen, listenPrivately } from '../../../src/core/network/server.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const HOST = '127.0.0.1';

@@ -1,7 +1,7 @@
 // The packages that implement what SoftHSM lacks. They are not bundled, so an installation can
 // lack them.
 import { createRequire } from 'node:module';
-import { KeyspanError } from './errors.js';
+import { KeyspanError } from '../errors.js';
 
 /** Each module with one of its exports, because an empty file loads without an error. */
 const EXPORTS = {

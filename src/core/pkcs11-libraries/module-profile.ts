@@ -1,13 +1,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { packageFile } from '../package-file.js';
-import { isArchive } from './distribution.js';
-import { readVariable } from './environment.js';
+import { isArchive } from '../packaging/distribution.js';
+import { readVariable } from '../processes/environment.js';
 import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';
-import { installCommand, type PackageManager } from './package-manager.js';
+import { installCommand, type PackageManager } from '../packaging/package-manager.js';
 import { locateSoftHsmCache, type SoftHsmCache } from './softhsm-cache.js';
 import { locateSoftHsm } from './softhsm-library.js';
-import { isTruncated } from './truncated-library.js';
+import { isTruncated } from '../files/truncated-library.js';
 import type { CKR } from '../pkcs11.js';
 
 /** The content of native-config/modules/NAME.json. */

@@ -10,7 +10,7 @@ import {
   drainFilters,
   endProcesses,
   waitForProcesses,
-} from '../../../src/core/system/marked-processes.js';
+} from '../../../src/core/processes/marked-processes.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const { leftover_stop_ms } = LIMITS;

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
-import { tryOr } from '../fallback.js';
-import { readVariable } from './environment.js';
-import { KeyspanError } from '../errors.js';
-import type { HsmId } from '../ids.js';
+import { tryOr } from './fallback.js';
+import { readVariable } from './processes/environment.js';
+import { KeyspanError } from './errors.js';
+import type { HsmId } from './ids.js';
 
 /** The paths of one installation. */
 export interface Home {

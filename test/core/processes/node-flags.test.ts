@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { DAEMON_FLAGS, HSM_FLAGS, PROLOGUE } from '../../src/core/node-flags.js';
+import { DAEMON_FLAGS, HSM_FLAGS, PROLOGUE } from '../../../src/core/processes/node-flags.js';
 
 /** the version tag of compiled code */
 const STATE = "require('node:v8').cachedDataVersionTag()";

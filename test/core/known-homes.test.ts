@@ -1,10 +1,10 @@
 // @module-tag disk
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { Reservations } from '../../../src/cluster/records/address-reservations.js';
-import { findHome } from '../../../src/core/system/home.js';
-import { listKnownHomes } from '../../../src/core/system/known-homes.js';
-import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { Reservations } from '../../src/cluster/records/address-reservations.js';
+import { findHome } from '../../src/core/home-paths.js';
+import { listKnownHomes } from '../../src/core/known-homes.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 test('a home is known once, however many blocks it has reserved', () => {
   const folder = join(temporaryDirectory(), 'reservations');

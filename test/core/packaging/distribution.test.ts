@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { restoreCallerVariables } from '../../../src/core/system/distribution.js';
+import { restoreCallerVariables } from '../../../src/core/packaging/distribution.js';
 
 test("the variables that the archive's scripts changed or dropped are restored", () => {
   const env = {

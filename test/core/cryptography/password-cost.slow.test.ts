@@ -1,7 +1,7 @@
 // @module-tag disk
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { readPasswordCost } from '../../../src/core/system/password-cost.js';
+import { readPasswordCost } from '../../../src/core/cryptography/password-cost.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { HsmHost, PASSWORDS } from '../../support/hsm/hsm-host.js';
 

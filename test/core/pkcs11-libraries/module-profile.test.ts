@@ -3,7 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { findModuleLibrary, readModuleProfile } from '../../../src/core/system/module-profile.js';
+import {
+  findModuleLibrary,
+  readModuleProfile,
+} from '../../../src/core/pkcs11-libraries/module-profile.js';
 
 afterEach(() => vi.unstubAllEnvs());
 
