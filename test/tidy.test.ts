@@ -72,10 +72,10 @@ const PROCESSES: ImportRulesByProcess = {
     settings: rule('core protocol'),
     home: rule('core protocol'),
     'native-files': rule('core protocol home'),
-    steps: rule('core protocol'),
-    xks: rule('core protocol'),
-    record: rule('core protocol'),
-    review: rule('core protocol record'),
+    'cluster-setup': rule('core protocol'),
+    'xks-api': rule('core protocol'),
+    'run-analysis': rule('core protocol'),
+    'cluster-review': rule('core protocol run-analysis'),
   },
   hsm: {
     token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
@@ -96,9 +96,11 @@ const PROCESSES: ImportRulesByProcess = {
     'aws/ec2': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
     'aws/iam': rule('core protocol aws/codecs auth audit aws/endpoint'),
     'aws/logs': rule('core protocol aws/codecs store auth audit cluster aws/endpoint'),
-    'aws/xks/client': rule('core protocol xks store'),
-    'aws/xks/tenants': rule('core protocol xks store auth'),
-    'aws/xks/proxy': rule('core protocol xks auth audit cluster aws/endpoint aws/xks/tenants'),
+    'aws/external-stores': rule('core protocol xks-api store'),
+    'aws/xks-proxy/tenants': rule('core protocol xks-api store auth'),
+    'aws/xks-proxy': rule(
+      'core protocol xks-api auth audit cluster aws/endpoint aws/xks-proxy/tenants',
+    ),
     pkcs11: rule('core protocol'),
     'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
     'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
@@ -106,18 +108,20 @@ const PROCESSES: ImportRulesByProcess = {
     'pkcs11/watch': rule(`core protocol audit cluster ${PKCS11_SERVER} pkcs11/trace`),
     'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
     'hsm-users': rule('core protocol auth audit cluster'),
-    operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
+    operator: rule(
+      'core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks-proxy/tenants',
+    ),
     faults: rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
     recorder: rule(
-      'core protocol home record auth audit cluster operator pkcs11/trace pkcs11/check faults ' +
-        AWS_SERVICES,
+      'core protocol home run-analysis auth audit cluster operator faults ' +
+        `pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
       'koffi',
     ),
     websocket: rule(
       'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults',
       'ws',
     ),
-    'console/server': rule('core protocol review audit cluster operator'),
+    'console/server': rule('core protocol cluster-review audit cluster operator'),
     console: rule(
       'core protocol settings native-files auth audit cluster aws/endpoint aws/kms aws/s3 ' +
         'hsm-users operator pkcs11/server pkcs11/trace pkcs11/check console/server',
@@ -130,9 +134,9 @@ const PROCESSES: ImportRulesByProcess = {
         'websocket console console/server seeds machines',
     ),
     daemon: rule(
-      'core protocol settings home native-files steps xks review ' +
+      'core protocol settings home native-files cluster-setup xks-api cluster-review ' +
         'store auth audit supervision cluster ' +
-        `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
+        `aws/endpoint ${AWS_SERVICES} aws/external-stores aws/xks-proxy/tenants aws/xks-proxy ` +
         `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch hsm-users operator faults ` +
         'recorder websocket console console/server seeds snapshots machines machines/forwarding',
     ),
@@ -146,17 +150,17 @@ const PROCESSES: ImportRulesByProcess = {
       `core protocol client terminal ${INSTALLATION} pkcs11/module`,
       'commander',
     ),
-    'verdicts/runner': rule(`core protocol record terminal ${INSTALLATION} cloudhsm-client`),
-    verdicts: rule(`core protocol record xks terminal ${INSTALLATION} verdicts/runner`),
+    'verdicts/runner': rule(`core protocol run-analysis terminal ${INSTALLATION} cloudhsm-client`),
+    verdicts: rule(`core protocol run-analysis xks-api terminal ${INSTALLATION} verdicts/runner`),
     testing: rule(`core protocol settings client terminal ${INSTALLATION} cloudhsm-client`),
     cli: rule(
-      `core protocol settings steps xks review client terminal ${INSTALLATION} cloudhsm-client ` +
-        'verdicts verdicts/runner testing',
+      'core protocol settings cluster-setup xks-api cluster-review client terminal ' +
+        `${INSTALLATION} cloudhsm-client verdicts verdicts/runner testing`,
       'commander',
     ),
   },
   browser: {
-    'console/pages': rule('core protocol steps', 'preact @preact/signals'),
+    'console/pages': rule('core protocol cluster-setup', 'preact @preact/signals'),
   },
 };
 

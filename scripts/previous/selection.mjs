@@ -1,8 +1,21 @@
 // Chooses the tests that reach Keyspan as its users do: through the commands, the endpoints, the
 // JavaScript library and the kits, or by running the manual's examples.
 
-/** A name is the start of a path below `test`. */
-const matches = (test, name) => test.startsWith(`test/${name}`);
+/** Where the tests of earlier releases are today. */
+const MOVES = [
+  ['test/installation/nest', 'test/nested-runs/nest'],
+  ['test/record/', 'test/run-analysis/'],
+  ['test/review/', 'test/cluster-review/'],
+  ['test/verdicts/xks/', 'test/verdicts/xks-check/'],
+];
+
+function findCurrentPath(test) {
+  const move = MOVES.find(([from]) => test.startsWith(from));
+  return move ? test.replace(...move) : test;
+}
+
+/** A name is the start of today's path below `test`. */
+const matches = (test, name) => findCurrentPath(test).startsWith(`test/${name}`);
 
 const isAmong = (test, names) => names.some((name) => matches(test, name));
 
@@ -14,20 +27,21 @@ const SLOW_TESTS = [
   'client/',
   'clients/',
   'cloudhsm-client/',
+  'cluster-review/',
   'examples/',
   'faults/application-actions',
   'hsm-users/',
   'installation/',
   'jce/',
   'kits/',
+  'nested-runs/',
   'operator/',
   'pkcs11/check/',
   'pkcs11/module/cloudhsm',
   'pkcs11/module/module',
   'pkcs11/module/softhsm',
-  'record/',
   'recorder/disclosure',
-  'review/',
+  'run-analysis/',
   'scripts/ceremony',
   'scripts/ci-jobs',
   'scripts/container',
@@ -52,22 +66,22 @@ const QUICK_TESTS = [
   'client/client',
   'client/declarations',
   'client/envelope-',
-  'review/review',
+  'cluster-review/review',
   'tour/',
   'verdicts/report-targets',
 ];
 
 const LEFT_OUT = [
   // these call the release's own modules, and not a command
-  'verdicts/xks/examination',
-  'verdicts/xks/planted-faults',
+  'verdicts/xks-check/examination',
+  'verdicts/xks-check/planted-faults',
   // these take long, and other tests use the same interfaces
   'auth/rules/dependent-actions',
   'cli/softhsm/any-program',
-  'installation/nested-up',
+  'cluster-review/remedies-',
   'jce/provider-tools',
+  'nested-runs/nested-up',
   'pkcs11/check/agreement',
-  'review/remedies-',
   'verdicts/drill/generated-servers',
   'verdicts/permissions/real-policies',
   'verdicts/runner/generated-scripts',

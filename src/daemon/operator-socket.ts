@@ -149,7 +149,7 @@ function reviewHandlers(options: AwsOptions) {
   return {
     ClusterEvidence: async ({ cluster }) => ({ files: await collect(cluster) }),
     ClusterReview: async ({ cluster }) => {
-      const { reviewCluster } = await import('../review/review.js');
+      const { reviewCluster } = await import('../cluster-review/review.js');
       return await reviewCluster({ files: await collect(cluster), nowMs: options.simulated() });
     },
   } satisfies Partial<OperatorHandlers>;

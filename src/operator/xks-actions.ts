@@ -3,7 +3,7 @@ import { USERS } from '../cluster/records/new-cluster.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { asBuffer, wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import type { XksTenant, XksTenants } from '../aws/xks/tenants/tenants.js';
+import type { XksTenant, XksTenants } from '../aws/xks-proxy/tenants/tenants.js';
 import type { XksTenantStatus } from '../protocol/keyspan/xks-actions.js';
 import type { OperatorHandlers } from './server.js';
 

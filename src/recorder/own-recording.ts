@@ -4,7 +4,7 @@ import { LIMITS } from '../core/limits.js';
 import { line } from '../core/text/printable-text.js';
 import type { CheckReport } from '../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, OwnRecord, RecordSummary, RunRecord } from '../protocol/keyspan/record.js';
-import { RecordFile } from '../record/record-file.js';
+import { RecordFile } from '../run-analysis/record-file.js';
 import type { PermissionLog } from './permission-log.js';
 import { Recording, type RecordingParts } from './recording.js';
 
@@ -78,7 +78,7 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
   }
 
   async summarize(): Promise<RecordSummary> {
-    const { summarize } = await import('../record/record-summary.js');
+    const { summarize } = await import('../run-analysis/record-summary.js');
     return summarize(await this.read());
   }
 

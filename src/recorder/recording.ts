@@ -8,7 +8,7 @@ import type { CallFaults } from '../faults/call-faults.js';
 import type { CloudHsmCheck } from '../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../pkcs11/trace/tracer.js';
 import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
-import { findEvidence } from '../record/evidence.js';
+import { findEvidence } from '../run-analysis/evidence.js';
 import type { RunningTests } from './running-tests.js';
 import type { DrillRun } from './drill-run.js';
 import type { HsmTrouble } from './hsm-trouble.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isFatal } from '../../src/record/record-text.js';
+import { isFatal } from '../../src/run-analysis/record-text.js';
 import { RequestLog } from '../../src/recorder/request-log.js';
 import { RunningTests } from '../../src/recorder/running-tests.js';
 import { selectCaller } from '../../src/verdicts/report/one-caller.js';

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
-import { createHsm, requestCluster, waitForState } from '../../steps/cluster-steps.js';
+import { createHsm, requestCluster, waitForState } from '../../cluster-setup/cluster-steps.js';
 import type { ClusterStatus, NextStep } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';

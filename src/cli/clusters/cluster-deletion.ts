@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
-import { deleteWithHsms } from '../../steps/cluster-steps.js';
+import { deleteWithHsms } from '../../cluster-setup/cluster-steps.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';

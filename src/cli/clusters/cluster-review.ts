@@ -9,18 +9,13 @@ import { readCertificatesPem } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { list, oneOf, open, text } from '../../protocol/schema.js';
-import { reviewCluster, type ReviewPlan } from '../../review/review.js';
-import type { NamedCertificates } from '../../review/case.js';
+import { reviewCluster, type ReviewPlan } from '../../cluster-review/review.js';
+import type { NamedCertificates } from '../../cluster-review/case.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, printResult } from '../../terminal/output.js';
-import {
-  formatCommands,
-  listInputs,
-  readFolder,
-  saveFolder,
-} from '../../verdicts/review/folder.js';
-import { formatJunit, formatReview } from '../../verdicts/review/report-text.js';
+import { formatCommands, listInputs, readFolder, saveFolder } from './review-evidence.js';
+import { formatJunit, formatReview } from '../../verdicts/review-report.js';
 import {
   addTextToJobSummary,
   clearReports,

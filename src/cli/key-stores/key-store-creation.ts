@@ -1,4 +1,4 @@
-import { createCloudHsmStore, describeExternalStore } from '../../steps/key-store-steps.js';
+import { createCloudHsmStore, describeExternalStore } from '../../cluster-setup/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/home-paths.js';
 import { line, shellWord } from '../../core/text/printable-text.js';

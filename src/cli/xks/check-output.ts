@@ -1,7 +1,7 @@
 // What `xks check` prints while it runs, and at its end.
 import { note, print, printJson } from '../../terminal/output.js';
-import { CLAUSES, LATENCY, type ProxyReport } from '../../verdicts/xks/examination.js';
-import type { Finding, UntestedClause } from '../../verdicts/xks/judge.js';
+import { CLAUSES, LATENCY, type ProxyReport } from '../../verdicts/xks-check/examination.js';
+import type { Finding, UntestedClause } from '../../verdicts/xks-check/judge.js';
 import {
   explainFailure,
   formatEnd,
@@ -9,7 +9,7 @@ import {
   formatSummary,
   listFailures,
   listFindings,
-} from '../../verdicts/xks/report-text.js';
+} from '../../verdicts/xks-check/report-text.js';
 
 export class CheckOutput {
   readonly #format: 'json' | 'list' | 'summary';

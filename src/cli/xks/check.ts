@@ -13,12 +13,12 @@ import {
   requireDistinct,
   writeReport,
 } from '../../verdicts/runner/report-file.js';
-import { examine } from '../../verdicts/xks/examination.js';
-import type { ProxyPlan } from '../../verdicts/xks/plan.js';
-import { formatJunit, formatSummary, listFailures } from '../../verdicts/xks/report-text.js';
-import { describeRun, readSavedRun } from '../../verdicts/xks/saved-run.js';
-import { AllowedAddresses } from '../../xks/allowed-addresses.js';
-import type { ConnectionSettings } from '../../xks/https-connection.js';
+import { examine } from '../../verdicts/xks-check/examination.js';
+import type { ProxyPlan } from '../../verdicts/xks-check/plan.js';
+import { formatJunit, formatSummary, listFailures } from '../../verdicts/xks-check/report-text.js';
+import { describeRun, readSavedRun } from '../../verdicts/xks-check/saved-run.js';
+import { AllowedAddresses } from '../../xks-api/allowed-addresses.js';
+import type { ConnectionSettings } from '../../xks-api/https-connection.js';
 import { CheckOutput } from './check-output.js';
 import { readCa, readProxyAccess, type ProxyOptions } from './proxy-access.js';
 

@@ -1,8 +1,8 @@
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
-import { AllowedAddresses } from '../../xks/allowed-addresses.js';
-import { ExternalKeyStores } from '../../aws/xks/client/external-key-stores.js';
+import { AllowedAddresses } from '../../xks-api/allowed-addresses.js';
+import { ExternalKeyStores } from '../../aws/external-stores/external-key-stores.js';
 import type { DaemonConfig } from '../config.js';
 import { readCaSetting, readIdentity } from '../xks/tls.js';
 import type { ProxyMonitors } from './proxy-monitors.js';

@@ -2,13 +2,13 @@
 import type { Events } from '../../audit/events.js';
 import type { MetricReading, Metrics } from '../../audit/metrics.js';
 import type { StoredKeyStore } from '../../aws/kms/records/key-store-records.js';
-import { ProxyMonitor } from '../../aws/xks/client/proxy-monitor.js';
+import { ProxyMonitor } from '../../aws/external-stores/proxy-monitor.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { ProxyHealth } from '../../protocol/keyspan/key-stores.js';
-import type { XksFault } from '../../xks/failure.js';
-import type { Exchange } from '../../xks/proxy-client.js';
+import type { XksFault } from '../../xks-api/failure.js';
+import type { Exchange } from '../../xks-api/proxy-client.js';
 
 const DAY_MS = 86_400_000;
 /** A script may ask for the status in a loop. */

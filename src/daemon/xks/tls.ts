@@ -8,7 +8,7 @@ import {
   readPrivateKey,
   toTlsIdentity,
 } from '../../core/text/input-keys.js';
-import type { XksTls } from '../../aws/xks/proxy/server.js';
+import type { XksTls } from '../../aws/xks-proxy/server.js';
 import type { DaemonConfig } from '../config.js';
 import { newServerIdentity, type ServerNames } from '../server-certificates.js';
 

@@ -5,7 +5,7 @@ import {
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
-import { count } from '../../record/record-text.js';
+import { count } from '../../run-analysis/record-text.js';
 import { formatCall, formatCaller } from '../../terminal/trace-text.js';
 import { capitalize } from '../../core/text/capitalize.js';
 import { indent, type FindingText } from '../finding-text.js';

@@ -1,6 +1,6 @@
 // The parts of a check's report that change no exit code.
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
-import { listRemarks, type Remark } from '../../record/record-text.js';
+import { listRemarks, type Remark } from '../../run-analysis/record-text.js';
 import { countSubject, joinSubjects } from './group-text.js';
 import type { Verdict } from './verdict.js';
 

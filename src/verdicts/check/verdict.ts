@@ -4,8 +4,8 @@ import {
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
-import { count, describeFatalGaps, describeSilent } from '../../record/record-text.js';
-import { explainMissingEvidence, type Expectations } from '../../record/evidence.js';
+import { count, describeFatalGaps, describeSilent } from '../../run-analysis/record-text.js';
+import { explainMissingEvidence, type Expectations } from '../../run-analysis/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { findEntry, suggestPatterns, type Baseline } from './baseline.js';
 import { toReport, type WholeReport } from './report.js';

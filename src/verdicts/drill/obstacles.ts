@@ -1,8 +1,12 @@
 // The reasons for which a drill stops after its normal run.
 import { printable } from '../../core/text/printable-text.js';
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
-import { explainMissingEvidence, findEvidence, formatFailures } from '../../record/evidence.js';
-import { describeSilent } from '../../record/record-text.js';
+import {
+  explainMissingEvidence,
+  findEvidence,
+  formatFailures,
+} from '../../run-analysis/evidence.js';
+import { describeSilent } from '../../run-analysis/record-text.js';
 import { indent } from '../finding-text.js';
 import { listCausesOfSilence } from '../runner/call-advice.js';
 import { nameForJava } from '../runner/java-names.js';

@@ -3,9 +3,14 @@ import { shortenArn } from '../../core/arn.js';
 import { printable } from '../../core/text/printable-text.js';
 import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
-import { formatRemark, listRemarks } from '../../record/record-text.js';
+import { formatRemark, listRemarks } from '../../run-analysis/record-text.js';
 import { examineDenials, RESTRICTED } from './expected-denials.js';
-import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from '../../record/learned-policy.js';
+import {
+  buildPolicy,
+  groupBy,
+  nameUses,
+  type LearnedPolicy,
+} from '../../run-analysis/learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import {
   formatCounts,
@@ -14,7 +19,7 @@ import {
   listUnknowns,
   reviewPolicy,
   section,
-} from '../../record/policy-remarks.js';
+} from '../../run-analysis/policy-remarks.js';
 
 /** What `--json` prints. */
 interface Comparison extends Pick<RecordedRun, 'denials' | 'gaps'> {

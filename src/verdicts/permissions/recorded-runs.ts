@@ -7,11 +7,11 @@ import {
   explainMissingEvidence,
   formatFailures,
   type Expectations,
-} from '../../record/evidence.js';
+} from '../../run-analysis/evidence.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../runner/aws-refusals.js';
-import { describeFatalGaps, formatRemark, listRemarks } from '../../record/record-text.js';
+import { describeFatalGaps, formatRemark, listRemarks } from '../../run-analysis/record-text.js';
 import { addTextToJobSummary } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import type { Runner } from '../runner/runner.js';

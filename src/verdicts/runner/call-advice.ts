@@ -5,7 +5,7 @@ import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
-import { findEvidence } from '../../record/evidence.js';
+import { findEvidence } from '../../run-analysis/evidence.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -13,7 +13,7 @@ import { CAN_WATCH } from '../../native-files/watch-support.js';
 import { formatCall, formatCaller, formatOutcome } from '../../terminal/trace-text.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
-import { UNANSWERED } from '../../record/record-text.js';
+import { UNANSWERED } from '../../run-analysis/record-text.js';
 import type { AttachedRun } from './runner.js';
 
 interface Installation {

@@ -13,7 +13,7 @@ import type { OuterCommand } from '../../home/record-folder.js';
 import { JoinedInstallation } from '../../installation/joining.js';
 import type { InnerKind } from '../../installation/nesting-rule.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
-import { findEvidence } from '../../record/evidence.js';
+import { findEvidence } from '../../run-analysis/evidence.js';
 import { note } from '../../terminal/output.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 import { runCommand, type CaptureOptions, type CommandRun } from './command-run.js';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
-import { CLAUSES } from '../../../src/verdicts/xks/examination.js';
+import { CLAUSES } from '../../../src/verdicts/xks-check/examination.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { sendJson, XksProxy } from '../../support/xks/xks-proxy.js';

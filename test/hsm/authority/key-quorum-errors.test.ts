@@ -1,6 +1,6 @@
 // A key that needs approvals is refused for good, so no interface may report a temporary failure.
 import { expect, test } from 'vitest';
-import { toXksRefusal } from '../../../src/aws/xks/proxy/failure.js';
+import { toXksRefusal } from '../../../src/aws/xks-proxy/failure.js';
 import { CKR } from '../../../src/core/pkcs11.js';
 import { verifyApproval } from '../../../src/hsm/authority/approvals.js';
 import { returnValue } from '../../../src/pkcs11/server/failure.js';

@@ -1,5 +1,5 @@
 import type { KeyStoreConnectors } from '../../../src/core/key-stores/connector.js';
-import type { ExternalKeyStores } from '../../../src/aws/xks/client/external-key-stores.js';
+import type { ExternalKeyStores } from '../../../src/aws/external-stores/external-key-stores.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 import { connectorTo } from './external-key-stores.js';
 import { KmsFixture } from '../kms/kms-fixture.js';

@@ -1,11 +1,11 @@
 import type { KeyStoreId } from '../../../src/core/ids.js';
 import type { KeyStore, ProxyLocation } from '../../../src/core/key-stores/connector.js';
-import { AllowedAddresses } from '../../../src/xks/allowed-addresses.js';
+import { AllowedAddresses } from '../../../src/xks-api/allowed-addresses.js';
 import {
   ExternalKeyStores,
   type ExternalKeyStoresOptions,
-} from '../../../src/aws/xks/client/external-key-stores.js';
-import { ProxyMonitor } from '../../../src/aws/xks/client/proxy-monitor.js';
+} from '../../../src/aws/external-stores/external-key-stores.js';
+import { ProxyMonitor } from '../../../src/aws/external-stores/proxy-monitor.js';
 import { silentLog } from '../silent-log.js';
 import type { XksProxy } from './xks-proxy.js';
 

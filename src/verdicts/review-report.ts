@@ -1,0 +1,174 @@
+// A cluster's review, for the terminal and for CI.
+import { line } from '../core/text/printable-text.js';
+import type { RemedyStep, Review, ReviewFinding } from '../protocol/cloudhsm/review.js';
+import { count, formatRemark, type Remark } from '../run-analysis/record-text.js';
+import { formatJunitSuite, toSkippedCase, type TestCase } from './runner/junit.js';
+import { explainExitCode, formatFinding } from './finding-text.js';
+import { EXIT } from '../terminal/output.js';
+import {
+  CLI_PROMPT,
+  DELETE_TOKENS,
+  explainKeyCollection,
+  FIX_INSTRUCTIONS,
+  isUnchecked,
+} from '../protocol/review-terms.js';
+
+const NAME_COLUMNS = 15;
+const UNCHECKED = 'Not checked, or only in part';
+
+/** A rule may find thousands of keys. */
+const REMEDIES_SHOWN_MAX = 10;
+
+function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
+  const number = `${index + 1}. `;
+  const margin = ' '.repeat(number.length);
+  return [
+    `${number}${irreversible ? 'CANNOT BE UNDONE: ' : ''}${text}`,
+    ...commands.map((command) => `${margin}  ${command}`),
+    ...(until === undefined ? [] : [`${margin}Repeat the last command until it prints ${until}.`]),
+  ];
+}
+
+function formatRemedies(findings: readonly ReviewFinding[]): string[] {
+  const open = findings.filter(({ accepted }) => !accepted);
+  const shown = open
+    .slice(0, REMEDIES_SHOWN_MAX)
+    .flatMap(({ text, steps }) => [
+      ...(findings.length > 1 ? [text] : []),
+      ...steps.flatMap(formatStep),
+    ]);
+  const hidden = open.length - REMEDIES_SHOWN_MAX;
+  return hidden > 0 ? [...shown, `--json has the fixes for the other ${hidden}.`] : shown;
+}
+
+/** @param findings all of one rule */
+function formatFindings(findings: readonly ReviewFinding[]): string {
+  const [first] = findings;
+  if (!first) return '';
+  return formatFinding({
+    severity: findings.some(({ kind }) => kind === 'fault') ? 'FAULT' : 'Advice',
+    id: first.rule,
+    title: first.title,
+    seen: findings.map(({ text, accepted }) => (accepted ? `${text} (accepted)` : text)),
+    why: [first.harm],
+    fix: formatRemedies(findings),
+  }).join('\n');
+}
+
+function explainRemedies({ findings }: Review): string[] {
+  const steps = findings.filter(({ accepted }) => !accepted).flatMap((finding) => finding.steps);
+  const commands = steps.flatMap((step) => step.commands);
+  if (commands.length === 0) return [];
+  const hasSession = commands.some((command) => command.startsWith(CLI_PROMPT));
+  const { order, variables, trouble, session, tokens } = FIX_INSTRUCTIONS;
+  const lines = [order, variables, trouble];
+  if (hasSession) lines.push(session, `${tokens} ${DELETE_TOKENS}`);
+  return [lines.join('\n')];
+}
+
+const listOf = ({ findings }: Review, id: string): ReviewFinding[] =>
+  findings.filter(({ rule }) => rule === id);
+
+const UNUSED_INPUT = 'With --strict, the problems with the input fail the review.';
+const failsForInput = ({ strict, problems }: Review): boolean => strict && problems.length > 0;
+
+const describeMissing = ({ missing }: Review): string =>
+  line`--production also needs: ${missing.join('; ')}.`;
+
+function describeUnchecked(review: Review): string[] {
+  const reasons = review.rules.filter(isUnchecked).map(({ id, reason }) => `${id}: ${reason}`);
+  return [...reasons, ...explainKeyCollection(review)].map((text) => line`${text}`);
+}
+
+function listRemarks(review: Review): Remark[] {
+  return [
+    { title: 'Problems with the input', lines: review.problems.map((one) => line`${one}`) },
+    { title: UNCHECKED, lines: describeUnchecked(review) },
+  ].filter(({ lines }) => lines.length > 0);
+}
+
+function formatVerdict(review: Review): string {
+  const { rules, findings, production, strict, missing } = review;
+  const unchecked = rules.filter(isUnchecked).map(({ id }) => id);
+  const tally = (result: string): number => rules.filter((one) => one.result === result).length;
+  const fresh = findings.filter(({ accepted }) => !accepted);
+  const faults = fresh.filter(({ kind }) => kind === 'fault').length;
+  const advice = fresh.length - faults;
+  const accepted = findings.length - fresh.length;
+  return [
+    `${count(faults, 'fault')} and ${count(advice, 'piece')} of advice`,
+    accepted > 0 ? `, and ${accepted} that the baseline accepts. ` : '. ',
+    `Rules: ${tally('passed')} passed, ${tally('not checked')} not checked, `,
+    `${tally('not applicable')} not applicable.`,
+    unchecked.length > 0 ? ` ${UNCHECKED}: ${unchecked.join(', ')}.` : '',
+    unchecked.length > 0 && strict ? '\nWith --strict, that fails the review.' : '',
+    failsForInput(review) ? `\n${UNUSED_INPUT}` : '',
+    advice > 0 && !production ? '\nAdvice fails the review only with --production.' : '',
+    missing.length > 0 ? `\n${describeMissing(review)}` : '',
+  ].join('');
+}
+
+/** The rules that only `--all` lists. */
+function listQuietRules({ rules }: Review): Remark[] {
+  const passed = rules.filter(({ result }) => result === 'passed');
+  const exempt = rules.filter(({ result }) => result === 'not applicable');
+  return [
+    { title: 'Passed', lines: passed.map(({ id, expectation }) => `${expectation} [${id}]`) },
+    { title: 'Not applicable', lines: exempt.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
+  ].filter(({ lines }) => lines.length > 0);
+}
+
+function explainFailure(review: Review): string {
+  const nameFailing = (wanted: ReviewFinding['kind']): string => {
+    const failing = review.findings.filter(({ fails, kind }) => fails && kind === wanted);
+    return [...new Set(failing.map(({ rule }) => rule))].join(', ');
+  };
+  const faults = nameFailing('fault');
+  const advice = nameFailing('advice');
+  const reasons: string[] = [];
+  if (faults) reasons.push(`faults fail the review (${faults})`);
+  if (advice) reasons.push(`advice fails the review with --production (${advice})`);
+  if (review.missing.length > 0) reasons.push('an input that --production needs is missing');
+  if (review.strict && review.rules.some(isUnchecked)) {
+    reasons.push('--strict requires every rule to be checked');
+  }
+  if (failsForInput(review)) reasons.push('--strict allows no problem with the input');
+  return explainExitCode(EXIT.failed, reasons);
+}
+
+export function formatReview(review: Review, { all = false } = {}): string {
+  const entries = Object.entries(review.summary).map(
+    ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
+  );
+  const ids = new Set(review.findings.map(({ rule }) => rule));
+  const findings = [
+    ...explainRemedies(review),
+    ...[...ids].map((id) => formatFindings(listOf(review, id))),
+  ];
+  const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];
+  const end = [...(review.passed ? [] : [explainFailure(review)]), formatVerdict(review)];
+  return [
+    entries.join('\n'),
+    ...findings,
+    ...remarks.map((remark) => formatRemark(remark).join('\n')),
+    end.join('\n'),
+  ].join('\n\n');
+}
+
+export function formatJunit(review: Review): string {
+  const rules = review.rules.map((rule): TestCase => {
+    const { id: name, title, result, reason = result } = rule;
+    const findings = listOf(review, name);
+    const text = formatFindings(findings);
+    if (findings.some(({ fails }) => fails)) return { name, failure: { message: title, text } };
+    if (review.strict && isUnchecked(rule)) return { name, failure: { message: reason, text } };
+    return result === 'passed' ? { name } : { name, skipped: reason, output: text || undefined };
+  });
+  const failure = { message: describeMissing(review), text: '' };
+  const inputs = review.missing.length > 0 ? [{ name: 'inputs', failure }] : [];
+  if (failsForInput(review)) {
+    inputs.push({ name: 'files', failure: { message: UNUSED_INPUT, text: '' } });
+  }
+  const remarks = listRemarks(review).filter(({ title }) => title !== UNCHECKED);
+  return formatJunitSuite('cluster review', [...inputs, ...rules, ...remarks.map(toSkippedCase)]);
+}

@@ -1,0 +1,154 @@
+// Chooses what to say of a violation. A clause's own advice applies only if the proxy did what the
+// clause looks for: a crash during `altered-tag` does not show that the proxy ignores the tag.
+import { shortenErrorName, XKS_ERRORS } from '../../xks-api/errors.js';
+import type { XksOperation } from '../../xks-api/operations.js';
+import {
+  ANSWER_FORMATS,
+  CAUSES,
+  CLAUSE_ADVICE,
+  ERROR_ADVICE,
+  FIELD_FIXES,
+  OPERATION_NEEDS,
+} from './advice/causes.js';
+import { INVALID_REQUESTS } from './advice/invalid-requests.js';
+import { VALID_REQUESTS } from './advice/valid-requests.js';
+import type { Advice, Observation, Violation } from './outcomes.js';
+
+type Observed<Kind> = Extract<Observation, { kind: Kind }>;
+
+/** These send Decrypt another key's ciphertext, which fails even if the key is not checked. */
+const KEY_CLAUSES = new Set(['unknown-key', 'disabled-key', 'unusable-key']);
+
+/** The first pattern that matches the reason for a failed connection applies. */
+const CONNECTION_FIXES: readonly (readonly [RegExp, string])[] = [
+  [
+    /not trusted/,
+    'Let the proxy send its whole certificate chain. If its CA is private, run the check ' +
+      'with --ca FILE. AWS itself trusts only public CAs.',
+  ],
+  [
+    /not name the host/,
+    "Use a host that the certificate names, or issue a certificate for the URL's host.",
+  ],
+  [
+    /has expired|not valid yet/,
+    "Give the proxy a certificate that is valid today, and check this machine's clock.",
+  ],
+  [/plain HTTP/, 'Serve HTTPS on this port, or put a TLS terminator in front of the proxy.'],
+  [/TLS 1\.2/, 'Enable TLS 1.2 or 1.3 in the proxy.'],
+  [/cipher suites/, 'Enable one of these cipher suites, and do not require a client certificate.'],
+  [/client certificate/, 'Turn off mutual TLS in the proxy and in its load balancer.'],
+  [/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/, "Start the proxy, or correct the URL's host and port."],
+];
+
+function explainConnection(reason: string): Advice {
+  const advice = CAUSES.noConnection;
+  const [, fix = advice.fix] = CONNECTION_FIXES.find(([pattern]) => pattern.test(reason)) ?? [];
+  return { ...advice, fix };
+}
+
+/** Explains the answer to a request that the proxy should have refused with a certain error. */
+function explainInvalid(
+  id: string,
+  operation: XksOperation,
+  observed: Observed<'not-refused'>,
+): Advice {
+  const { status, errorName, wanted } = observed;
+  const { subject, why, fix } = findAdvice(INVALID_REQUESTS, id);
+  if (status === 200 && !errorName) return { title: `The proxy accepts ${subject}`, why, fix };
+  if (!errorName) return CAUSES.namelessError;
+  if (errorName === 'InvalidCiphertextException' && KEY_CLAUSES.has(id)) {
+    const title = `Decrypt blames the ciphertext instead of refusing ${subject}`;
+    return { title, why: `The proxy may be decrypting without checking the key. ${why}`, fix };
+  }
+  const action =
+    status >= 500
+      ? `Catch this case in ${operation}, and answer`
+      : `Let ${operation} answer this case with`;
+  return {
+    title: `The proxy refuses ${subject}, but with the wrong error`,
+    why:
+      "KMS chooses its own error message by the proxy's errorName, so its callers would look " +
+      'for the wrong cause.',
+    fix: `${action} ${wanted}.`,
+  };
+}
+
+/** Explains an error in answer to a request that KMS may send. */
+function explainRefusal(
+  id: string,
+  operation: XksOperation,
+  observed: Observed<'refused'>,
+): Advice {
+  const { status, errorName = '', hasWorked } = observed;
+  const own = VALID_REQUESTS[id];
+  if (own && hasWorked)
+    return { title: `The proxy refuses ${own.subject}`, why: own.why, fix: own.fix };
+  if (errorName === 'AccessDeniedException' && operation === 'GetHealthStatus')
+    return CAUSES.deniedHealth;
+  const why = OPERATION_NEEDS[operation];
+  const known = ERROR_ADVICE.get(errorName);
+  if (known) return { ...known, why };
+  if (errorName) {
+    const fix =
+      "Find the cause of this error in the proxy's log, and check that the proxy can use " +
+      'its key manager.';
+    const title = `The proxy answers valid requests with ${shortenErrorName(errorName)}`;
+    return { title, why, fix };
+  }
+  const fix =
+    "Check that the URL and the credential's XksProxyUriPath lead to the proxy, and that it " +
+    'serves POST on this path. If so, find the cause in its log.';
+  return { title: `Valid requests get the status ${status}, without an XKS error`, why, fix };
+}
+
+function explainPlaintext(id: string): Advice {
+  const own = VALID_REQUESTS[id];
+  if (!own) return CAUSES.wrongPlaintext;
+  const title = `Decrypt returns the wrong plaintext for ${own.subject}`;
+  return { title, why: CAUSES.wrongPlaintext.why, fix: own.fix };
+}
+
+function explainMalformed(id: string, operation: XksOperation, reason: string): Advice {
+  const own = VALID_REQUESTS[id];
+  const title = `The proxy's answer to ${operation} is malformed`;
+  const why = `KMS rejects such an answer. ${OPERATION_NEEDS[operation]}`;
+  const [, fix = ANSWER_FORMATS[operation]] =
+    FIELD_FIXES.find(([pattern]) => pattern.test(reason)) ?? [];
+  if (!own) return { title, why, fix };
+  return { title: `${title} for ${own.subject}`, why, fix: own.fix };
+}
+
+function explainErrorFormat(reason: string): Advice {
+  const why =
+    'KMS may be unable to interpret the error, and its callers would not learn the cause.';
+  if (reason.includes('unknown errorName')) {
+    const fix = `Use one of these names: ${Object.keys(XKS_ERRORS).join(', ')}.`;
+    return { title: 'The proxy uses an errorName that is not in the specification', why, fix };
+  }
+  if (reason.includes('errorMessage')) {
+    const fix = 'Keep errorMessage to 511 printable ASCII characters on one line, or leave it out.';
+    return { title: 'An errorMessage of the proxy is too long or is not plain ASCII', why, fix };
+  }
+  const statuses = Object.entries(XKS_ERRORS).map(([name, status]) => `${status} ${name}`);
+  const fix = `Send each error with its own status: ${statuses.join(', ')}.`;
+  return { title: 'The proxy sends an error with the wrong HTTP status', why, fix };
+}
+
+function findAdvice<T>(table: Readonly<Record<string, T>>, id: string): T {
+  const advice = table[id];
+  if (!advice) throw new Error(`The clause ${id} has no advice.`);
+  return advice;
+}
+
+export function diagnose(id: string, { message, evidence }: Violation): Advice {
+  if (id === 'connection') return explainConnection(message);
+  const { advice, observed, exchange } = evidence;
+  if (advice) return advice;
+  if (id === 'error-format') return explainErrorFormat(message);
+  if (!observed || !exchange) return findAdvice(CLAUSE_ADVICE, id);
+  if (observed.kind === 'not-refused') return explainInvalid(id, exchange.operation, observed);
+  if (observed.kind === 'refused') return explainRefusal(id, exchange.operation, observed);
+  if (observed.kind === 'malformed') return explainMalformed(id, exchange.operation, message);
+  return explainPlaintext(id);
+}

@@ -1,0 +1,107 @@
+// `keyspan xks check`: judges a proxy from outside, clause by clause.
+import { AUTHENTICATION_CLAUSES } from './authentication-clauses.js';
+import { BASIC_CLAUSES } from './basic-clauses.js';
+import { CIPHER_CLAUSES } from './cipher-clauses.js';
+import type { Clause } from './clause.js';
+import { ERROR_CLAUSES, FORMAT_CLAUSES } from './error-clauses.js';
+import { Judge, type Finding, type UntestedClause } from './judge.js';
+import { decrypt } from './kms-calls.js';
+import { measureLatency, type LatencyReport, type Load } from './latency.js';
+import { listNotes } from './notes.js';
+import { checkEach, requireGiven, requireThat } from './outcomes.js';
+import type { ProxyPlan } from './plan.js';
+import { Probe, type Sample } from './probe.js';
+import { REQUEST_CLAUSES } from './request-clauses.js';
+import { fingerprint } from './saved-run.js';
+import { hideSecrets } from '../../xks-api/secrets.js';
+
+export interface ProxyReport {
+  readonly version: 1;
+  readonly clauses: readonly Finding[];
+  readonly latency: LatencyReport;
+  readonly untested: readonly UntestedClause[];
+  readonly notes: readonly string[];
+}
+
+const SAVE_FIRST =
+  'run with --save FILE, restart the proxy or rotate the key, and then use --verify FILE';
+
+const LATER_CLAUSES: readonly Clause[] = [
+  {
+    id: 'earlier-ciphertexts',
+    rule: 'the ciphertexts of an earlier run can still be decrypted',
+    needs: ['decrypt'],
+    check: (proxy) =>
+      checkEach(requireGiven(proxy.plan.earlier, SAVE_FIRST).samples, (sample) =>
+        decrypt(proxy, sample),
+      ),
+  },
+  {
+    id: 'earlier-ivs',
+    rule: 'no initialization vector of an earlier run is used again with the same key',
+    needs: ['unique-iv'],
+    check: ({ plan, samples, exchanges }) => {
+      const earlier = new Set(requireGiven(plan.earlier, SAVE_FIRST).ivs);
+      const repeated = samples.filter((sample) =>
+        fingerprint(sample).some((iv) => earlier.has(iv)),
+      );
+      const [first] = repeated;
+      requireThat(
+        !first,
+        `${repeated.length} IVs were repeated, as by a counter that starts again`,
+        {
+          exchange: first && exchanges.get(first),
+          expected: 'a new initializationVector. The file of --verify already has the one below',
+        },
+      );
+    },
+  },
+];
+
+/** Those that must be refused come last, because they are the likeliest to crash a proxy. */
+export const CLAUSES: readonly Clause[] = [
+  ...BASIC_CLAUSES,
+  ...REQUEST_CLAUSES,
+  ...CIPHER_CLAUSES,
+  ...LATER_CLAUSES,
+  ...AUTHENTICATION_CLAUSES,
+  ...ERROR_CLAUSES,
+  ...FORMAT_CLAUSES,
+];
+
+export const LATENCY = { id: 'latency', rule: '99 % of answers within 250 ms' };
+
+/**
+ * @param onResult is told of each clause as soon as it has ended
+ * @returns also the ciphertexts for `--save`
+ */
+export async function examine(
+  plan: ProxyPlan,
+  load: Load,
+  onResult: (result: Finding | UntestedClause) => void = () => undefined,
+): Promise<{ report: ProxyReport; samples: readonly Sample[] }> {
+  using probe = new Probe(plan);
+  const judge = new Judge(probe);
+  const [clauses, untested]: [Finding[], UntestedClause[]] = [[], []];
+  const samples: Sample[] = [];
+  for (const clause of CLAUSES) {
+    const made = probe.samples.length;
+    const result = await judge.judge(clause);
+    if ('passed' in result) clauses.push(result);
+    else untested.push(result);
+    // the ciphertexts of a failed clause may be damaged, and would fail --verify after a repair
+    if (probe.passed.has(clause.id)) samples.push(...probe.samples.slice(made));
+    onResult(result);
+  }
+  const latency = await measureLatency(probe, load);
+  if (!latency.passed && latency.reason === undefined) {
+    const reason =
+      latency.requests > 0
+        ? 'the proxy throttles it'
+        : 'it needs the clause overlapping-requests, and a proxy that still answers';
+    untested.push({ ...LATENCY, reason });
+  }
+  const notes = listNotes(probe).map((note) => hideSecrets(note, plan));
+  const report = { version: 1, clauses, latency, untested, notes } as const;
+  return { report, samples: probe.passed.has('decrypt') ? samples : [] };
+}

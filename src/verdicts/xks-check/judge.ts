@@ -1,0 +1,120 @@
+// Runs a clause, and turns its outcome into what a report says of it.
+import { XksFailure } from '../../xks-api/failure.js';
+import { CAUSES } from './advice/causes.js';
+import type { Clause } from './clause.js';
+import { diagnose } from './diagnosis.js';
+import { describeExchange, summarizeExchange, type ReportedExchange } from './exchange.js';
+import { Untested, Violation, type Advice } from './outcomes.js';
+import type { Probe } from './probe.js';
+import { hideSecrets } from '../../xks-api/secrets.js';
+
+interface Pass extends Pick<Clause, 'id' | 'rule'> {
+  readonly passed: true;
+  /** the clause's last exchange */
+  readonly exchange: ReportedExchange | undefined;
+}
+
+export interface Failure extends Pick<Clause, 'id' | 'rule'>, Advice {
+  readonly passed: false;
+  readonly reason: string;
+  /** shows what the proxy did wrong */
+  readonly exchange: ReportedExchange | undefined;
+  readonly expected: string;
+  /** an earlier clause whose failure explains this one too */
+  readonly groupedWith?: string;
+  /** an earlier clause that got the same wrong answer, but needs another fix */
+  readonly resembles?: string;
+}
+
+/** The result of a clause that was tested. */
+export type Finding = Pass | Failure;
+
+export interface UntestedClause extends Pick<Clause, 'id' | 'rule'> {
+  readonly reason: string;
+}
+
+/** Remembers the failures, so that a report can explain each cause once. */
+export class Judge {
+  readonly #probe: Probe;
+  /** the failures with each symptom, without those that are grouped with another */
+  readonly #symptoms = new Map<string, Failure[]>();
+  /** for each clause that has not passed, the first one in its chain of needs that has not */
+  readonly #causes = new Map<string, string>();
+
+  constructor(probe: Probe) {
+    this.#probe = probe;
+  }
+
+  async judge(clause: Clause): Promise<Finding | UntestedClause> {
+    const { id, rule, needs = [], check } = clause;
+    const probe = this.#probe;
+    const [cause] = needs.flatMap((need) => this.#causes.get(need) ?? []);
+    this.#causes.set(id, cause ?? id);
+    if (cause !== undefined) return { id, rule, reason: `it needs the clause ${cause}` };
+    probe.last = undefined;
+    try {
+      await check(probe);
+    } catch (error) {
+      if (error instanceof Untested) return { id, rule, reason: error.message };
+      const violation = await this.#noticeOutage(this.#toViolation(error));
+      return this.#group(clause, this.#describe(clause, violation), violation);
+    }
+    this.#causes.delete(id);
+    probe.passed.add(id);
+    return {
+      id,
+      rule,
+      passed: true,
+      exchange: probe.last && summarizeExchange(probe.last, probe.plan),
+    };
+  }
+
+  #toViolation(error: unknown): Violation {
+    if (error instanceof Violation) return error;
+    if (!(error instanceof XksFailure)) throw error;
+    const isGone = error.fault === 'Unreachable' || error.fault === 'TlsRefused';
+    return new Violation(error.message, {
+      symptom: isGone ? 'no connection' : error.message,
+      exchange: this.#probe.exchanges.get(error),
+      expected: 'a complete HTTP response',
+      advice: isGone ? CAUSES.lostConnection : CAUSES.brokenResponse,
+    });
+  }
+
+  /** A proxy that has lost its key manager must not be blamed for each clause's own fault. */
+  async #noticeOutage(violation: Violation): Promise<Violation> {
+    const { message, evidence } = violation;
+    if (!evidence.observed || !evidence.exchange) return violation;
+    if (!(await this.#probe.isOutage(evidence.exchange))) return violation;
+    return new Violation(message, { ...evidence, symptom: 'outage', advice: CAUSES.outage });
+  }
+
+  #describe({ id, rule }: Clause, violation: Violation): Failure {
+    const { plan, last } = this.#probe;
+    const { exchange = last, expected = rule } = violation.evidence;
+    const { title, why, fix } = diagnose(id, violation);
+    return {
+      id,
+      rule,
+      passed: false,
+      reason: hideSecrets(violation.message, plan),
+      exchange: exchange && describeExchange(exchange, plan),
+      title: hideSecrets(title, plan),
+      expected,
+      why,
+      fix,
+    };
+  }
+
+  #group({ id, impliedBy }: Clause, failure: Failure, { evidence }: Violation): Failure {
+    const { symptom = id, observed } = evidence;
+    const earlier = this.#symptoms.get(symptom) ?? [];
+    const same = earlier.find((other) => other.fix === failure.fix || other.id === impliedBy);
+    if (same) return { ...failure, groupedWith: same.id };
+    this.#symptoms.set(symptom, [...earlier, failure]);
+    const [first] = earlier;
+    // only then does the same symptom mean the same operation and the same expected error
+    const isComparable = observed?.kind === 'not-refused' && observed.status === 200;
+    return first && isComparable ? { ...failure, resembles: first.id } : failure;
+  }
+}

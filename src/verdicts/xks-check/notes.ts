@@ -1,0 +1,104 @@
+// What AWS would refuse or soon lose, although the proxy works here. It fails nothing.
+import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import { checkServerIdentity, rootCertificates, type DetailedPeerCertificate } from 'node:tls';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
+import { count } from '../../run-analysis/record-text.js';
+import { writeXksPath } from '../../xks-api/operations.js';
+import type { XksResponses } from '../../xks-api/responses.js';
+import type { Probe } from './probe.js';
+
+const DAY_MS = 86_400_000;
+const EXPIRY_DAYS = 30;
+
+export function noteHealth(
+  { notes }: Probe,
+  { xksProxyModel, ekmFleetDetails }: XksResponses['GetHealthStatus'],
+): void {
+  for (const { id, healthStatus } of ekmFleetDetails) {
+    if (healthStatus !== 'ACTIVE') notes.add(`The key manager ${id} is ${healthStatus}.`);
+  }
+  if (
+    [xksProxyModel, ...ekmFleetDetails.map(({ model }) => model)].some((model) => !/\d/.test(model))
+  ) {
+    notes.add('The models in GetHealthStatus should include a version.');
+  }
+}
+
+const stripBrackets = (hostname: string): string => hostname.replace(/^\[|\]$/g, '');
+
+/** Applies the KMS guide's requirements for the host of a proxy that has answered. */
+export async function noteHost({ plan, connection, notes }: Probe): Promise<void> {
+  const host = stripBrackets(new URL(plan.access.endpoint).hostname);
+  const addresses = await lookup(host, { all: true }).catch(() => undefined);
+  if (addresses?.every(({ family }) => family === 6)) {
+    notes.add('The host has no IPv4 address. AWS connects only over IPv4.');
+  }
+  const { certificate } = connection;
+  if (!certificate || isIP(host) !== 0) return;
+  // without alternative names, Node compares the common name
+  const mismatch = checkServerIdentity(host, { ...certificate, subjectaltname: '' });
+  if (mismatch) {
+    notes.add(`The certificate's common name does not match ${host}, which AWS's guide requires.`);
+  }
+}
+
+function listChain(certificate: DetailedPeerCertificate | undefined): DetailedPeerCertificate[] {
+  const chain: DetailedPeerCertificate[] = [];
+  // a root is its own issuer
+  for (let at = certificate; at && !chain.includes(at); at = at.issuerCertificate) chain.push(at);
+  return chain;
+}
+
+function reviewCertificates(chain: readonly DetailedPeerCertificate[]): (string | false)[] {
+  if (chain.length === 0) return [];
+  const roots = rootCertificates.join('').replaceAll('\n', '');
+  const days = Math.floor(
+    (Math.min(...chain.map(({ valid_to }) => Date.parse(valid_to))) - Date.now()) / DAY_MS,
+  );
+  return [
+    !chain.some(({ raw }) => roots.includes(raw.toString('base64'))) &&
+      "The proxy's certificate is from a private CA. AWS trusts only the " +
+        'public CAs that the specification lists.',
+    days < EXPIRY_DAYS &&
+      `A certificate of the proxy expires in ${days < 1 ? 'less than a day' : count(days, 'day')}.`,
+  ];
+}
+
+export function listNotes({
+  plan: { access, keyId },
+  connection,
+  answers,
+  notes,
+}: Probe): string[] {
+  const { endpoint, uriPath, accessKeyId, secretAccessKey } = access;
+  const { hostname, port } = new URL(endpoint);
+  const uri = endpoint + writeXksPath({ uriPath, operation: 'GetKeyMetadata', keyId });
+  const isAwsCredential =
+    /^[A-Z2-7]{20,30}$/.test(accessKeyId) &&
+    /^[A-Za-z0-9/+=]{43,64}$/.test(Buffer.from(secretAccessKey).toString());
+  const successes = answers.filter(({ status }) => status === 200);
+  const late = answers.filter(({ ms }) => ms > XKS_BOUNDS.answer_ms).map(({ ms }) => Math.ceil(ms));
+  return [
+    isIP(stripBrackets(hostname)) !== 0
+      ? 'The host is an IP address. AWS needs a DNS name.'
+      : !hostname.includes('.') &&
+        `AWS needs a fully qualified domain name instead of ${hostname}.`,
+    port !== '' && `AWS connects only to port 443, and not to ${port}.`,
+    uri.length > XKS_BOUNDS.uri_chars &&
+      `The key's URI has ${uri.length} characters. AWS allows ${XKS_BOUNDS.uri_chars}.`,
+    !isAwsCredential &&
+      'KMS refuses this credential. An id has 20 to 30 of A-Z and 2-7, and a ' +
+        'secret 43 to 64 characters of Base64.',
+    ...reviewCertificates(listChain(connection.certificate)),
+    successes.length > 0 &&
+      !successes.some(({ keepsAlive }) => keepsAlive) &&
+      'The proxy closes each connection, or answers in HTTP/1.0. Every ' +
+        'request then needs a TLS handshake.',
+    late.length > 0 &&
+      `${count(late.length, 'answer')} outside the load test took more than ` +
+        `${XKS_BOUNDS.answer_ms} ` +
+        `ms, and the slowest ${Math.max(...late)} ms.`,
+    ...notes,
+  ].filter((note) => note !== false);
+}

@@ -1,0 +1,256 @@
+import { createHash } from 'node:crypto';
+import { monotonic } from '../../core/clock.js';
+import { deadlineIn, pause } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
+import { writeXksBody } from '../../xks-api/body.js';
+import {
+  findErrorFault,
+  shortenErrorName,
+  XKS_ERRORS,
+  type XksErrorName,
+} from '../../xks-api/errors.js';
+import { XksFailure } from '../../xks-api/failure.js';
+import {
+  HttpsConnection,
+  type HttpRequest,
+  type HttpResponse,
+} from '../../xks-api/https-connection.js';
+import type { OuterCiphertext } from '../../xks-api/kms-requests.js';
+import { writeXksPath, type XksOperation } from '../../xks-api/operations.js';
+import { parseJson, parseResponse } from '../../xks-api/proxy-client.js';
+import type { XksRequests } from '../../xks-api/requests.js';
+import type { XksResponses } from '../../xks-api/responses.js';
+import { signedRequest } from '../../xks-api/signed-request.js';
+import { CAUSES } from './advice/causes.js';
+import { listChanges, type Deviation } from './deviation.js';
+import { summarizeRequest, type Exchange } from './exchange.js';
+import { Untested, Violation } from './outcomes.js';
+import type { ProxyPlan } from './plan.js';
+
+export interface Answer extends HttpResponse {
+  readonly operation: XksOperation;
+  readonly method: string;
+  readonly ms: number;
+  readonly exchange: Exchange;
+  /** as the proxy has spelled it */
+  readonly errorName: string | undefined;
+}
+
+/** An encryption with the plan's key. */
+export interface Sample extends OuterCiphertext {
+  readonly plaintext: Uint8Array;
+  readonly additionalAuthenticatedData?: Uint8Array | undefined;
+  readonly kmsKeyArn: string;
+}
+
+/** A proxy may throttle, and its key manager may be slow for a moment. */
+const TRANSIENT: ReadonlySet<unknown> = new Set([
+  'ThrottlingException',
+  'DependencyTimeoutException',
+]);
+const RETRY_PAUSES_MS = [25, 50, 100, 200, 400, 800, 1_600];
+/** The symptom of every error that KMS could not read. */
+const NAMELESS = 'nameless';
+
+/** Sends requests to the proxy that is being checked, and keeps what the clauses have seen. */
+export class Probe implements Disposable {
+  readonly plan: ProxyPlan;
+  readonly connection: HttpsConnection;
+  readonly answers: Answer[] = [];
+  /** the requests that got no answer in time */
+  readonly unanswered: { readonly exchange: Exchange; readonly reason: string }[] = [];
+  /** the exchange from which each parsed response, sample or connection failure came */
+  readonly exchanges = new WeakMap<object, Exchange>();
+  readonly samples: Sample[] = [];
+  /** the ids of the clauses that have passed */
+  readonly passed = new Set<string>();
+  /** what is only mentioned */
+  readonly notes = new Set<string>();
+  last: Exchange | undefined;
+  /** whether the proxy has stopped answering */
+  isGone = false;
+  /** whether the proxy has refused a request only because it came without a client certificate */
+  requiresCertificate = false;
+  /** the first request of each operation that has succeeded */
+  readonly #working = new Map<XksOperation, object>();
+
+  constructor(plan: ProxyPlan) {
+    this.plan = plan;
+    this.connection = new HttpsConnection(plan.access.endpoint, plan.settings);
+  }
+
+  /** Whether the operation has ever succeeded. Until then, a refusal of it shows nothing. */
+  works(operation: XksOperation): boolean {
+    return this.#working.has(operation);
+  }
+
+  /** Whether a server error also comes for a request that has succeeded before. */
+  async isOutage({ operation, response }: Exchange): Promise<boolean> {
+    const content = this.#working.get(operation);
+    if (!content || !response || response.status < 500) return false;
+    const request = this.#build(operation, content, {});
+    try {
+      const { status } = await this.connection.send(
+        request,
+        deadlineIn(LIMITS.xks_check_patience_ms),
+      );
+      return status === response.status;
+    } catch (error) {
+      if (error instanceof XksFailure) return false;
+      throw error;
+    }
+  }
+
+  /** @throws Violation unless KMS could read the response as a success; Untested */
+  async succeed<O extends XksOperation>(
+    operation: O,
+    content: XksRequests[O],
+    deviation: Deviation = {},
+  ): Promise<XksResponses[O]> {
+    const hasWorked = this.works(operation);
+    const answer = await this.send(operation, content, deviation);
+    try {
+      const parsed = parseResponse(operation, answer);
+      if (!hasWorked) this.#working.set(operation, content);
+      this.exchanges.set(parsed, answer.exchange);
+      return parsed;
+    } catch (error) {
+      if (!(error instanceof XksFailure)) throw error;
+      const { errorName, exchange, status } = answer;
+      const isDenied = errorName === 'AccessDeniedException' && operation !== 'GetHealthStatus';
+      if (hasWorked && isDenied)
+        throw new Untested(`the proxy's authorization denies this ${operation}`);
+      if (hasWorked && errorName === 'ThrottlingException')
+        throw new Untested('the proxy throttles it');
+      const advice = isDenied
+        ? '. Name a caller and a key that it allows with --principal and --kms-key'
+        : '';
+      // a wrong credential, path or key makes every operation fail from the start
+      const symptom = hasWorked || status === 200 ? undefined : (errorName ?? NAMELESS);
+      throw new Violation(`${operation}: ${error.message}${advice}`, {
+        symptom,
+        exchange,
+        expected: `200 with a valid answer to ${operation}`,
+        observed:
+          status === 200
+            ? { kind: 'malformed' }
+            : { kind: 'refused', status, errorName, hasWorked },
+      });
+    }
+  }
+
+  /** @throws Violation if the response is not one of these errors; Untested */
+  async refuse(
+    names: readonly [XksErrorName, ...XksErrorName[]],
+    operation: XksOperation,
+    content: object,
+    deviation: Deviation = {},
+  ): Promise<void> {
+    const { status, errorName, exchange } = await this.send(operation, content, deviation);
+    if (names.some((name) => name === errorName)) return;
+    const [expected] = names;
+    if (errorName === 'ThrottlingException') throw new Untested('the proxy throttles it');
+    const mayBeDenied = expected === 'KeyNotFoundException' || expected === 'ValidationException';
+    if (errorName === 'AccessDeniedException' && mayBeDenied) {
+      throw new Untested(`the proxy's authorization denies this ${operation} first`);
+    }
+    const wanted = `${XKS_ERRORS[expected]} ${expected}`;
+    const got =
+      status === 200 && !errorName
+        ? 'succeeded'
+        : `got ${status} ${errorName ? shortenErrorName(errorName) : 'without a JSON errorName'}`;
+    const symptom = status !== 200 && !errorName ? NAMELESS : `${operation} ${expected} ${got}`;
+    throw new Violation(`${operation} ${got}, and should get ${wanted}`, {
+      symptom,
+      exchange,
+      expected: `${XKS_ERRORS[expected]} with {"errorName":"${expected}"}`,
+      observed: { kind: 'not-refused', status, errorName, wanted },
+    });
+  }
+
+  /** @throws XksFailure if there is no response; Violation if it comes too late */
+  async send(operation: XksOperation, content: object, deviation: Deviation = {}): Promise<Answer> {
+    let answer = await this.#sendOnce(operation, content, deviation);
+    for (const ms of RETRY_PAUSES_MS) {
+      if (!TRANSIENT.has(answer.errorName)) break;
+      await pause(ms);
+      answer = await this.#sendOnce(operation, content, deviation);
+    }
+    return answer;
+  }
+
+  async #sendOnce(operation: XksOperation, content: object, deviation: Deviation): Promise<Answer> {
+    const { connection = this.connection } = deviation;
+    const request = this.#build(operation, content, deviation);
+    const changes = listChanges(deviation, content, this.plan.keyId);
+    const exchange: Exchange = { operation, request, changes };
+    this.last = exchange;
+    if (!deviation.connection) this.isGone = true;
+    const beganMs = monotonic();
+    const response = await connection
+      .send(request, deadlineIn(LIMITS.xks_check_patience_ms))
+      .catch((error: unknown) => {
+        throw error instanceof XksFailure ? this.#noteNoResponse(exchange, error) : error;
+      });
+    const ms = monotonic() - beganMs;
+    this.isGone = false;
+    exchange.response = { ...response, ms };
+    const { errorName: name } = (parseJson(response.body) ?? {}) as { errorName?: unknown };
+    const answer = {
+      ...response,
+      operation,
+      method: request.method,
+      ms,
+      exchange,
+      errorName: typeof name === 'string' ? name : undefined,
+    };
+    // a proxy may refuse another client in any way
+    if (!deviation.connection) this.answers.push(answer);
+    return answer;
+  }
+
+  #noteNoResponse(exchange: Exchange, failure: XksFailure): Error {
+    this.exchanges.set(failure, exchange);
+    if (failure.fault !== 'TimedOut') return failure;
+    const reason = `${summarizeRequest(exchange.request)}: ${failure.message}`;
+    this.unanswered.push({ exchange, reason });
+    return new Violation(`${exchange.operation}: ${failure.message}`, {
+      symptom: 'timeout',
+      exchange,
+      expected: `an answer within 250 ms. The check waited ${LIMITS.xks_check_patience_ms} ms`,
+      advice: CAUSES.timeout,
+    });
+  }
+
+  #build(operation: XksOperation, content: object, deviation: Deviation): HttpRequest {
+    const { keyId = this.plan.keyId, skewMs = 0, method, service, signsContentType } = deviation;
+    const { endpoint: _, uriPath, ...credential } = { ...this.plan.access, ...deviation.access };
+    const target = deviation.target ?? writeXksPath({ uriPath, operation, keyId });
+    const body = Buffer.from(deviation.body ?? writeXksBody({ ...content, ...deviation.fields }));
+    const type = { 'content-type': 'application/json' };
+    const hash = createHash('sha256').update(deviation.signed?.body ?? body);
+    const headers = {
+      ...(signsContentType && type),
+      ...(deviation.signsHash && { 'x-amz-content-sha256': hash.digest('hex') }),
+    };
+    const signed = signedRequest(
+      credential,
+      { host: this.connection.host, target, body, ...deviation.signed },
+      { nowMs: Date.now() + skewMs, method, service, headers },
+    );
+    const sent = deviation.unsigned ? type : (deviation.alter?.(signed.headers) ?? signed.headers);
+    return { ...signed, target, body, headers: sent };
+  }
+
+  [Symbol.dispose](): void {
+    this.connection[Symbol.dispose]();
+  }
+}
+
+/** @throws Violation unless KMS could read this error */
+export function requireReadable({ status, body, errorName, exchange }: Answer): void {
+  const fault = findErrorFault(status, parseJson(body));
+  if (!fault) return;
+  if (errorName) throw new Violation(fault, { exchange });
+  throw new Violation(fault, { exchange, symptom: NAMELESS, advice: CAUSES.namelessError });
+}

@@ -1,0 +1,208 @@
+// Everything else that KMS may send. Each clause departs from the usual request in one way.
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
+import { AWS_INTERNAL } from '../../xks-api/kms-requests.js';
+import type { Clause } from './clause.js';
+import {
+  ALL_ROUTES,
+  checkRoutes,
+  createBinary,
+  createData,
+  decrypt,
+  describeCaller,
+  encrypt,
+  findSample,
+  KEY_ROUTES,
+  roundTrip,
+  toEncrypt,
+  type Caller,
+} from './kms-calls.js';
+import { checkEach } from './outcomes.js';
+import type { Probe } from './probe.js';
+
+const needs = ['later-decrypt'];
+/** around AES's block size, and with each kind of padding in Base64 */
+const SMALL_SIZES = [1, 2, 3, 15, 16, 17, 64, 1_025];
+const ODD_DATA = [
+  Buffer.from(' \t"Plain" text\\, with line ends\r\n'),
+  Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)),
+  Buffer.alloc(32, 16),
+  Buffer.alloc(32, 0xff),
+];
+const OVERLAPPING = 24;
+
+const withPlaintext = (length: number) => ({ ...createData(), plaintext: createBinary(length) });
+const largestAad = () => ({ additionalAuthenticatedData: createBinary(XKS_BOUNDS.aad_bytes) });
+
+/** Decrypt gets a ciphertext that was made for another caller, as it does from KMS. */
+const acceptCallers = (proxy: Probe, callers: readonly Caller[]): Promise<void> =>
+  checkEach(callers, async (caller) => {
+    await checkRoutes(
+      proxy,
+      ['GetKeyMetadata'],
+      (operation, request) => proxy.succeed(operation, request),
+      caller,
+    );
+    await decrypt(proxy, await encrypt(proxy, toEncrypt(proxy, createData(), caller)));
+    await decrypt(proxy, findSample(proxy), caller);
+  });
+
+function describeLongCaller({ plan }: Probe): Caller {
+  const { awsPrincipalArn, kmsKeyArn } = describeCaller(plan, '');
+  const extend = (arn: string): string => arn.padEnd(XKS_BOUNDS.arn_chars, 'a');
+  return { awsPrincipalArn: extend(awsPrincipalArn), kmsKeyArn: extend(kmsKeyArn) };
+}
+
+/** Waits for all of them, so that none runs into the next clause. */
+async function overlap<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(work);
+  await checkEach(work, (one) => one);
+  return await Promise.all(work);
+}
+
+export const REQUEST_CLAUSES: readonly Clause[] = [
+  {
+    id: 'optional-fields',
+    rule: 'Decrypt reverses Encrypt, with and without additional data',
+    needs,
+    check: async (proxy) => {
+      const { plaintext } = createData();
+      await roundTrip(proxy, { plaintext });
+      const request = { ...toEncrypt(proxy), ciphertextDataIntegrityValueAlgorithm: undefined };
+      await decrypt(proxy, await encrypt(proxy, request));
+    },
+  },
+  {
+    id: 'small-data',
+    rule: 'data of any length from one byte is accepted',
+    needs,
+    check: (proxy) => checkEach(SMALL_SIZES, (size) => roundTrip(proxy, withPlaintext(size))),
+  },
+  {
+    id: 'all-bytes',
+    rule: 'data that looks like text, whitespace or padding comes back unchanged',
+    needs: ['small-data'],
+    check: (proxy) =>
+      checkEach(ODD_DATA, (plaintext) => roundTrip(proxy, { ...createData(), plaintext })),
+  },
+  {
+    id: 'large-data',
+    rule: 'data of 4,300 bytes is accepted',
+    needs: ['small-data'],
+    check: (proxy) => roundTrip(proxy, withPlaintext(XKS_BOUNDS.data_bytes)),
+  },
+  {
+    id: 'large-additional-data',
+    rule: 'additional data of 8,192 bytes is accepted',
+    needs,
+    check: (proxy) => roundTrip(proxy, { ...createData(), ...largestAad() }),
+  },
+  {
+    id: 'long-arns',
+    rule: 'ARNs of 2,048 characters are accepted',
+    needs,
+    check: async (proxy) => {
+      const caller = describeLongCaller(proxy);
+      await checkRoutes(
+        proxy,
+        ['GetKeyMetadata'],
+        (operation, request) => proxy.succeed(operation, request),
+        caller,
+      );
+      await roundTrip(proxy, createData(), caller);
+    },
+  },
+  {
+    id: 'largest-request',
+    rule: 'the largest data, additional data and ARNs are accepted together',
+    needs: ['large-data', 'large-additional-data'],
+    check: (proxy) => {
+      const data = { ...withPlaintext(XKS_BOUNDS.data_bytes), ...largestAad() };
+      return roundTrip(proxy, data, proxy.passed.has('long-arns') ? describeLongCaller(proxy) : {});
+    },
+  },
+  {
+    id: 'kms-operations',
+    rule:
+      'the requests for GenerateDataKey, ' +
+      'GenerateDataKeyWithoutPlaintext and ReEncrypt are accepted',
+    needs,
+    check: (proxy) =>
+      checkEach(
+        ['GenerateDataKey', 'GenerateDataKeyWithoutPlaintext', 'ReEncrypt'],
+        async (kmsOperation) => {
+          const sample = await encrypt(proxy, toEncrypt(proxy, createData(), { kmsOperation }));
+          await decrypt(proxy, sample, { kmsOperation: 'ReEncrypt' });
+        },
+      ),
+  },
+  {
+    id: 'unknown-operation',
+    rule: 'an unknown kmsOperation is not refused as invalid',
+    needs: ['health', 'kms-operations'],
+    check: (proxy) =>
+      checkRoutes(
+        proxy,
+        ALL_ROUTES,
+        async (operation, request) => {
+          // authorization may deny it, except for the proxy's health
+          const mayDeny = KEY_ROUTES.some((one) => one === operation);
+          if (mayDeny && (await proxy.send(operation, request)).status === 403) return;
+          await proxy.succeed(operation, request);
+        },
+        { kmsOperation: 'BulkEncrypt' },
+      ),
+  },
+  {
+    id: 'request-id',
+    rule: 'a kmsRequestId of any form is accepted',
+    needs: ['health', 'later-decrypt'],
+    check: (proxy) =>
+      checkRoutes(proxy, ALL_ROUTES, (operation, request) => proxy.succeed(operation, request), {
+        kmsRequestId: 'no UUID: 1/2',
+      }),
+  },
+  {
+    id: 'service-principals',
+    rule:
+      'a service and "AWS Internal" are accepted as principals, and ' +
+      'decrypt what others have encrypted',
+    needs,
+    check: (proxy) =>
+      acceptCallers(proxy, [
+        { awsPrincipalArn: 'ec2.amazonaws.com' },
+        { awsPrincipalArn: AWS_INTERNAL },
+      ]),
+  },
+  {
+    id: 'optional-metadata',
+    rule: 'the optional fields of requestMetadata are accepted',
+    needs,
+    check: (proxy) =>
+      acceptCallers(proxy, [
+        { kmsViaService: `s3.${proxy.plan.access.region}.amazonaws.com` },
+        { awsSourceVpc: 'vpc-0123456789abcdef0', awsSourceVpce: 'vpce-0123456789abcdef0' },
+      ]),
+  },
+  {
+    id: 'future-fields',
+    rule: 'fields that KMS may add to requestMetadata later are accepted',
+    needs: ['health', 'optional-metadata'],
+    check: (proxy) =>
+      checkRoutes(proxy, ALL_ROUTES, (operation, request) => {
+        const requestMetadata = { ...request.requestMetadata, addedLater: { tags: ['a'] } };
+        return proxy.succeed(operation, { ...request, requestMetadata });
+      }),
+  },
+  {
+    id: 'overlapping-requests',
+    rule: 'overlapping requests with different data get their own answers',
+    needs: ['small-data'],
+    check: async (proxy) => {
+      const requests = Array.from({ length: OVERLAPPING }, (_, i) =>
+        toEncrypt(proxy, withPlaintext(32 + (i % 2))),
+      );
+      const samples = await overlap(requests.map((request) => encrypt(proxy, request)));
+      await overlap(samples.map((sample) => decrypt(proxy, sample)));
+    },
+  },
+];
