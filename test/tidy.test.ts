@@ -52,10 +52,14 @@ const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'package.json'].m
 
 const markdown = [...everything, ...pages].filter(({ path }) => path.endsWith('.md'));
 
-const rule = (ours: string, packages = ''): ImportRule => ({
-  ours: ours.split(' ').filter((word) => word !== ''),
-  packages: packages.split(' ').filter((word) => word !== ''),
-});
+const splitWords = (text: string): string[] => text.split(' ').filter((word) => word !== '');
+
+/** Messages name rules, so a folder that may import `protocol` may import the rule books too. */
+function rule(ours: string, packages = ''): ImportRule {
+  const folders = splitWords(ours);
+  if (folders.includes('protocol')) folders.push('rule-books');
+  return { ours: folders, packages: splitWords(packages) };
+}
 
 const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/iam aws/logs';
 const INSTALLATION = 'installation home native-files';
@@ -68,7 +72,8 @@ const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
 const PROCESSES: ImportRulesByProcess = {
   shared: {
     core: rule('', 'yaml pino jsonc-parser'),
-    protocol: rule('core', '@peculiar/x509 reflect-metadata'),
+    'rule-books': rule('core'),
+    protocol: rule('core rule-books', '@peculiar/x509 reflect-metadata'),
     settings: rule('core protocol'),
     home: rule('core protocol'),
     'native-files': rule('core protocol home'),

@@ -17,7 +17,7 @@ import type { CallFaults } from '../faults/call-faults.js';
 import type { ProxyMonitors } from './kms/proxy-monitors.js';
 import type { OperatorClock } from './operator-clock.js';
 import type { RunningTests } from '../recorder/running-tests.js';
-import type { PermissionLog } from '../recorder/permission-log.js';
+import type { PermissionLog } from '../recorder/permissions/permission-log.js';
 import type { RequiredWaits } from '../core/tasks/required-waits.js';
 
 /** Where a listener is bound. */

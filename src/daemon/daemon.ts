@@ -20,7 +20,7 @@ import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
 import { ProxyMonitors } from './kms/proxy-monitors.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../recorder/running-tests.js';
-import { PermissionLog } from '../recorder/permission-log.js';
+import { PermissionLog } from '../recorder/permissions/permission-log.js';
 import { startJobs, startServices } from './services.js';
 import { warnOfMutualTls } from './xks/tls.js';
 import { RequiredWaits } from '../core/tasks/required-waits.js';

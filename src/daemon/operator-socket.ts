@@ -30,7 +30,7 @@ import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { Pkcs11Services } from './pkcs11/endpoint.js';
-import { Roles } from '../recorder/roles.js';
+import { Roles } from '../recorder/permissions/roles.js';
 import { CertificateRecords } from '../auth/callers/client-certificates.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
 import type { NameLost } from '../operator/diagnosis/key-troubles.js';

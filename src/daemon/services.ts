@@ -25,7 +25,7 @@ import { createTracing, type Tracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from '../seeds/apply-seed.js';
 import type { Seed } from '../seeds/seed-file.js';
 import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status.js';
-import { HsmTrouble } from '../recorder/hsm-trouble.js';
+import { HsmTrouble } from '../recorder/drills/hsm-trouble.js';
 import { Recorder } from '../recorder/recorder.js';
 import { XksEndpoint } from './xks/endpoint.js';
 import { listClusterNames, renewCertificate } from './enis/cluster-certificate.js';

@@ -33,7 +33,7 @@ export interface DrillStep {
   observe<T>(run: () => T | Promise<T>): Promise<T>;
 }
 
-/** One run of a drill (src/recorder/drill-run.ts). */
+/** One run of a drill (src/recorder/drills/drill-run.ts). */
 export interface Drill extends CountingDrill<ApplicationCall> {
   readonly keys: KeyConditions;
   begin(call: ApplicationCall): DrillStep;

@@ -3,8 +3,8 @@ import { toClusterView } from '../cluster/clusters.js';
 import { describeHsm } from '../cluster/records/api-description.js';
 import { KeyspanError } from '../core/errors.js';
 import { isTestName } from '../core/ids.js';
-import { AWS_RULES, type AwsBreach } from '../protocol/aws/rules.js';
-import { CLI_EXTENSIONS } from '../protocol/cli-extensions.js';
+import { AWS_RULES, type AwsBreach } from '../rule-books/aws-rules.js';
+import { CLI_EXTENSIONS } from '../rule-books/cli-extensions.js';
 import { isKeyCreation, type HsmSessionAction } from '../protocol/hsm/session.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 

@@ -2,8 +2,8 @@
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { Call, RuleBreach } from '../core/call.js';
 import { HASHES } from '../core/cryptography/hashes.js';
-import type { FIPS_RULES } from '../protocol/cloudhsm/call-rules.js';
-import { describeWeakHash, isShortSecret, SECRET_MIN_BYTES } from '../protocol/hsm/fips.js';
+import type { FIPS_RULES } from '../rule-books/call-rules.js';
+import { describeWeakHash, isShortSecret, SECRET_MIN_BYTES } from '../rule-books/fips.js';
 import type { DescribedKey } from '../protocol/hsm/session-results.js';
 import type {
   HsmSessionAction,

@@ -10,7 +10,7 @@ import type { KeyView } from '../cluster/keys/key-views.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { UnnamedKey } from '../cluster/users/object-plans.js';
-import { isShortSecret, SECRET_MIN_BYTES } from '../protocol/hsm/fips.js';
+import { isShortSecret, SECRET_MIN_BYTES } from '../rule-books/fips.js';
 import type { HsmResults } from '../protocol/hsm/frames.js';
 import type { FlagTemplate, RecordChange } from '../protocol/hsm/key-frames.js';
 import type { GivenAttributes, KeyQuorum } from '../protocol/hsm/session.js';

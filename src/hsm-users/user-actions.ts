@@ -6,7 +6,7 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { TaskQueue } from '../core/tasks/queue.js';
 import { isTestName } from '../core/ids.js';
-import type { AwsBreach } from '../protocol/aws/rules.js';
+import type { AwsBreach } from '../rule-books/aws-rules.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 import { storeShownPassword, refuseKmsUser, userChange } from './user-change.js';
 

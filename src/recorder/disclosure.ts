@@ -6,7 +6,7 @@ import type { ApiCallEvent } from '../audit/api-call.js';
 import type { ObservedAuthorization } from '../auth/policies/permission-observer.js';
 import { LIMITS } from '../core/limits.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
-import type { Permission, Use } from './permission-set.js';
+import type { Permission, Use } from './permissions/permission-set.js';
 
 /** What has allowed a permission. */
 export type Source = Pick<Permission, 'source' | 'condition' | 'unmetCondition'>;

@@ -5,7 +5,7 @@ import { line } from '../core/text/printable-text.js';
 import type { CheckReport } from '../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, OwnRecord, RecordSummary, RunRecord } from '../protocol/keyspan/record.js';
 import { RecordFile } from '../run-analysis/record-file.js';
-import type { PermissionLog } from './permission-log.js';
+import type { PermissionLog } from './permissions/permission-log.js';
 import { Recording, type RecordingParts } from './recording.js';
 
 export interface OwnRecordingParts extends RecordingParts {

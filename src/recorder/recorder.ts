@@ -6,7 +6,7 @@ import type { OperatorHandlers } from '../operator/server.js';
 import type { RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { OwnRecording, type OwnRecordingParts } from './own-recording.js';
 import { Recording } from './recording.js';
-import type { Roles } from './roles.js';
+import type { Roles } from './permissions/roles.js';
 
 interface Started {
   readonly recording: Promise<Recording>;

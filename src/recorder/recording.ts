@@ -10,12 +10,12 @@ import type { Tracer } from '../pkcs11/trace/tracer.js';
 import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { findEvidence } from '../run-analysis/evidence.js';
 import type { RunningTests } from './running-tests.js';
-import type { DrillRun } from './drill-run.js';
-import type { HsmTrouble } from './hsm-trouble.js';
+import type { DrillRun } from './drills/drill-run.js';
+import type { HsmTrouble } from './drills/hsm-trouble.js';
 import { ProgramFilter } from './program-filter.js';
 import { RequestLog } from './request-log.js';
-import { RoleRun } from './role-run.js';
-import type { Roles } from './roles.js';
+import { RoleRun } from './permissions/role-run.js';
+import type { Roles } from './permissions/roles.js';
 import { openSocketLookup } from './socket-inode.js';
 import { getTimeScale } from '../core/tasks/required-waits.js';
 
@@ -41,7 +41,7 @@ export interface RecordingParts {
 /** Every daemon keeps a record, but few need this. */
 const loadOptionalCode = async () => ({
   ...(await import('../pkcs11/check/cloudhsm-check.js')),
-  ...(await import('./drill-run.js')),
+  ...(await import('./drills/drill-run.js')),
   ...(await import('./key-journal.js')),
 });
 type OptionalCode = Awaited<ReturnType<typeof loadOptionalCode>>;

@@ -8,8 +8,8 @@ import { maskChosenIds } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { FindingList } from '../pkcs11/check/finding-list.js';
-import { AWS_RULES } from '../protocol/aws/rules.js';
-import { FIPS_RULES } from '../protocol/cloudhsm/call-rules.js';
+import { AWS_RULES } from '../rule-books/aws-rules.js';
+import { FIPS_RULES } from '../rule-books/call-rules.js';
 import type { CheckTarget } from '../protocol/keyspan/pkcs11-trace.js';
 import {
   OTHERS,

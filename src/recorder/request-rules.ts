@@ -2,7 +2,7 @@
 import { isEnabledRegion, isKnownRegion } from '../protocol/aws/regions.js';
 import type { ApiCallEvent } from '../audit/api-call.js';
 import { findAwsPartition, getAwsPartition } from '../core/arn.js';
-import type { AwsBreach } from '../protocol/aws/rules.js';
+import type { AwsBreach } from '../rule-books/aws-rules.js';
 
 const canReplicate = ({ from, to }: { from: string; to: string }): boolean =>
   isEnabledRegion(to) && findAwsPartition(from) === findAwsPartition(to);

@@ -1,7 +1,7 @@
 // A production policy names its real account and region, which are easy to forget as options.
 import { cachedPolicy } from '../auth/policies/policy-document.js';
 import { isAccount, isForeignArn, isRegion } from '../core/arn.js';
-import type { AwsBreach } from '../protocol/aws/rules.js';
+import type { AwsBreach } from '../rule-books/aws-rules.js';
 import type { SeededAccounts } from './account-schema.js';
 import type { Seed } from './seed-file.js';
 

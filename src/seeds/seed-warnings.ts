@@ -3,7 +3,7 @@ import { isEnforced } from '../auth/rules/enforcement.js';
 import type { RuleBreach } from '../core/call.js';
 import { isKmsKeyId } from '../core/ids.js';
 import { line } from '../core/text/printable-text.js';
-import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
+import { AWS_RULES, type AwsRuleId } from '../rule-books/aws-rules.js';
 import type { Seed } from './seed-file.js';
 
 const IDS_SHOWN_MAX = 5;

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { CLI_EXTENSIONS } from '../../src/protocol/cli-extensions.js';
+import { CLI_EXTENSIONS } from '../../src/rule-books/cli-extensions.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

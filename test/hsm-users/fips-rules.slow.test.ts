@@ -3,7 +3,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { FIPS_RULES } from '../../src/protocol/cloudhsm/call-rules.js';
+import { FIPS_RULES } from '../../src/rule-books/call-rules.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

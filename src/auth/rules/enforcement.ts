@@ -7,7 +7,7 @@ import {
   type AwsBreach,
   type AwsRuleId,
   type AwsRuleKind,
-} from '../../protocol/aws/rules.js';
+} from '../../rule-books/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { Principal } from '../principal.js';
 

@@ -4,7 +4,7 @@ import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
 import { matchWords } from '../../core/text/list-order.js';
-import type { AuditPage, CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
+import type { AuditPage, CONSOLE_VIEWS } from '../../protocol/console/api.js';
 import type { Infer } from '../../protocol/schema.js';
 
 type Search = Infer<typeof CONSOLE_VIEWS.AuditSearch.request>;

@@ -7,7 +7,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { describeKey, readCertificates } from '../../core/text/input-keys.js';
 import type { SignedCsr } from '../../protocol/keyspan/credential-actions.js';
-import type { CertificateReport, DecodedCertificate } from '../../protocol/keyspan/console-api.js';
+import type { CertificateReport, DecodedCertificate } from '../../protocol/console/api.js';
 import { formatName, readSubject } from '../../core/x509.js';
 import { listExpiries } from '../../cluster-review/expiry.js';
 

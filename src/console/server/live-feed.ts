@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import type { StateChange } from '../../protocol/keyspan/console-frames.js';
+import type { StateChange } from '../../protocol/console/frames.js';
 import { replyWithError } from '../../operator/json-actions.js';
 import { LiveView, type LiveSources } from './live-view.js';
 

@@ -8,7 +8,7 @@ import type {
   LiveFrame,
   LiveHsm,
   StateChange,
-} from '../../protocol/keyspan/console-frames.js';
+} from '../../protocol/console/frames.js';
 import { withNewest } from './request-sampler.js';
 import { NO_ACTIVITY, type TrafficReading } from './traffic-meter.js';
 

@@ -1,10 +1,6 @@
 import type { Events } from '../../audit/events.js';
 import { isKeyspanError } from '../../core/errors.js';
-import {
-  CONSOLE_VIEWS,
-  type ConsoleView,
-  type ViewResults,
-} from '../../protocol/keyspan/console-api.js';
+import { CONSOLE_VIEWS, type ConsoleView, type ViewResults } from '../../protocol/console/api.js';
 import { OPERATOR_ACTIONS, type OperatorAction } from '../../protocol/keyspan/operator.js';
 import type { Action, Params } from '../../protocol/action.js';
 import type { OperatorServer } from '../../operator/server.js';

@@ -7,7 +7,7 @@ import type {
   SampledAttempt,
   SampledRequest,
   Traffic,
-} from '../../protocol/keyspan/console-frames.js';
+} from '../../protocol/console/frames.js';
 
 /** The latest durations. Adding one allocates nothing. */
 class Durations {

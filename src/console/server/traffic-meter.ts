@@ -8,7 +8,7 @@ import type {
   Latency,
   LiveHsm,
   SampledRequest,
-} from '../../protocol/keyspan/console-frames.js';
+} from '../../protocol/console/frames.js';
 import { RequestSampler } from './request-sampler.js';
 
 /** The requests that one daemon, or several, have served recently. */

@@ -4,7 +4,7 @@ import type {
   APPLICATION_VIEWS,
   Connection,
   ConnectionSecrets,
-} from '../../protocol/keyspan/application-views.js';
+} from '../../protocol/console/application-views.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import type { ConsoleParts } from './console-parts.js';
 import { TraceWatch } from './trace-watch.js';

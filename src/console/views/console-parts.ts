@@ -16,7 +16,7 @@ import type { OperatorServer } from '../../operator/server.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
-import type { APPLICATION_VIEWS } from '../../protocol/keyspan/application-views.js';
+import type { APPLICATION_VIEWS } from '../../protocol/console/application-views.js';
 import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { Settings } from '../../settings/settings.js';

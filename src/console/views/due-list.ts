@@ -9,7 +9,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { DueKey } from '../../aws/kms/records/due-keys.js';
 import { simulatedMs } from '../../aws/kms/records/records.js';
-import type { DueItem } from '../../protocol/keyspan/console-api.js';
+import type { DueItem } from '../../protocol/console/api.js';
 import type { ViewParts } from './console-parts.js';
 
 /** Lists what the simulated clock will bring about next, earliest first. */

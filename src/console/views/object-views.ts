@@ -5,12 +5,12 @@ import { LIMITS } from '../../core/limits.js';
 import { matchWords, sortRows, type Sortable } from '../../core/text/list-order.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { parseCiphertext } from '../../aws/kms/formats/ciphertext.js';
-import type { ViewResults } from '../../protocol/keyspan/console-api.js';
+import type { ViewResults } from '../../protocol/console/api.js';
 import type {
   ObjectDetails,
   ObjectSummary,
   OBJECT_VIEWS,
-} from '../../protocol/keyspan/object-views.js';
+} from '../../protocol/console/object-views.js';
 import type { Infer } from '../../protocol/schema.js';
 import type { S3Context } from '../../aws/s3/context.js';
 import type { Content } from '../../aws/s3/records/schemas.js';

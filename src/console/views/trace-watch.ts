@@ -2,7 +2,7 @@ import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
-import type { APPLICATION_VIEWS, TraceUpdate } from '../../protocol/keyspan/application-views.js';
+import type { APPLICATION_VIEWS, TraceUpdate } from '../../protocol/console/application-views.js';
 import type { CheckTarget, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Infer } from '../../protocol/schema.js';
 

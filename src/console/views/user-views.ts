@@ -11,7 +11,7 @@ import type {
   MtlsReport,
   ReportedUser,
   USER_VIEWS,
-} from '../../protocol/keyspan/user-views.js';
+} from '../../protocol/console/user-views.js';
 
 export const userViews = (
   control: Pick<ControlPlane, 'find'>,

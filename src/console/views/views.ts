@@ -11,7 +11,7 @@ import { objectViews } from './object-views.js';
 import { userViews } from './user-views.js';
 import type { ServiceViews, ViewParts } from './console-parts.js';
 
-/** The console's own actions (src/protocol/keyspan/console-api.ts). */
+/** The console's own actions (src/protocol/console/api.ts). */
 export const createViews = (parts: ViewParts): ServiceViews => ({
   ...certificateViews(parts),
   ...objectViews(parts.s3, (arn) => parts.kms.inventory.listAliases(arn)),

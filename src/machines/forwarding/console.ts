@@ -10,7 +10,7 @@ import {
 } from '../../console/server/traffic-meter.js';
 import type { Machine } from '../machine.js';
 import type { Method } from '../peers/messages.js';
-import { CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
+import { CONSOLE_VIEWS } from '../../protocol/console/api.js';
 import type { ConsoleParts, ServiceViews } from '../../console/views/console-parts.js';
 import { VIEW } from './calls.js';
 

@@ -5,7 +5,7 @@ import {
   type Breach,
   type Detail,
   type RuleId,
-} from '../../protocol/cloudhsm/rules.js';
+} from '../../rule-books/cloudhsm-rules.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { blockBytes, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../protocol/p11/mechanism-uses.js';

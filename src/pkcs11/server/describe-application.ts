@@ -1,5 +1,5 @@
 import { CKU } from '../../core/pkcs11.js';
-import type { ConnectedApplication, TokenUse } from '../../protocol/keyspan/application-views.js';
+import type { ConnectedApplication, TokenUse } from '../../protocol/console/application-views.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { TokenApplication } from '../softhsm/token-application.js';
 import type { Application } from './application.js';

@@ -2,7 +2,7 @@ import { chmodSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
-import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
+import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import type { P11Server, P11ServerOptions, PortClient, RemoteClient } from './server.js';
 
 /**

@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
+import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import { ResumableStream } from '../../core/streams/resumable-stream.js';
 import type { Slot } from './application.js';
 import { Catalogs } from '../../cluster/objects/catalog.js';

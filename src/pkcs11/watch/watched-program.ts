@@ -7,7 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKR, ckrName, CKU } from '../../core/pkcs11.js';
 import type { WatchedLibrary } from '../../core/pkcs11-libraries/watched-library.js';
-import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
+import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import { readAttributes, type P11Attribute } from '../../protocol/p11/attributes.js';
 import { MANAGEMENT, type P11CallName } from '../../protocol/p11/calls.js';
 import { readText, type P11Request } from '../../protocol/p11/codec.js';

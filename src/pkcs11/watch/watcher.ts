@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isPkcs11Call } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
+import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import { callNamed, P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
 import {
   P11FrameReader,

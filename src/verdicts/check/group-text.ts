@@ -1,5 +1,5 @@
 // The words for the findings of one rule.
-import { CHECK_RULES, describeProblem } from '../../protocol/check-rules.js';
+import { CHECK_RULES, describeProblem } from '../../rule-books/check-rules.js';
 import {
   isAboutRequest,
   isAboutSeed,

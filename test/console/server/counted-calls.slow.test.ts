@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { findHome } from '../../../src/core/home-paths.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import type { LiveCluster } from '../../../src/protocol/keyspan/console-frames.js';
+import type { LiveCluster } from '../../../src/protocol/console/frames.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

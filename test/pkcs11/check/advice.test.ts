@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { CKM } from '../../../src/core/pkcs11.js';
 import { adviseOnMechanism, fitAdvice } from '../../../src/pkcs11/check/advice.js';
 import { checkMechanism } from '../../../src/pkcs11/check/mechanism-rules.js';
-import { RuleSet } from '../../../src/protocol/cloudhsm/rules.js';
+import { RuleSet } from '../../../src/rule-books/cloudhsm-rules.js';
 
 const rules = new RuleSet({ client: 'pkcs11', isFips: false });
 const check = (mechanism: object, use: string) =>

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { Rule } from '../../../src/protocol/cloudhsm/rule.js';
+import type { Rule } from '../../../src/rule-books/rule.js';
 
 /** Returns a page with new lines between each `<!-- generated: NAME -->` and `<!-- end -->`. */
 export const fillSections = (path: string, format: (name: string) => string[]): string =>

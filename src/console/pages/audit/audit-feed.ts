@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import type { AuditPage, ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
+import type { AuditPage, ConsoleRequest } from '../../../protocol/console/api.js';
 import { call, type ApiError } from '../state/api.js';
 import { useRepeated, useSettled } from '../state/query.js';
 import { toRow, type AuditRow } from './audit-rows.js';

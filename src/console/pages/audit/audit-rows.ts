@@ -1,5 +1,5 @@
 import { shortenArn } from '../../../core/arn.js';
-import type { AuditPage } from '../../../protocol/keyspan/console-api.js';
+import type { AuditPage } from '../../../protocol/console/api.js';
 import { link } from '../state/route.js';
 
 type AuditRecord = AuditPage['records'][number];

@@ -1,6 +1,6 @@
 import { shortenArn } from '../../../core/arn.js';
 import { CONSOLE_LIMITS } from '../../../core/limits/console.js';
-import type { DueItem } from '../../../protocol/keyspan/console-api.js';
+import type { DueItem } from '../../../protocol/console/api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { KeyName } from '../components/key-name.js';

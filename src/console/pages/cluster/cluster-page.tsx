@@ -1,5 +1,5 @@
 import { printableName } from '../../../core/text/printable-text.js';
-import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-frames.js';
+import type { LiveCluster, LiveFrame } from '../../../protocol/console/frames.js';
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
 import { Empty, Notice, Page } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';

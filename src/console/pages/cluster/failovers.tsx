@@ -3,7 +3,7 @@ import type {
   LiveFrame,
   SampledAttempt,
   SampledRequest,
-} from '../../../protocol/keyspan/console-frames.js';
+} from '../../../protocol/console/frames.js';
 import { ActionButton } from '../components/action-button.js';
 import { HsmName } from '../components/hsm-name.js';
 import { Empty, Panel } from '../components/layout.js';

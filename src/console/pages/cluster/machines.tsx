@@ -1,4 +1,4 @@
-import type { LiveFrame } from '../../../protocol/keyspan/console-frames.js';
+import type { LiveFrame } from '../../../protocol/console/frames.js';
 import type { MachineStatus } from '../../../protocol/keyspan/machines.js';
 import { Notice, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';

@@ -1,4 +1,4 @@
-import type { SampledRequest, StateChange } from '../../../protocol/keyspan/console-frames.js';
+import type { SampledRequest, StateChange } from '../../../protocol/console/frames.js';
 import { HsmName } from '../components/hsm-name.js';
 import { Empty, Panel } from '../components/layout.js';
 import { Mark, Status } from '../components/status.js';

@@ -1,4 +1,4 @@
-import type { LiveCluster } from '../../../protocol/keyspan/console-frames.js';
+import type { LiveCluster } from '../../../protocol/console/frames.js';
 import { ActionButton } from '../components/action-button.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { plural } from '../state/format.js';

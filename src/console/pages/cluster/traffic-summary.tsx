@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { LiveCluster, SampledRequest } from '../../../protocol/keyspan/console-frames.js';
+import type { LiveCluster, SampledRequest } from '../../../protocol/console/frames.js';
 import { formatCount, formatMs } from '../state/format.js';
 import { link } from '../state/route.js';
 import { Sparkline } from './sparkline.js';

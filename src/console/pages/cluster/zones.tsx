@@ -1,4 +1,4 @@
-import type { LiveCluster, LiveFrame, LiveHsm } from '../../../protocol/keyspan/console-frames.js';
+import type { LiveCluster, LiveFrame, LiveHsm } from '../../../protocol/console/frames.js';
 import { ActionButton } from '../components/action-button.js';
 import { findTone, Status } from '../components/status.js';
 import { formatCount, formatMs } from '../state/format.js';

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ConnectionSecrets } from '../../../protocol/keyspan/application-views.js';
+import type { ConnectionSecrets } from '../../../protocol/console/application-views.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command, CopyButton } from '../components/command.js';
 import { CodeBlock, Empty, ErrorNotice, Page, Panel, Tabs } from '../components/layout.js';

@@ -1,5 +1,5 @@
 import type { ComponentChildren as Children } from 'preact';
-import type { ConnectionSecrets } from '../../../protocol/keyspan/application-views.js';
+import type { ConnectionSecrets } from '../../../protocol/console/application-views.js';
 import { CopyButton } from '../components/command.js';
 import { Details, Panel } from '../components/layout.js';
 import type { Target } from './snippets.js';

@@ -1,4 +1,4 @@
-import type { Connection, ConnectionSecrets } from '../../../protocol/keyspan/application-views.js';
+import type { Connection, ConnectionSecrets } from '../../../protocol/console/application-views.js';
 import { sh } from '../state/shell-words.js';
 import { pkcs11Tool } from '../tokens/pkcs11-tool.js';
 import { KITS } from './kit-snippets.js';

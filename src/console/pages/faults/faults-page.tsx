@@ -1,5 +1,5 @@
 import { describeFault } from '../../../core/faults/fault-text.js';
-import type { ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import type { ConsoleResults } from '../../../protocol/console/api.js';
 import { ActionButton } from '../components/action-button.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';

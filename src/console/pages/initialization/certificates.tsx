@@ -1,7 +1,4 @@
-import type {
-  CertificateReport,
-  DecodedCertificate,
-} from '../../../protocol/keyspan/console-api.js';
+import type { CertificateReport, DecodedCertificate } from '../../../protocol/console/api.js';
 import { CopyButton } from '../components/command.js';
 import { Details } from '../components/layout.js';
 import { Mark } from '../components/status.js';

@@ -1,5 +1,5 @@
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
-import type { CertificateReport } from '../../../protocol/keyspan/console-api.js';
+import type { CertificateReport } from '../../../protocol/console/api.js';
 import { ActionForm } from '../components/action-button.js';
 import { Command } from '../components/command.js';
 import { Choice, TextArea, TextField, useField } from '../components/fields.js';

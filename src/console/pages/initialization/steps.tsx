@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
-import type { CertificateReport } from '../../../protocol/keyspan/console-api.js';
+import type { CertificateReport } from '../../../protocol/console/api.js';
 import { Command } from '../components/command.js';
 import { Notice } from '../components/layout.js';
 import { Shape } from '../components/status.js';

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { printableName } from '../../../core/text/printable-text.js';
-import type { ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
+import type { ConsoleRequest } from '../../../protocol/console/api.js';
 import type { KeySummary } from '../../../protocol/keyspan/key-actions.js';
 import { KeyName } from '../components/key-name.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';

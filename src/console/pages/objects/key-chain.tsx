@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { printableName } from '../../../core/text/printable-text.js';
-import type { ObjectDetails } from '../../../protocol/keyspan/object-views.js';
+import type { ObjectDetails } from '../../../protocol/console/object-views.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';

@@ -1,6 +1,6 @@
 import { printableName } from '../../../core/text/printable-text.js';
-import type { ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
-import type { ObjectSummary } from '../../../protocol/keyspan/object-views.js';
+import type { ConsoleRequest } from '../../../protocol/console/api.js';
+import type { ObjectSummary } from '../../../protocol/console/object-views.js';
 import { Choice, TextField } from '../components/fields.js';
 import { KeyName } from '../components/key-name.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';

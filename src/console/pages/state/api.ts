@@ -3,7 +3,7 @@ import type {
   ConsoleAction,
   ConsoleRequest,
   ConsoleResults,
-} from '../../../protocol/keyspan/console-api.js';
+} from '../../../protocol/console/api.js';
 import type { Exact } from '../../../protocol/schema.js';
 import { forgetSecret, secret } from './secret.js';
 

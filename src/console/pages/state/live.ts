@@ -1,5 +1,5 @@
 import { batch, computed, effect, signal, type ReadonlySignal } from '@preact/signals';
-import type { LiveFrame } from '../../../protocol/keyspan/console-frames.js';
+import type { LiveFrame } from '../../../protocol/console/frames.js';
 import { request } from './api.js';
 import { secret } from './secret.js';
 

@@ -4,7 +4,7 @@ import type {
   ConsoleAction,
   ConsoleRequest,
   ConsoleResults,
-} from '../../../protocol/keyspan/console-api.js';
+} from '../../../protocol/console/api.js';
 import type { Exact } from '../../../protocol/schema.js';
 import { call, type ApiError } from './api.js';
 import { connection } from './live.js';

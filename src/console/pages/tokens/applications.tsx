@@ -2,7 +2,7 @@ import { printableName } from '../../../core/text/printable-text.js';
 import type {
   ConnectedApplication,
   TokenUse,
-} from '../../../protocol/keyspan/application-views.js';
+} from '../../../protocol/console/application-views.js';
 import { Empty } from '../components/layout.js';
 import { List } from '../components/list.js';
 import type { Column } from '../components/table.js';

@@ -1,4 +1,4 @@
-import type { Connection } from '../../../protocol/keyspan/application-views.js';
+import type { Connection } from '../../../protocol/console/application-views.js';
 import { sh } from '../state/shell-words.js';
 
 /** The beginning of a `pkcs11-tool` command that reaches this daemon. */

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { ApplicationList } from '../../../protocol/keyspan/application-views.js';
+import type { ApplicationList } from '../../../protocol/console/application-views.js';
 import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
 import { Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { TraceUpdate } from '../../../protocol/keyspan/application-views.js';
+import type { TraceUpdate } from '../../../protocol/console/application-views.js';
 import type {
   CheckReport,
   CheckTarget,

@@ -1,6 +1,6 @@
 import type { HsmQuorumValues } from '../../../protocol/hsm/quorum-frames.js';
 import type { AdminService } from '../../../protocol/hsm/user-schemas.js';
-import type { Answers, MtlsReport, ReportedUser } from '../../../protocol/keyspan/user-views.js';
+import type { Answers, MtlsReport, ReportedUser } from '../../../protocol/console/user-views.js';
 import { Details, Notice, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';

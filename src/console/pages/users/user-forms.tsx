@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import type { CliUser } from '../../../protocol/hsm/session-results.js';
-import type { UserReport } from '../../../protocol/keyspan/user-views.js';
+import type { UserReport } from '../../../protocol/console/user-views.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';

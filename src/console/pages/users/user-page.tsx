@@ -1,4 +1,4 @@
-import type { ReportedUser } from '../../../protocol/keyspan/user-views.js';
+import type { ReportedUser } from '../../../protocol/console/user-views.js';
 import { Details, Notice, Page, Panel } from '../components/layout.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { useQuery } from '../state/query.js';

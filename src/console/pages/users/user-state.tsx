@@ -1,6 +1,6 @@
 import type { HsmUser } from '../../../protocol/hsm/frames.js';
 import type { UserStrategy } from '../../../protocol/hsm/session-results.js';
-import type { Answers, ReportedUser } from '../../../protocol/keyspan/user-views.js';
+import type { Answers, ReportedUser } from '../../../protocol/console/user-views.js';
 import { HsmName } from '../components/hsm-name.js';
 import { Mark } from '../components/status.js';
 

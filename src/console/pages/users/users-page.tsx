@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { ReportedUser, UserReport } from '../../../protocol/keyspan/user-views.js';
+import type { ReportedUser, UserReport } from '../../../protocol/console/user-views.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';

@@ -1,7 +1,7 @@
 // How AWS's library describes its mechanisms, and what it refuses of those that it lists. Pure.
 import { CKM } from '../../../core/pkcs11.js';
 import { hashNamed, hashOfMgf } from '../../../core/cryptography/hashes.js';
-import type { Detectors } from '../../../protocol/cloudhsm/rules.js';
+import type { Detectors } from '../../../rule-books/cloudhsm-rules.js';
 import { CKF_MECHANISM, type MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import type { P11Mechanism, P11Parameter } from '../../../protocol/p11/mechanism.js';
 import type { MechanismUse } from '../../../protocol/p11/mechanism-uses.js';

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { AWS_RULES, type AwsRule } from '../../../src/protocol/aws/rules.js';
-import { RULES } from '../../../src/protocol/cloudhsm/rules.js';
+import { AWS_RULES, type AwsRule } from '../../src/rule-books/aws-rules.js';
+import { RULES } from '../../src/rule-books/cloudhsm-rules.js';
 import {
   capitalize,
   expectCurrentPage,
   fillSections,
   formatRuleItem,
-} from '../../support/manual/generated-page.js';
+} from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/aws-differences.md';
 

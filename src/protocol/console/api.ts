@@ -7,8 +7,8 @@ import { keyReference } from '../hsm/key-schemas.js';
 import { action, returns, type JsonParams, type Results } from '../action.js';
 import { anything, flag, int, object, optional, orElse, text, type Json } from '../schema.js';
 import { APPLICATION_VIEWS } from './application-views.js';
-import type { OPERATOR_ACTIONS, OperatorAction } from './operator.js';
-import type { KeyStoreSummary } from './key-stores.js';
+import type { OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
+import type { KeyStoreSummary } from '../keyspan/key-stores.js';
 import { OBJECT_VIEWS } from './object-views.js';
 import { USER_VIEWS } from './user-views.js';
 

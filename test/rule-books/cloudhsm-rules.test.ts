@@ -4,21 +4,16 @@ import {
   FIPS_RULES,
   MECHANISM_RULES,
   UNCERTAIN_RULES,
-} from '../../../src/protocol/cloudhsm/call-rules.js';
-import { SIZE_RULES, TEMPLATE_RULES } from '../../../src/protocol/cloudhsm/object-rules.js';
-import {
-  ALL_CLIENTS,
-  type Client,
-  type Rule,
-  type RuleTable,
-} from '../../../src/protocol/cloudhsm/rule.js';
-import { RULES, RuleSet } from '../../../src/protocol/cloudhsm/rules.js';
+} from '../../src/rule-books/call-rules.js';
+import { SIZE_RULES, TEMPLATE_RULES } from '../../src/rule-books/object-rules.js';
+import { ALL_CLIENTS, type Client, type Rule, type RuleTable } from '../../src/rule-books/rule.js';
+import { RULES, RuleSet } from '../../src/rule-books/cloudhsm-rules.js';
 import {
   capitalize,
   expectCurrentPage,
   fillSections,
   formatRuleItem,
-} from '../../support/manual/generated-page.js';
+} from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/cloudhsm-rules.md';
 const SECTIONS: Readonly<Record<string, RuleTable>> = {

@@ -1,5 +1,5 @@
-import { LIMITS } from '../core/limits.js';
-import type { PermissionUse } from '../protocol/keyspan/role-actions.js';
+import { LIMITS } from '../../core/limits.js';
+import type { PermissionUse } from '../../protocol/keyspan/role-actions.js';
 
 /** The fields that tell the permissions of a record apart. */
 export type Permission = Omit<PermissionUse, 'contextKeys' | 'hasSucceeded'>;

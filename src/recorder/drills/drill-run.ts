@@ -2,32 +2,32 @@ import {
   DroppedResponse,
   isPkcs11Call,
   type ApplicationCall,
-} from '../core/faults/application-faults.js';
+} from '../../core/faults/application-faults.js';
 import {
   TALLY,
   type CallCounter,
   type Counting,
   type Tally,
-} from '../core/faults/counting-drill.js';
-import { sum } from '../core/counts.js';
-import { LIMITS } from '../core/limits.js';
-import { startTime } from '../core/processes/process-identity.js';
-import type { Events } from '../audit/events.js';
+} from '../../core/faults/counting-drill.js';
+import { sum } from '../../core/counts.js';
+import { LIMITS } from '../../core/limits.js';
+import { startTime } from '../../core/processes/process-identity.js';
+import type { Events } from '../../audit/events.js';
 import type {
   FiredFailure,
   LaterCalls,
   PlannedFailure,
   DrillObservation,
-} from '../protocol/keyspan/drill.js';
-import type { Drill, DrillStep } from '../faults/call-faults.js';
-import { CLEANS_UP, isOperation } from '../protocol/keyspan/call-kinds.js';
-import { OTHERS } from '../protocol/keyspan/record.js';
+} from '../../protocol/keyspan/drill.js';
+import type { Drill, DrillStep } from '../../faults/call-faults.js';
+import { CLEANS_UP, isOperation } from '../../protocol/keyspan/call-kinds.js';
+import { OTHERS } from '../../protocol/keyspan/record.js';
 import { RecoveryLog, type Relation } from './recovery-log.js';
-import { findPlace } from './caller-counts.js';
+import { findPlace } from '../caller-counts.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
-import type { ProgramFilter } from './program-filter.js';
-import { findSocketOwner } from './socket-owner.js';
+import type { ProgramFilter } from '../program-filter.js';
+import { findSocketOwner } from '../socket-owner.js';
 import { ORIGIN, Injector } from './injector.js';
 import { Timeline } from './timeline.js';
 

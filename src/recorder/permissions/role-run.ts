@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
-import type { ApiCallEvent } from '../audit/api-call.js';
-import type { CallWatcher } from '../audit/events.js';
-import { isRoleKeyId } from '../auth/callers/role-keys.js';
-import type { PolicyDocument } from '../auth/policies/policy-document.js';
-import { withoutPath, type Principal } from '../auth/principal.js';
-import { isAccount } from '../core/arn.js';
-import type { RoleObservation } from '../protocol/keyspan/role-actions.js';
-import { CallerCounter } from './caller-counts.js';
+import type { ApiCallEvent } from '../../audit/api-call.js';
+import type { CallWatcher } from '../../audit/events.js';
+import { isRoleKeyId } from '../../auth/callers/role-keys.js';
+import type { PolicyDocument } from '../../auth/policies/policy-document.js';
+import { withoutPath, type Principal } from '../../auth/principal.js';
+import { isAccount } from '../../core/arn.js';
+import type { RoleObservation } from '../../protocol/keyspan/role-actions.js';
+import { CallerCounter } from '../caller-counts.js';
 import { HeldPermissions } from './held-permissions.js';
 import type { PermissionLog } from './permission-log.js';
 

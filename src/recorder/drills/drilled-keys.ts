@@ -1,9 +1,9 @@
-import type { KeyConditions, NewResource } from '../core/faults/application-faults.js';
-import { deadlineIn, hasPassed, type Deadline } from '../core/deadline.js';
-import { KeyspanError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import { BoundedMap } from '../core/memo.js';
-import type { FailureName } from '../protocol/keyspan/drill.js';
+import type { KeyConditions, NewResource } from '../../core/faults/application-faults.js';
+import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
+import type { FailureName } from '../../protocol/keyspan/drill.js';
 
 /** The actions that need a key's custom key store. */
 const CRYPTOGRAPHY = /^(?:Encrypt|Decrypt|ReEncrypt|GenerateDataKey)/;

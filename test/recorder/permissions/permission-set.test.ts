@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
-import { PermissionSet, type Permission } from '../../src/recorder/permission-set.js';
+import {
+  PermissionSet,
+  type Permission,
+} from '../../../src/recorder/permissions/permission-set.js';
 
 const TAG = { key: 'team', value: 'sales' };
 const KEY = { aliases: ['alias/a'], requestAlias: 'alias/a', tags: [TAG], isNew: false };

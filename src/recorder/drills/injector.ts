@@ -2,12 +2,12 @@ import {
   DroppedResponse,
   isPkcs11Call,
   type ApplicationCall,
-} from '../core/faults/application-faults.js';
-import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
-import { LIMITS } from '../core/limits.js';
-import type { PlannedFailure, DrillObservation } from '../protocol/keyspan/drill.js';
+} from '../../core/faults/application-faults.js';
+import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
+import type { PlannedFailure, DrillObservation } from '../../protocol/keyspan/drill.js';
 import type { HsmTrouble } from './hsm-trouble.js';
-import type { Injection } from '../faults/injection.js';
+import type { Injection } from '../../faults/injection.js';
 
 export const ORIGIN = 'the drill';
 /** The calls that fail without an HSM. A library can answer the others, such as C_CloseSession. */

@@ -1,12 +1,13 @@
 // The numbers behind the rules `key-count` and `certificate-count`.
-import { LIMITS } from '../../core/limits.js';
-import type { ObjectClass } from '../hsm/objects.js';
+import { LIMITS } from '../core/limits.js';
+
+type CountedClass = 'secret-key' | 'public-key' | 'private-key' | 'certificate';
 
 export interface Quota {
   readonly rule: 'key-count' | 'certificate-count';
   /** what it counts, for messages */
   readonly name: string;
-  readonly classes: readonly ObjectClass[];
+  readonly classes: readonly CountedClass[];
   readonly max: number;
 }
 
@@ -38,8 +39,8 @@ export const listQuotas = (hsmType: string): readonly Quota[] =>
  */
 export const findExceededQuota = (
   quotas: readonly Quota[],
-  added: readonly ObjectClass[],
-  count: (of: ObjectClass) => number,
+  added: readonly string[],
+  count: (of: CountedClass) => number,
 ): Quota | undefined =>
   quotas.find(
     ({ classes, max }) =>

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
 import { int, object, orElse, text } from '../schema.js';
-import { listOrder } from './key-actions.js';
+import { listOrder } from '../keyspan/key-actions.js';
 
 /** The console's views of S3. They evaluate no policy, and reveal neither data nor keys. */
 const bucket = text({ max: 63 });

@@ -1,7 +1,7 @@
-import type { ClusterStatus, HsmStatus, InstallationStatus } from './operator.js';
-import type { LoadStatus } from './console-actions.js';
-import type { KeyStoreSummary } from './key-stores.js';
-import type { KeyTrouble } from './key-actions.js';
+import type { ClusterStatus, HsmStatus, InstallationStatus } from '../keyspan/operator.js';
+import type { LoadStatus } from '../keyspan/console-actions.js';
+import type { KeyStoreSummary } from '../keyspan/key-stores.js';
+import type { KeyTrouble } from '../keyspan/key-actions.js';
 
 /**
  * What the console's pages receive from `GET /api/live`: one JSON object per line. Each frame is

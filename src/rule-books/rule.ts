@@ -1,4 +1,4 @@
-import type { CKR } from '../../core/pkcs11.js';
+import type { CKR } from '../core/pkcs11.js';
 
 /** `cli` is `cloudhsm-cli` and the JavaScript client, and `api` is the CloudHSM API. */
 export type Client = 'pkcs11' | 'jce' | 'openssl' | 'cli' | 'api';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { parsePrincipal } from '../../src/auth/principal.js';
-import { LIMITS } from '../../src/core/limits.js';
-import { PermissionLog } from '../../src/recorder/permission-log.js';
+import { parsePrincipal } from '../../../src/auth/principal.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { PermissionLog } from '../../../src/recorder/permissions/permission-log.js';
 
 test('large entries reach a limit in bytes long before the one in entries', () => {
   const log = new PermissionLog();

@@ -1,14 +1,14 @@
-import type { ApplicationCall } from '../core/faults/application-faults.js';
-import { LIMITS } from '../core/limits.js';
-import { BoundedMap } from '../core/memo.js';
-import type { CallsAfterFailure, ErrorSeries } from '../protocol/keyspan/drill.js';
+import type { ApplicationCall } from '../../core/faults/application-faults.js';
+import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
+import type { CallsAfterFailure, ErrorSeries } from '../../protocol/keyspan/drill.js';
 import {
   CLEANS_UP,
   isOperation,
   LOST_SESSION,
   nameInit,
   nameOperation,
-} from '../protocol/keyspan/call-kinds.js';
+} from '../../protocol/keyspan/call-kinds.js';
 
 /** Several times as many as a program can have open. */
 const SESSIONS_MAX = 10_000;

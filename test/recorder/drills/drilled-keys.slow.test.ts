@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { drill } from '../support/faults/drill-command.js';
-import { PYTHON } from '../support/faults/python-application.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
+import { drill } from '../../support/faults/drill-command.js';
+import { PYTHON } from '../../support/faults/python-application.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const KEY = 'mrk-1234abcd12ab34cd56ef1234567890ab';
 const START = `import os, time, boto3

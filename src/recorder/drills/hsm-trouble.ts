@@ -1,9 +1,9 @@
-import type { Clusters } from '../cluster/clusters.js';
-import type { Member } from '../cluster/records/member.js';
-import { waitWhileExpected } from '../cluster/sessions/wait-for-hsm.js';
-import { deadlineIn, pause } from '../core/deadline.js';
-import { tryOr } from '../core/fallback.js';
-import { LIMITS } from '../core/limits.js';
+import type { Clusters } from '../../cluster/clusters.js';
+import type { Member } from '../../cluster/records/member.js';
+import { waitWhileExpected } from '../../cluster/sessions/wait-for-hsm.js';
+import { deadlineIn, pause } from '../../core/deadline.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
 
 /** Kills or stops a real HSM process for a drill. The supervisor finds out as it always does. */
 export class HsmTrouble {

@@ -1,22 +1,22 @@
-import type { ApiCallEvent } from '../audit/api-call.js';
-import { explainDenial } from '../auth/policies/denial-advice.js';
-import { findPolicyHolder } from '../auth/policies/denial-reasons.js';
-import { evaluate } from '../auth/policies/evaluate.js';
+import type { ApiCallEvent } from '../../audit/api-call.js';
+import { explainDenial } from '../../auth/policies/denial-advice.js';
+import { findPolicyHolder } from '../../auth/policies/denial-reasons.js';
+import { evaluate } from '../../auth/policies/evaluate.js';
 import type {
   ObservedAuthorization,
   PermissionObserver,
-} from '../auth/policies/permission-observer.js';
-import { cachedPolicy, type PolicyDocument } from '../auth/policies/policy-document.js';
-import { LIMITS } from '../core/limits.js';
-import { BoundedMap } from '../core/memo.js';
-import type { OwnRecord } from '../protocol/keyspan/record.js';
+} from '../../auth/policies/permission-observer.js';
+import { cachedPolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
+import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
+import type { OwnRecord } from '../../protocol/keyspan/record.js';
 import {
   ALLOW_EVERYTHING,
   type PermissionUse,
   type UsedPermissions,
-} from '../protocol/keyspan/role-actions.js';
-import { isDenied, isSetUp } from './caller-counts.js';
-import { discloseReason, discloseUse, type Source } from './disclosure.js';
+} from '../../protocol/keyspan/role-actions.js';
+import { isDenied, isSetUp } from '../caller-counts.js';
+import { discloseReason, discloseUse, type Source } from '../disclosure.js';
 import { HeldPermissions } from './held-permissions.js';
 import { PermissionSet, type Use } from './permission-set.js';
 

@@ -1,5 +1,5 @@
 // The limits behind the rules of FIPS mode, which all clients share.
-import { HASHES } from '../../core/cryptography/hashes.js';
+import { HASHES } from '../core/cryptography/hashes.js';
 
 /** CloudHSM's descriptions of the modes. */
 export const FIPS_STATES = {

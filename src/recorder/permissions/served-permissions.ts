@@ -1,11 +1,11 @@
-import { KMS_ACTIONS } from '../protocol/aws/kms.js';
-import { CLOUDHSM_ACTIONS } from '../aws/cloudhsm/cloudhsm.js';
-import { EC2_ACTIONS } from '../aws/ec2/ec2.js';
-import { IAM_ACTIONS } from '../aws/iam/iam.js';
-import { STS_ACTIONS } from '../aws/iam/sts.js';
-import { CLOUDTRAIL_ACTIONS } from '../aws/logs/cloudtrail.js';
-import { LOGS_ACTIONS } from '../aws/logs/cloudwatch-logs.js';
-import { S3_ACTIONS } from '../aws/s3/action-table.js';
+import { KMS_ACTIONS } from '../../protocol/aws/kms.js';
+import { CLOUDHSM_ACTIONS } from '../../aws/cloudhsm/cloudhsm.js';
+import { EC2_ACTIONS } from '../../aws/ec2/ec2.js';
+import { IAM_ACTIONS } from '../../aws/iam/iam.js';
+import { STS_ACTIONS } from '../../aws/iam/sts.js';
+import { CLOUDTRAIL_ACTIONS } from '../../aws/logs/cloudtrail.js';
+import { LOGS_ACTIONS } from '../../aws/logs/cloudwatch-logs.js';
+import { S3_ACTIONS } from '../../aws/s3/action-table.js';
 
 const ACTIONS = {
   kms: KMS_ACTIONS,

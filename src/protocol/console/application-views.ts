@@ -1,7 +1,7 @@
 import type { Profile } from '../p11/mechanism-table.js';
 import { action, returns } from '../action.js';
 import { int, object, oneOf, optional, orElse } from '../schema.js';
-import { CHECK_TARGETS, type CheckReport, type TracePage } from './pkcs11-trace.js';
+import { CHECK_TARGETS, type CheckReport, type TracePage } from '../keyspan/pkcs11-trace.js';
 
 const position = int({ min: 0, max: Number.MAX_SAFE_INTEGER });
 

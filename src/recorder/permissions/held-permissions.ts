@@ -1,10 +1,10 @@
-import { isCondition } from '../auth/policies/denial-reasons.js';
-import type { AccessRequest } from '../auth/policies/evaluate.js';
-import { explain } from '../auth/policies/explain.js';
-import type { PolicyDocument } from '../auth/policies/policy-document.js';
-import type { PatternMatch, Statement } from '../auth/policies/statement.js';
-import { hasWildcard, matchesPattern, readPattern } from '../auth/policies/wildcard.js';
-import type { HeldPermission } from '../protocol/keyspan/role-actions.js';
+import { isCondition } from '../../auth/policies/denial-reasons.js';
+import type { AccessRequest } from '../../auth/policies/evaluate.js';
+import { explain } from '../../auth/policies/explain.js';
+import type { PolicyDocument } from '../../auth/policies/policy-document.js';
+import type { PatternMatch, Statement } from '../../auth/policies/statement.js';
+import { hasWildcard, matchesPattern, readPattern } from '../../auth/policies/wildcard.js';
+import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
 
 const listEntries = ({ texts, negated }: PatternMatch): readonly string[] =>
   negated ? [`* except ${texts.join(', ')}`] : texts;

@@ -1,7 +1,7 @@
 // The ways in which Keyspan's AWS APIs are more lenient than AWS. The check, `--enforce` and
 // docs/reference/aws-differences.md are made from this table.
-import type { RuleBreach } from '../../core/call.js';
-import type { Rule } from '../cloudhsm/rule.js';
+import type { RuleBreach } from '../core/call.js';
+import type { Rule } from './rule.js';
 
 /** Rules are enforced by kind. For example, `--check-principals` enforces `principal`. */
 export const AWS_RULE_KINDS = ['principal', 'permission', 'partition', 'request'] as const;
