@@ -23,7 +23,7 @@ import type { HsmServices } from './clusters/startup.js';
 import { listenOnConfiguredPort } from './configured-port.js';
 import type { DaemonContext } from './context.js';
 import type { Recorder } from '../recorder/recorder.js';
-import { copyHome } from './home/home-copy.js';
+import { copyHome } from '../nested-runs/daemon/home-copy.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';

@@ -23,7 +23,7 @@ import {
 } from './daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from '../home/temporary-folder.js';
 import { callLongRunning } from './operator-client.js';
-import { copyOrigin, inheritFromOrigin, type Origin } from './origin.js';
+import { copyOrigin, inheritFromOrigin, type Origin } from '../nested-runs/origin.js';
 import { answersForSoftHsm, findGivenLibrary } from '../native-files/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';

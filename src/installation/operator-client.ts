@@ -21,7 +21,7 @@ import {
   register,
   reportUnreadableFolders,
   type OuterCommand,
-} from '../home/record-folder.js';
+} from '../nested-runs/state/run-folder.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */

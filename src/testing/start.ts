@@ -5,9 +5,9 @@ import {
   listUnmetFlags,
   type RunningInstallation,
 } from '../installation/joining.js';
-import type { InnerKind } from '../installation/nesting-rule.js';
-import { planNesting } from '../installation/nesting.js';
-import { readOuterCommands, type OuterCommands } from '../installation/outer-commands.js';
+import type { InnerKind } from '../nested-runs/nesting-rule.js';
+import { planNesting } from '../nested-runs/nesting.js';
+import { readOuterCommands, type OuterCommands } from '../nested-runs/outer-commands.js';
 import { note } from '../terminal/output.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {

@@ -24,8 +24,8 @@ import {
   type StartOptions,
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
-import type { NestedUp } from '../../installation/replacement.js';
-import { listOuterCommands } from '../../home/record-folder.js';
+import type { NestedUp } from '../../nested-runs/replacement.js';
+import { listOuterCommands } from '../../nested-runs/state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand } from '../../installation/own-command.js';
 import { shellWord } from '../../core/text/printable-text.js';
@@ -113,7 +113,7 @@ export async function up(flags: UpOptions): Promise<number> {
 async function followOuterCommands(options: UpOptions): Promise<NestedUp<UpOptions>> {
   const commands = listOuterCommands();
   if (commands.length === 0) return { options };
-  const { planUp } = await import('../../installation/nested-up.js');
+  const { planUp } = await import('../../nested-runs/nested-up.js');
   const { hasTokens } = await import('../../testing/seed-content.js');
   const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
   return await planUp({ ...profile, ...options }, commands);

@@ -22,7 +22,7 @@ import {
   watchForLosses,
   type OuterCommand,
   type Registration,
-} from '../../home/record-folder.js';
+} from '../../nested-runs/state/run-folder.js';
 import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables.js';

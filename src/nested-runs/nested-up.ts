@@ -8,13 +8,13 @@ import {
   readUpState,
   wasJoined,
   type OuterCommand,
-} from '../home/record-folder.js';
+} from './state/run-folder.js';
 import { DEFAULT_AWS_PORT, type SettingName } from '../settings/settings.js';
 import type { SettingValues } from '../settings/variables.js';
-import type { StartOptions } from './daemon-process.js';
+import type { StartOptions } from '../installation/daemon-process.js';
 import { chooseForUp, isUp, type UpSituation } from './nesting-rule.js';
 import { findEphemeral } from './nesting.js';
-import { callOperator } from './operator-client.js';
+import { callOperator } from '../installation/operator-client.js';
 import { isCopyable, resize } from './origin.js';
 import {
   examineOuter,
@@ -25,7 +25,7 @@ import {
   type Outer,
   type WantedSetting,
 } from './outer-settings.js';
-import { readProjectFile } from './project-settings.js';
+import { readProjectFile } from '../installation/project-settings.js';
 import { replaceOuter, type NestedUp, type UpRequest } from './replacement.js';
 
 interface UpOptions extends StartOptions {

@@ -6,9 +6,9 @@ import { PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { ALL_SETTINGS, type SettingName } from '../settings/settings.js';
 import { readSettingVariables, type SettingValues } from '../settings/variables.js';
-import type { RunningInstallation } from './joining.js';
-import { callOperator } from './operator-client.js';
-import { listGivenFlags } from './project-settings.js';
+import type { RunningInstallation } from '../installation/joining.js';
+import { callOperator } from '../installation/operator-client.js';
+import { listGivenFlags } from '../installation/project-settings.js';
 
 export interface Outer extends RunningInstallation {
   readonly started: StartSettings;

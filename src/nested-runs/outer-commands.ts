@@ -1,9 +1,9 @@
 // The keyspan commands around this process, which each entry point reads once.
 import { readVariable } from '../core/processes/environment.js';
 import type { Home } from '../core/home-paths.js';
-import { listOuterCommands, type OuterCommand } from '../home/record-folder.js';
-import { findProjectFile } from './project-settings.js';
-import { OUTER_ROLE } from './role-variables.js';
+import { listOuterCommands, type OuterCommand } from './state/run-folder.js';
+import { findProjectFile } from '../installation/project-settings.js';
+import { OUTER_ROLE } from '../installation/role-variables.js';
 
 const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
 const OUTER_PROJECT = 'KEYSPAN_OUTER_PROJECT';

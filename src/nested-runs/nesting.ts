@@ -6,19 +6,19 @@ import {
   locateReplacement,
   readReplacement,
 } from '../core/home-paths.js';
-import { noteJoined, type OuterCommand } from '../home/record-folder.js';
+import { noteJoined, type OuterCommand } from './state/run-folder.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { note } from '../terminal/output.js';
-import type { EphemeralOptions } from './ephemeral-installation.js';
-import { listUnmetFlags, type RunningInstallation } from './joining.js';
+import type { EphemeralOptions } from '../installation/ephemeral-installation.js';
+import { listUnmetFlags, type RunningInstallation } from '../installation/joining.js';
 import {
   chooseForRun,
   type InnerKind,
   type Requirement,
   type RunSituation,
 } from './nesting-rule.js';
-import { findStatus } from './operator-client.js';
+import { findStatus } from '../installation/operator-client.js';
 import { describeOrigin, isCopyable } from './origin.js';
 import { examineOuter, inheritFlags, isMet, listWanted, type Outer } from './outer-settings.js';
 import {
@@ -26,7 +26,7 @@ import {
   addVariables,
   findProjectFile,
   listGivenFlags,
-} from './project-settings.js';
+} from '../installation/project-settings.js';
 import type { OuterCommands } from './outer-commands.js';
 
 export interface Nesting {

@@ -4,16 +4,16 @@ import { existsSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { ServiceError } from '../client/service-error.js';
 import { locateReplacement, newHome, type Home, type Replacement } from '../core/home-paths.js';
 import { ownIdentity } from '../core/processes/process-identity.js';
-import type { OuterCommand } from '../home/record-folder.js';
+import type { OuterCommand } from './state/run-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readSettingsFile } from '../settings/read-settings.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { SettingValues } from '../settings/variables.js';
-import type { StartOptions } from './daemon-process.js';
-import { addSeedAndTokens, type RunningInstallation } from './joining.js';
+import type { StartOptions } from '../installation/daemon-process.js';
+import { addSeedAndTokens, type RunningInstallation } from '../installation/joining.js';
 import type { UpSituation } from './nesting-rule.js';
 import { avoidPorts } from './nesting.js';
-import { callOperator } from './operator-client.js';
+import { callOperator } from '../installation/operator-client.js';
 import { copyOrigin, describeOrigin, inheritFromOrigin, resize, type Origin } from './origin.js';
 import {
   findAwsPort,

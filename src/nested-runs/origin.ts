@@ -1,9 +1,9 @@
 // What an inner installation takes over from the outer installation.
 import type { Home } from '../core/home-paths.js';
-import type { OuterCommand } from '../home/record-folder.js';
+import type { OuterCommand } from './state/run-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import { addSeedAndTokens, type RunningInstallation } from './joining.js';
-import { callLongRunning, callOperator } from './operator-client.js';
+import { addSeedAndTokens, type RunningInstallation } from '../installation/joining.js';
+import { callLongRunning, callOperator } from '../installation/operator-client.js';
 
 export interface Origin {
   readonly home: Home;

@@ -3,11 +3,11 @@ import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
-import { tryOr } from '../core/fallback.js';
-import { listOuterFolders, OUTER_RECORDS } from '../core/home-paths.js';
-import type { ProcessIdentity } from '../core/processes/process-identity.js';
-import { listen } from '../core/network/server.js';
-import type { Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
+import { tryOr } from '../../core/fallback.js';
+import { listOuterFolders, OUTER_RECORDS } from '../../core/home-paths.js';
+import type { ProcessIdentity } from '../../core/processes/process-identity.js';
+import { listen } from '../../core/network/server.js';
+import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
 
 const COMMAND_FILE = 'command.json';
 const JOINED_FILE = 'joined.json';
