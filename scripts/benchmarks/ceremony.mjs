@@ -4,7 +4,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { callOperator } from '../../dist/installation/operator-client.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { execFileSync, waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 

@@ -1,7 +1,7 @@
 // Measures a long run of PKCS #11 calls in a drill's row, against SoftHSM2 alone.
 import { join } from 'node:path';
 import { packageFile } from '../../dist/core/package-file.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { MODULE_FOLDER } from '../../dist/native-files/artifacts.js';
 import { callOperator } from '../../dist/installation/operator-client.js';
 import { execFileSync } from './deadlines.mjs';

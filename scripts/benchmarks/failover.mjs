@@ -2,7 +2,7 @@
 // One client connects to another HSM's ENI and never retries. The other connects to the affected
 // HSM's ENI and fails over when it closes.
 import { callOperator } from '../../dist/installation/operator-client.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { LIMITS } from '../../dist/core/limits.js';
 import { waitFor } from './deadlines.mjs';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Layout } from '../../dist/cloudhsm-client/layout.js';
 import { prepareClient } from '../../dist/cloudhsm-client/ready-client.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { execFileSync, spawn } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 

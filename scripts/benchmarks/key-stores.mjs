@@ -4,7 +4,7 @@ import * as hsm from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { callOperator } from '../../dist/installation/operator-client.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 import { ADMIN, ceremony } from './ceremony.mjs';

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { callOperator } from '../../dist/installation/operator-client.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { execFileSync } from './deadlines.mjs';
 import { bareToken, compare, measure, rate } from './softhsm.mjs';
 

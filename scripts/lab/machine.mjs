@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node
 import { readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { callOperator } from '../../dist/installation/operator-client.js';
-import { findHome } from '../../dist/core/home-paths.js';
+import { findHome } from '../../dist/home/find-home.js';
 import { run, spawn } from '../benchmarks/deadlines.mjs';
 import { addressOf, dropPackets, FOLDER, PORTS } from './network.mjs';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { recoverFrom } from '../core/fallback.js';
 import { readVariable } from '../core/processes/environment.js';
-import { findHome } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 import { listKnownHomes } from '../core/known-homes.js';
 import {
   ADDRESS_FILE,

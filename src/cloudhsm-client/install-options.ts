@@ -1,4 +1,4 @@
-import { findHome } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 import { environmentCredentials } from '../installation/caller.js';
 import { usageError } from './cli/context.js';
 import type { SharedOptions } from '../terminal/global-options.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { tryOr } from './fallback.js';
 import { readVariable } from './processes/environment.js';
 import { KeyspanError } from './errors.js';
@@ -58,19 +58,6 @@ export interface Home {
   readonly pkcs11Socket: string;
 }
 
-/**
- * Finds the home from the option, KEYSPAN_HOME or `~/.keyspan`, in that order. It uses the socket
- * paths that the running daemon recorded, because this shell may have different variables or a
- * different path to the home.
- * @throws KeyspanError KeyspanUsage if the option is empty, KeyspanConfig if the user has no home
- * directory
- */
-export function findHome(option?: string): Home {
-  const root = resolveRoot(option);
-  const folder = listOuterFolders().find((path) => readReplacement(path)?.replaces === root);
-  return findOriginalHome(folder === undefined ? root : locateReplacement(folder).root);
-}
-
 /** Names the folder with which a client reaches an installation on another machine. */
 export const CLIENT_DIR = 'KEYSPAN_CLIENT_DIR';
 
@@ -78,35 +65,10 @@ export const CLIENT_DIR = 'KEYSPAN_CLIENT_DIR';
 export const findClientFolderPath = (home?: string): string | undefined =>
   home === undefined ? readVariable(CLIENT_DIR) : undefined;
 
-/** Lists the folders of the commands that judge this process (src/verdicts/DESIGN.md). */
-export const OUTER_RECORDS = 'KEYSPAN_OUTER_RECORDS';
-export const listOuterFolders = (): string[] => readVariable(OUTER_RECORDS)?.split(delimiter) ?? [];
-
-/** The home that a script's `keyspan up` gets in place of the outer command's home. */
-export const locateReplacement = (folder: string): Record<'root' | 'file' | 'starter', string> => ({
-  root: join(folder, 'up'),
-  // names the process of an `up` that has not finished
-  starter: join(folder, 'starter.json'),
-  file: join(folder, 'replacement.json'),
-});
-
-/** The content of its `file`. */
-export interface Replacement {
-  /** the root of the command's home */
-  readonly replaces: string;
-  /** the options of `up` that the command's installation lacks, in words */
-  readonly options: string;
-  /** how many of the requests to that installation were right to go there */
-  readonly earlierRequests: number;
-}
-
-export const readReplacement = (folder: string): Replacement | undefined =>
-  tryOr(
-    () => JSON.parse(readFileSync(locateReplacement(folder).file, 'utf8')) as Replacement,
-    undefined,
-  );
-
-/** Like `findHome`, but ignores a replacement. */
+/**
+ * Finds the paths of a home. It uses the socket paths that the running daemon recorded, because
+ * this shell may have different variables or a different path to the home.
+ */
 export function findOriginalHome(root: string): Home {
   const home = newHome(root);
   const runtime = recordedRuntime(home.daemonRecord);
@@ -115,7 +77,7 @@ export function findOriginalHome(root: string): Home {
 
 /**
  * Computes the paths for a daemon that is about to start.
- * @throws the same errors as `findHome`
+ * @throws the same errors as `resolveRoot`
  */
 export function newHome(option?: string): Home {
   const root = resolveRoot(option);
@@ -126,7 +88,12 @@ export function newHome(option?: string): Home {
 /** The numeric user id. Users in containers often have no name. */
 export const ownUserId = (): number => process.getuid?.() ?? 0;
 
-function resolveRoot(option?: string): string {
+/**
+ * Takes the home's folder from the option, KEYSPAN_HOME or `~/.keyspan`, in that order.
+ * @throws KeyspanError KeyspanUsage if the option is empty, KeyspanConfig if the user has no home
+ * directory
+ */
+export function resolveRoot(option?: string): string {
   if (option === '') throw new KeyspanError('KeyspanUsage', '--home is empty');
   const given = option ?? readVariable('KEYSPAN_HOME');
   return resolve(expandTilde(given ?? join(requireHomeDirectory(), '.keyspan')));

@@ -1,5 +1,5 @@
 import { isKeyspanError } from '../core/errors.js';
-import { findHome } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 import { listKnownHomes } from '../core/known-homes.js';
 import { findRunning } from '../core/processes/process-identity.js';
 import { listLastPorts } from '../settings/last-start.js';

@@ -2,7 +2,8 @@ import { lstatSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { findHome, ownUserId } from '../core/home-paths.js';
+import { ownUserId } from '../core/home-paths.js';
+import { findHome } from './find-home.js';
 import { hasEnded, readIdentity } from '../core/processes/process-identity.js';
 import { FileError } from '../core/text/input-file.js';
 

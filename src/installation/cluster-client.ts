@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import type { ConnectOptions, KeyspanClient, KmsActions } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
-import { CLIENT_DIR, findClientFolderPath, findHome, type Home } from '../core/home-paths.js';
+import { CLIENT_DIR, findClientFolderPath, type Home } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { callOperator } from './operator-client.js';
 import { getCredentialSource, type CallerOptions } from './caller.js';

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../core/errors.js';
 import { isHsmId } from '../core/ids.js';
-import { findHome } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/operator.js';
 import { findStatus } from './operator-client.js';
 import type { ClusterOptions } from '../terminal/global-options.js';

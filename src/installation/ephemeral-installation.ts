@@ -3,7 +3,8 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
-import { findHome, HSM_PID_FILE, newHome, type Home } from '../core/home-paths.js';
+import { HSM_PID_FILE, newHome, type Home } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 import { isHome, removeHome } from '../home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning, readIdentity, signalUnlessGone } from '../core/processes/process-identity.js';
@@ -22,8 +23,8 @@ import {
   type StartOptions,
 } from './daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from '../home/temporary-folder.js';
+import type { RunningInstallation } from './joining.js';
 import { callLongRunning } from './operator-client.js';
-import { copyOrigin, inheritFromOrigin, type Origin } from '../nested-runs/origin.js';
 import { answersForSoftHsm, findGivenLibrary } from '../native-files/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
@@ -37,7 +38,20 @@ export interface EphemeralOptions extends StartOptions, ProjectOptions {
   /** the earlier name of `cloudhsm` */
   readonly cloudhsmClient?: boolean | undefined;
   /** @internal */
-  readonly origin?: Origin;
+  readonly inheritance?: Inheritance;
+}
+
+/**
+ * How an installation inside a check takes over keys, a seed and a role from the check's own.
+ * @internal
+ */
+export interface Inheritance {
+  /** the outer command's `--seed` and `--token` */
+  readonly seed: string | undefined;
+  readonly token: readonly string[] | undefined;
+  beforeStart(home: Home): Promise<void>;
+  /** @param hsms how many HSMs the new installation has asked for */
+  afterStart(installation: RunningInstallation, hsms: number | undefined): Promise<void>;
 }
 
 /**
@@ -86,7 +100,13 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { cloudhsmClient, projectSettings, fromVariables = {}, origin, ...given }: EphemeralOptions,
+    {
+      cloudhsmClient,
+      projectSettings,
+      fromVariables = {},
+      inheritance,
+      ...given
+    }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -101,7 +121,7 @@ export class EphemeralInstallation implements AsyncDisposable {
       ...(cloudhsmClient && { cloudhsm: true }),
       ephemeral: true,
     };
-    if (origin?.isCopied) await copyOrigin(origin, this.home);
+    await inheritance?.beforeStart(this.home);
     using file = projectSettings && (await writeSettings(this.home, projectSettings));
     // a signal may have stopped it in the meantime
     if (this.#stopping) throw new KeyspanError('KeyspanNotRunning');
@@ -115,9 +135,9 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createTemporaryFolder();
-    if (origin) await inheritFromOrigin(origin, { home: this.home, status }, given.hsms);
+    await inheritance?.afterStart({ home: this.home, status }, given.hsms);
     // the variables describe the token that was seeded last
-    if (origin && seed && status.tokens)
+    if (inheritance && seed && status.tokens)
       await callLongRunning(this.home, 'Seed', { path: seed.path });
     await createTokens(tokens, this.home);
     warnOnce(warnOfFipsMode(status));

@@ -4,7 +4,14 @@ import { readServiceError } from '../client/service-error.js';
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { describeTimeout } from '../core/limits/timeouts.js';
-import { listOuterFolders, locateReplacement, type Home } from '../core/home-paths.js';
+import type { Home } from '../core/home-paths.js';
+import {
+  listOuterCommands,
+  register,
+  reportUnreadableFolders,
+  isBeingStarted,
+  type OuterCommand,
+} from '../nested-runs/state/run-folder.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { findRunning, isSuspended } from '../core/processes/process-identity.js';
@@ -16,12 +23,6 @@ import type {
 } from '../protocol/keyspan/operator.js';
 import type { JsonParams } from '../protocol/action.js';
 import type { Exact, Json } from '../protocol/schema.js';
-import {
-  listOuterCommands,
-  register,
-  reportUnreadableFolders,
-  type OuterCommand,
-} from '../nested-runs/state/run-folder.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -86,13 +87,8 @@ const POLL_MS = 50;
  * and stop waiting too early.
  */
 async function awaitReplacement({ root }: Home): Promise<void> {
-  const paths = listOuterFolders()
-    .map(locateReplacement)
-    .find((replacement) => replacement.root === root);
-  if (!paths) return;
   const deadline = deadlineIn(LIMITS.work_answer_timeout_ms);
-  while ((findRunning(paths.starter)?.pid ?? process.pid) !== process.pid && !hasPassed(deadline))
-    await pause(POLL_MS);
+  while (isBeingStarted(root) && !hasPassed(deadline)) await pause(POLL_MS);
 }
 
 /** by the root of each home that this process has used */

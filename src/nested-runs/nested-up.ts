@@ -1,8 +1,10 @@
 // `keyspan up` and `down` on the home of a command that judges the script.
 import { existsSync } from 'node:fs';
 import { readVariable } from '../core/processes/environment.js';
-import { locateReplacement, newHome, readReplacement } from '../core/home-paths.js';
+import { newHome } from '../core/home-paths.js';
 import {
+  locateReplacement,
+  readReplacement,
   noteGap,
   noteUpState,
   readUpState,
@@ -80,7 +82,7 @@ async function readRequest(
 }
 
 const ownsHome = ({ home, plan }: OuterCommand, root: string): boolean =>
-  root === home || root === locateReplacement(plan.folder).root;
+  root === home || root === locateReplacement(plan.folder);
 
 /** A running installation can take another AWS port and another number of HSMs. */
 const needsRestart = ({ name }: WantedSetting): boolean => name !== 'port' && name !== 'hsms';

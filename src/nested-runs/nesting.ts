@@ -1,12 +1,13 @@
 // Gives a run, a kit or `startKeyspan` the installation that nesting-rule.ts chooses.
 import { readVariable } from '../core/processes/environment.js';
+import { findOriginalHome } from '../core/home-paths.js';
 import {
-  findHome,
-  findOriginalHome,
   locateReplacement,
   readReplacement,
-} from '../core/home-paths.js';
-import { noteJoined, type OuterCommand } from './state/run-folder.js';
+  noteJoined,
+  type OuterCommand,
+} from './state/run-folder.js';
+import { findHome } from '../home/find-home.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { note } from '../terminal/output.js';
@@ -19,7 +20,7 @@ import {
   type RunSituation,
 } from './nesting-rule.js';
 import { findStatus } from '../installation/operator-client.js';
-import { describeOrigin, isCopyable } from './origin.js';
+import { describeOrigin, isCopyable, planInheritance } from './origin.js';
 import { examineOuter, inheritFlags, isMet, listWanted, type Outer } from './outer-settings.js';
 import {
   addProjectSettings,
@@ -71,7 +72,7 @@ export async function planNesting(
   }
   const origin = describeOrigin(outer.home, commands, { isCopied: choice === 'copy' });
   const options = await avoidPorts(inheritSettings(own, outer), commands);
-  return { options: { ...options, origin } };
+  return { options: { ...options, inheritance: planInheritance(origin) } };
 }
 
 /** A kit belongs to the installation of its variables, unless `keyspan up` has started it. */
@@ -82,7 +83,7 @@ function findOuterHome(
   if (commands.length === 0) return undefined;
   if (kind !== 'kit') return home;
   const named = readVariable('KEYSPAN_HOME');
-  const replaced = commands.find(({ plan }) => locateReplacement(plan.folder).root === named);
+  const replaced = commands.find(({ plan }) => locateReplacement(plan.folder) === named);
   return replaced?.home ?? named;
 }
 

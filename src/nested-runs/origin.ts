@@ -1,5 +1,6 @@
 // What an inner installation takes over from the outer installation.
 import type { Home } from '../core/home-paths.js';
+import type { Inheritance } from '../installation/ephemeral-installation.js';
 import type { OuterCommand } from './state/run-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { addSeedAndTokens, type RunningInstallation } from '../installation/joining.js';
@@ -28,6 +29,15 @@ export function describeOrigin(
 /** A copy would share the addresses of further clusters, and the files in an `s3Directory`. */
 export const isCopyable = ({ clusters, settings }: InstallationStatus): boolean =>
   clusters.length === 0 && settings?.['s3Directory'] === undefined;
+
+export const planInheritance = (origin: Origin): Inheritance => ({
+  seed: origin.seed,
+  token: origin.token,
+  beforeStart: async (home) => {
+    if (origin.isCopied) await copyOrigin(origin, home);
+  },
+  afterStart: (installation, hsms) => inheritFromOrigin(origin, installation, hsms),
+});
 
 /** Fills a new home, whose daemon has not started yet. */
 export async function copyOrigin({ home }: Origin, { root }: Home): Promise<void> {

@@ -1,10 +1,16 @@
 // The installation that a script's `keyspan up` starts in place of the outer command's. It has a
 // home in the command's folder, and keeps that place for the rest of the run.
-import { existsSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, symlinkSync } from 'node:fs';
 import { ServiceError } from '../client/service-error.js';
-import { locateReplacement, newHome, type Home, type Replacement } from '../core/home-paths.js';
-import { ownIdentity } from '../core/processes/process-identity.js';
-import type { OuterCommand } from './state/run-folder.js';
+import { newHome, type Home } from '../core/home-paths.js';
+import {
+  locateReplacement,
+  noteReplacement,
+  noteStartBegun,
+  noteStartFinished,
+  type Replacement,
+  type OuterCommand,
+} from './state/run-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readSettingsFile } from '../settings/read-settings.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
@@ -53,8 +59,7 @@ export async function replaceOuter<T extends StartOptions>(
   { isCopied }: Pick<Origin, 'isCopied'>,
 ): Promise<NestedUp<T>> {
   const { commands, owner, outer, hsms } = request;
-  const paths = locateReplacement(owner.plan.folder);
-  const home = newHome(paths.root);
+  const home = newHome(locateReplacement(owner.plan.folder));
   // an `up` that has failed, or that runs at the same time, may have made the copy
   const isFirstStart = !existsSync(home.lastStart);
   const origin = describeOrigin(outer.home, commands, { isCopied });
@@ -78,7 +83,7 @@ export async function replaceOuter<T extends StartOptions>(
     if (isFirstStart) await applyHsms(started, hsms);
     if (postponesSeed) await addSeedAndTokens(started, { seed: given.seed });
     await takeOverEndpoints(started, outer);
-    rmSync(paths.starter, { force: true });
+    noteStartFinished(owner.plan.folder);
     return await callOperator(started.home, 'Status');
   };
   return { options, settings, afterStart };
@@ -94,9 +99,8 @@ async function announceReplacement(request: UpRequest, { isCopied }: Origin): Pr
     options: formatLabels(unmet) || 'a new home',
     earlierRequests: acceptsEarlierRequests ? await countRequests(request) : 0,
   };
-  const paths = locateReplacement(owner.plan.folder);
-  writeFileSync(paths.starter, JSON.stringify({ v: 1, ...ownIdentity() }));
-  if (!situation.isReplaced) writeFileSync(paths.file, JSON.stringify(replacement));
+  noteStartBegun(owner.plan.folder);
+  if (!situation.isReplaced) noteReplacement(owner.plan.folder, replacement);
 }
 
 async function copyOnce(origin: Origin, home: Home): Promise<void> {
@@ -129,7 +133,7 @@ async function mergeSettings(
   const names = ALL_SETTINGS.filter(({ flagOnly }) => !flagOnly)
     .map(({ name }) => name)
     .filter((name) => name !== 'port' && name !== 'seed');
-  const home = newHome(locateReplacement(owner.plan.folder).root);
+  const home = newHome(locateReplacement(owner.plan.folder));
   return {
     ...Object.fromEntries(names.map((name) => [name, inherited[name]])),
     ...file,

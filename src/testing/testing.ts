@@ -1,7 +1,7 @@
 import { environmentWith } from '../installation/child.js';
 import { Keyspan } from './keyspan.js';
 import { startKeyspan, type KeyspanOptions } from './start.js';
-import { findHome } from '../core/home-paths.js';
+import { findHome } from '../home/find-home.js';
 
 export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
 export type { SimulatedClock, SimulatedClock as CivilClock } from './simulated-clock.js';

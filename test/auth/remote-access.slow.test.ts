@@ -11,7 +11,7 @@ import {
   privateKeyPem,
 } from '../../src/cluster/trust/certificates.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { connectTwoHosts, SERVER, type Host } from '../support/machines/two-hosts.js';
 import { MANY_STEPS, step } from '../support/step.js';

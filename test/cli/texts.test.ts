@@ -7,7 +7,7 @@ import {
   VARIABLES,
 } from '../../src/installation/client-variables.js';
 import { formatLine } from '../../src/cli/installation/logs.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import type { InstallationStatus } from '../../src/protocol/keyspan/operator.js';
 import { keyspan } from '../support/daemon/command.js';
 import { progressBar } from '../../src/terminal/progress.js';

@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { findHome, newHome } from '../../src/core/home-paths.js';
+import { newHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 afterEach(() => vi.unstubAllEnvs());

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Reservations } from '../../src/cluster/records/address-reservations.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { listKnownHomes } from '../../src/core/known-homes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

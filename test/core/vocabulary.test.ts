@@ -4,7 +4,7 @@ import { assert, unreachable } from '../../src/core/assert.js';
 import { joinParts } from '../../src/core/commit.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { ERRORS, isErrorCode, isKeyspanError, KeyspanError } from '../../src/core/errors.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import * as ids from '../../src/core/ids.js';
 
 afterEach(() => vi.unstubAllEnvs());

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { startKeyspan, type Keyspan, type KeyspanOptions } from '../../src/testing/testing.js';
 import { keyspan as run } from '../support/daemon/command.js';
 import { PythonApplication } from '../support/faults/python-application.js';

@@ -2,7 +2,7 @@
 // @module-tag loop-disk
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { keyspan } from '../support/daemon/command.js';

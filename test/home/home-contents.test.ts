@@ -3,7 +3,8 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { listUnrelatedEntries, isHome, removeHome } from '../../src/home/home-contents.js';
-import { findHome, type Home } from '../../src/core/home-paths.js';
+import type { Home } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const HSM = 'hsm-aaaaaaaaaaa';

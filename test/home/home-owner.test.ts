@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { writeClusterCa } from '../../src/installation/client-variables.js';
 import { writeHistory } from '../../src/cloudhsm-client/cli/history.js';
-import { findHome, ownUserId, type Home } from '../../src/core/home-paths.js';
+import { ownUserId, type Home } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { keyspan } from '../support/daemon/command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

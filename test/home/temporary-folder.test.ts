@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createTemporaryFolder, findAbandonedFolders } from '../../src/home/temporary-folder.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 
 test('a folder is not abandoned if its owner is in another container', () => {
   const place = mkdtempSync(join(tmpdir(), 'keyspan-'));

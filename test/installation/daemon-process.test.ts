@@ -8,7 +8,7 @@ import {
   stopDaemon,
   parseReady,
 } from '../../src/installation/daemon-process.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 test('an ephemeral home is not mistaken for a persistent one while a daemon replaces its marker file', async () => {

@@ -2,7 +2,8 @@ import { createServer, type Server, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { callLongRunning } from '../../src/installation/operator-client.js';
-import { findHome, type Home } from '../../src/core/home-paths.js';
+import type { Home } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const PROBE_MS = 10;

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { checkRequirements, loadModules } from '../../src/installation/requirements.js';
 import { provideArtifact } from '../../src/native-files/lookup.js';
 import { loadOptionalPackage } from '../../src/core/packaging/optional-package.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { keyspan } from '../support/daemon/command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { findClientModule } from '../../src/native-files/client-module.js';
 import { applicationModule, isFoundWithoutSocket } from '../../src/native-files/own-module.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { findRunning } from '../../src/core/processes/process-identity.js';
 import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';

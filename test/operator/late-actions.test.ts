@@ -3,7 +3,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Metrics } from '../../src/audit/metrics.js';
 import { callOperator } from '../../src/installation/operator-client.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { OperatorServer } from '../../src/operator/server.js';
 import { silentLog } from '../support/silent-log.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

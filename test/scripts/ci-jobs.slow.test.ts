@@ -12,7 +12,7 @@ import {
 import { basename, join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { prepareToken } from '../support/pkcs11/softhsm-programs.js';

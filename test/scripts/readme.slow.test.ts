@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { Installation } from '../support/daemon/installation.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';

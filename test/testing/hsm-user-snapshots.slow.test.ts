@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { callOperator } from '../../src/installation/operator-client.js';
 import type { HsmSession, KeyspanClient } from '../../src/client/client.js';
 import { CKA } from '../../src/core/pkcs11.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import {
   startKeyspan,
   type InstallationSnapshot,

@@ -25,7 +25,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { LIMITS } from '../../src/core/limits.js';
 import {
   startKeyspan,

@@ -1,6 +1,6 @@
 import { KMS } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { findHome } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../src/testing/testing.js';
 

@@ -4,7 +4,7 @@ import { delimiter, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import { isOnPath } from '../../core/processes/environment.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { commandFile } from '../../core/packaging/distribution.js';
 import { awsEnvironment, runChild } from '../../installation/child.js';

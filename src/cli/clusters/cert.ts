@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { withFileAsync } from '../../core/text/input-file.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';

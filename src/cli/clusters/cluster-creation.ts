@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import { createHsm, requestCluster, waitForState } from '../../cluster-setup/cluster-steps.js';

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { deleteWithHsms } from '../../cluster-setup/cluster-steps.js';
 import type { SharedOptions } from '../../terminal/global-options.js';

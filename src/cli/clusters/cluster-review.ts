@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { CertificateStatus } from '../../protocol/keyspan/credential-actions.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';

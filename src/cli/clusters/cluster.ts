@@ -2,7 +2,7 @@ import { Option } from 'commander';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { DiscardedCopies } from '../../protocol/keyspan/repair-actions.js';
 import { callLongRunning } from '../../installation/operator-client.js';

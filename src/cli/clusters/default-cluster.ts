@@ -1,6 +1,6 @@
 import type { Command, Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
 

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, hsmAuditPath } from '../../core/home-paths.js';
+import { hsmAuditPath } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { isHsmId } from '../../core/ids.js';
 import { LogFiles } from '../../core/logs/log-files.js';
 import { listHsmAuditPaths } from '../../core/logs/log-paths.js';

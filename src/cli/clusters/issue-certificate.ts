@@ -11,7 +11,8 @@ import {
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { readInputFile, withFileAsync } from '../../core/text/input-file.js';
 import { readCertificates } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';

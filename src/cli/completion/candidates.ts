@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { deadlineIn, within } from '../../core/deadline.js';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import { findContinuation, type Candidate, type Continuation } from './command-line.js';

@@ -1,6 +1,6 @@
 // The entry points and the health check of the images (docs/guides/containers.md).
 import { existsSync } from 'node:fs';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { FLAGS } from '../../settings/flags.js';
 import { EXIT, note } from '../../terminal/output.js';

@@ -6,7 +6,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { readVersion } from '../../core/package-file.js';
 import { readVariable } from '../../core/processes/environment.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { nameVariable, SETTINGS, type SettingName } from '../../settings/settings.js';

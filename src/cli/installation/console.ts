@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { Option } from 'commander';
 import { isOnPath, readVariable } from '../../core/processes/environment.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';

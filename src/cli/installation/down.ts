@@ -4,7 +4,8 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
-import { findHome, homeDirectory, type Home } from '../../core/home-paths.js';
+import { homeDirectory, type Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { findRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
 import {

@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { Option } from 'commander';
 import { readVariable } from '../../core/processes/environment.js';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import {
   CALLER_VARIABLES,
   formatVariables,

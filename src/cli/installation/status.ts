@@ -1,4 +1,4 @@
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { findStatus } from '../../installation/operator-client.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import { isHome, isPermanent } from '../../home/home-contents.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
 import { requireOwnHome } from '../../home/home-owner.js';
 import { callLongRunning } from '../../installation/operator-client.js';

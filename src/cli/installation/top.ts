@@ -1,6 +1,6 @@
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator, fetchMetrics } from '../../installation/operator-client.js';
 import { findCluster } from '../../installation/cluster-selection.js';
 import type { Command } from '../command.js';

@@ -1,6 +1,6 @@
 import { createCloudHsmStore, describeExternalStore } from '../../cluster-setup/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';

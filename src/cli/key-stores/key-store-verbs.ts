@@ -1,6 +1,7 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { StoreComparison } from '../../protocol/keyspan/key-actions.js';
 import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';

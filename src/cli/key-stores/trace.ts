@@ -1,7 +1,7 @@
 import { shortenArn } from '../../core/arn.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line, printable } from '../../core/text/printable-text.js';
 import { callOperator, isDaemonGone } from '../../installation/operator-client.js';
 import type { ProxyExchange } from '../../protocol/keyspan/key-stores.js';

@@ -6,7 +6,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';

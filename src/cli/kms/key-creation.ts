@@ -1,7 +1,7 @@
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKeyStoreId } from '../../core/ids.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { createNamedKey, type KeyCreator } from '../../protocol/aws/key-creation.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';

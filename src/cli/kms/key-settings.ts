@@ -1,7 +1,7 @@
 // A key's policy, tags and description. Without a new value, each command prints the current one.
 import { isAccount, rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { readPolicyFile } from '../files/policy-file.js';
 import { callOperator } from '../../installation/operator-client.js';

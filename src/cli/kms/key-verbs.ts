@@ -1,5 +1,5 @@
 import { rootArn } from '../../core/arn.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { printable } from '../../core/text/printable-text.js';
 import type {
   ExplainedPart,

@@ -1,4 +1,5 @@
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { summarizeTrouble, type KeyTrouble } from '../../protocol/keyspan/key-actions.js';
 import { withHint } from '../../terminal/error-text.js';

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId } from '../../core/ids.js';
 import { readVariable } from '../../core/processes/environment.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import type { ShowQuestion } from '../../core/pkcs11-libraries/module-report.js';
 import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';

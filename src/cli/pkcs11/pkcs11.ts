@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { Argument, Option } from 'commander';
-import { findClientFolderPath, findHome } from '../../core/home-paths.js';
+import { findClientFolderPath } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import {

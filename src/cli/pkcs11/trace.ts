@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import type { TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { SharedOptions } from '../../terminal/global-options.js';

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, note } from '../../terminal/output.js';

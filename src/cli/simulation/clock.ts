@@ -1,4 +1,4 @@
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { durationMs, durationText } from '../../core/text/duration.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClockStatus } from '../../protocol/keyspan/operator.js';

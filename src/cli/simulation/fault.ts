@@ -2,7 +2,7 @@ import { Option } from 'commander';
 import { APPLICATION, type ApplicationFault } from '../../core/faults/application-faults.js';
 import { describeFault } from '../../core/faults/fault-text.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { PlacedFault } from '../../protocol/keyspan/operator.js';
 import { callOperator } from '../../installation/operator-client.js';

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';

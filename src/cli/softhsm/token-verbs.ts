@@ -1,7 +1,8 @@
 import { parse } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line, shellWord } from '../../core/text/printable-text.js';
 import type {
   InstallationStatus,

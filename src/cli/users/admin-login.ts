@@ -1,5 +1,5 @@
 import { ServiceError } from '../../client/service-error.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { CliSession } from '../../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../../cloudhsm-client/cli/transport.js';
 import { listClusters } from '../../installation/cluster-selection.js';

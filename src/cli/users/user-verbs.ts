@@ -1,5 +1,5 @@
 import { ServiceError } from '../../client/service-error.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { CliRole } from '../../protocol/hsm/session.js';
 import type { ChangedUser, ListedUser } from '../../protocol/hsm/session-results.js';

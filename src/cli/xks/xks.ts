@@ -1,4 +1,4 @@
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { findHome, type Home } from '../../core/home-paths.js';
+import type { Home } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
 import {

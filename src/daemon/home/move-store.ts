@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { isKeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { moveStore } from '../../store/move.js';
 import { leaveEtcd } from './leave-etcd.js';
 

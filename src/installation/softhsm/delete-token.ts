@@ -1,6 +1,6 @@
 // `softhsm2-util --delete-token` for Keyspan's tokens, with the real tool's output and exit codes.
 // native-config/bin/softhsm2-util runs it as: delete-token.cjs HOME ARGUMENTS…
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../operator-client.js';
 import { note, print } from '../../terminal/output.js';
 

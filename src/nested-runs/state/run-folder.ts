@@ -1,17 +1,27 @@
-// The folder through which a command that judges a program finds the installations inside it.
-import { createHash, randomUUID } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+// The folder through which a command that judges a program shares state with the processes inside
+// it. Only this module knows its files (src/nested-runs/DESIGN.md, "State").
+import { randomUUID } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
-import { listOuterFolders, OUTER_RECORDS } from '../../core/home-paths.js';
-import type { ProcessIdentity } from '../../core/processes/process-identity.js';
-import { listen } from '../../core/network/server.js';
+import { readVariable } from '../../core/processes/environment.js';
+import {
+  findRunning,
+  ownIdentity,
+  type ProcessIdentity,
+} from '../../core/processes/process-identity.js';
 import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
+import { reportLoss, shortDigest } from './loss-alarm.js';
+
+/** Lists the folders of the commands that judge this process, the outermost first. */
+const OUTER_RECORDS = 'KEYSPAN_OUTER_RECORDS';
 
 const COMMAND_FILE = 'command.json';
 const JOINED_FILE = 'joined.json';
 const UP_FILE = 'up.json';
+const REPLACEMENT_FILE = 'replacement.json';
+const STARTER_FILE = 'starter.json';
+const REPLACEMENT_HOME = 'up';
 const REGISTRATION = '.installation';
 const GAP = '.gap';
 
@@ -40,6 +50,8 @@ export interface Registration {
   readonly record?: RunRecord;
 }
 
+const listOuterFolders = (): string[] => readVariable(OUTER_RECORDS)?.split(delimiter) ?? [];
+
 const readJson = (path: string): unknown =>
   tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as unknown, undefined);
 
@@ -54,28 +66,6 @@ export const listOuterCommands = (): OuterCommand[] =>
 export function announceCommand(command: OuterCommand): Record<string, string> {
   writeFileSync(join(command.plan.folder, COMMAND_FILE), JSON.stringify(command));
   return { [OUTER_RECORDS]: [...listOuterFolders(), command.plan.folder].join(delimiter) };
-}
-
-const digest = (text: string): string =>
-  createHash('sha256').update(text).digest('hex').slice(0, 24);
-
-/** Unlike the folder, this socket works for every user, and on a full disk. It carries no data. */
-const findAlarm = (folder: string): string =>
-  `${process.platform === 'linux' ? '\0' : '/tmp/'}keyspan-lost-${digest(folder)}`;
-
-/** Nobody listens once the command has ended. */
-function reportLoss(folder: string): void {
-  const socket = connect(findAlarm(folder), () => socket.destroy()).on('error', () => undefined);
-}
-
-/** Lets a command hear of the installations that could not write to its folder. */
-export async function watchForLosses(folder: string, onLoss: () => void): Promise<Disposable> {
-  const server = createServer((socket) => {
-    socket.destroy();
-    onLoss();
-  }).unref();
-  await listen(server, { path: findAlarm(folder), writableAll: process.platform !== 'linux' });
-  return { [Symbol.dispose]: () => void server.close() };
 }
 
 /** Tells the commands whose folders this process cannot read that they miss an installation. */
@@ -103,7 +93,7 @@ export function register(folder: string, registration: Registration): (record: R
 
 /** @param id gaps with the same one count once */
 export function noteGap(commands: readonly OuterCommand[], gap: Gap, id = gap.subject): void {
-  for (const { plan } of commands) write(plan.folder, `${digest(gap.kind + id)}${GAP}`, gap);
+  for (const { plan } of commands) write(plan.folder, `${shortDigest(gap.kind + id)}${GAP}`, gap);
 }
 
 const list = (folder: string, suffix: string): string[] =>
@@ -141,3 +131,47 @@ export function readUpState(folder: string): UpState {
 
 export const noteUpState = (folder: string, state: UpState): void =>
   write(folder, UP_FILE, { state });
+
+/** What is known about the installation that a script's `up` has put in the command's place. */
+export interface Replacement {
+  /** the root of the command's home */
+  readonly replaces: string;
+  /** the options of `up` that the command's installation lacks, in words */
+  readonly options: string;
+  /** how many of the requests to that installation were right to go there */
+  readonly earlierRequests: number;
+}
+
+/** The root of the replacement's home, whether or not it exists. */
+export const locateReplacement = (folder: string): string => join(folder, REPLACEMENT_HOME);
+
+export const readReplacement = (folder: string): Replacement | undefined =>
+  readJson(join(folder, REPLACEMENT_FILE)) as Replacement | undefined;
+
+/** @throws a file's error, because `up` cannot go on if the script would not find its home */
+export function noteReplacement(folder: string, replacement: Replacement): void {
+  writeFileSync(join(folder, REPLACEMENT_FILE), JSON.stringify(replacement));
+}
+
+/** @returns undefined unless an `up` has replaced the home at `root` */
+export function findReplacementRoot(root: string): string | undefined {
+  const folder = listOuterFolders().find((path) => readReplacement(path)?.replaces === root);
+  return folder === undefined ? undefined : locateReplacement(folder);
+}
+
+/** Makes the script's other commands wait until this process has started the replacement. */
+export function noteStartBegun(folder: string): void {
+  writeFileSync(join(folder, STARTER_FILE), JSON.stringify({ v: 1, ...ownIdentity() }));
+}
+
+export function noteStartFinished(folder: string): void {
+  rmSync(join(folder, STARTER_FILE), { force: true });
+}
+
+/** Whether the home at `root` is a replacement that another process is still starting. */
+export function isBeingStarted(root: string): boolean {
+  const folder = listOuterFolders().find((path) => locateReplacement(path) === root);
+  if (folder === undefined) return false;
+  const starter = findRunning(join(folder, STARTER_FILE));
+  return starter !== undefined && starter.pid !== process.pid;
+}

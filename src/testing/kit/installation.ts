@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { readVariable } from '../../core/processes/environment.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { noteGap } from '../../nested-runs/state/run-folder.js';
 import { addSeedAndTokens } from '../../installation/joining.js';
 import { findEphemeral, planNesting } from '../../nested-runs/nesting.js';

@@ -3,7 +3,7 @@ import type { Credentials } from '../../client/client.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import {
   anything,
   flag,

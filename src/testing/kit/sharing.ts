@@ -10,7 +10,8 @@ import { createInterface } from 'node:readline';
 import { deadlineIn, pause, within, type Deadline } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { findHome, ownUserId } from '../../core/home-paths.js';
+import { ownUserId } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { Keyspan } from '../keyspan.js';
 
 const ATTEMPTS = 5;

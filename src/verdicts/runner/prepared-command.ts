@@ -3,7 +3,7 @@ import { delimiter } from 'node:path';
 import { isClientTool } from '../../cloudhsm-client/layout.js';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/processes/environment.js';
-import { findHome } from '../../core/home-paths.js';
+import { findHome } from '../../home/find-home.js';
 import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../native-files/redirect-variables.js';
@@ -42,7 +42,7 @@ export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<Pr
   // the client's tools will be on the PATH only once it is installed
   const path = settings.cloudhsm && isClientTool(name) ? name : findProgram(name);
   // what it has only inherited says nothing about this command
-  const { softhsm, module, cloudhsm, token } = options.origin ? plan.settings : options;
+  const { softhsm, module, cloudhsm, token } = options.inheritance ? plan.settings : options;
   const watchesLibrary = watchesSoftHsm || Boolean(softhsm || module);
   const isForSoftHsm = softhsm ?? !watchesSoftHsm;
   const expectsCalls = Boolean(softhsm || module || token?.length);

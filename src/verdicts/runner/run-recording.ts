@@ -3,26 +3,22 @@ import { rmSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/processes/environment.js';
+import { findOriginalHome, newHome, type Home } from '../../core/home-paths.js';
 import {
-  findOriginalHome,
   locateReplacement,
-  newHome,
   readReplacement,
-  type Home,
-} from '../../core/home-paths.js';
-import { isRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
-import { waitForExit } from '../../installation/daemon-process.js';
-import {
   announceCommand,
   listGaps,
   listRegistrations,
   LOST_RUN,
   readRegistration,
   wasJoined,
-  watchForLosses,
   type OuterCommand,
   type Registration,
 } from '../../nested-runs/state/run-folder.js';
+import { watchForLosses } from '../../nested-runs/state/loss-alarm.js';
+import { isRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
+import { waitForExit } from '../../installation/daemon-process.js';
 import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables.js';
@@ -95,7 +91,7 @@ export class RunRecording implements Disposable {
    */
   async stopOthers({ isSparing = false } = {}): Promise<void> {
     const stop = async ({ home, daemon, isInner }: Registration): Promise<void> => {
-      if (isSparing && home !== locateReplacement(this.folder).root) return;
+      if (isSparing && home !== locateReplacement(this.folder)) return;
       if (!isInner || !daemon || !isRunning(daemon)) return;
       signalUnlessGone(daemon.pid, 'SIGTERM');
       await waitForExit(daemon.pid, LIMITS.ephemeral_stop_timeout_ms);

@@ -168,9 +168,9 @@ export class Runner implements AsyncDisposable {
 
   /** what inner installations may inherit */
   get #setUp(): Pick<OuterCommand, 'seed' | 'tokens'> {
-    const { token, origin } = this.plan.settings;
-    const tokens = token === undefined ? origin?.token : [token].flat();
-    return { seed: this.#seed?.path ?? origin?.seed, tokens };
+    const { token, inheritance } = this.plan.settings;
+    const tokens = token === undefined ? inheritance?.token : [token].flat();
+    return { seed: this.#seed?.path ?? inheritance?.seed, tokens };
   }
 
   async #open(): Promise<Opened> {

@@ -1,7 +1,8 @@
 import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findHome, hsmAuditPath, type Home } from '../../../src/core/home-paths.js';
+import { hsmAuditPath, type Home } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { newHsmId } from '../../../src/core/ids.js';
 import { auditFile } from '../../../src/core/logs/log-paths.js';
 import { formatAuditEntry, type HsmAuditEntry } from '../../../src/protocol/hsm/audit.js';

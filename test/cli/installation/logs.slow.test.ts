@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { removeHome } from '../../../src/home/home-contents.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';

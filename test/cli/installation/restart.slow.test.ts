@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { lockRestart } from '../../../src/home/restart-lock.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

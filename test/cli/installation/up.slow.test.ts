@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findRunning, startTime } from '../../../src/core/processes/process-identity.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { diagnose } from '../../../src/cli/pkcs11/doctor.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test.each([

@@ -14,7 +14,7 @@ import {
   refersToSocket,
 } from '../../../src/native-files/client-module.js';
 import { pipeLocal } from '../../../src/cloudhsm-client/bridge/stdio.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { Duplex } from 'node:stream';
 import { packageFile } from '../../../src/core/package-file.js';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';

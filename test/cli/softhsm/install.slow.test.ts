@@ -14,7 +14,7 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { listCallers, prepareToken } from '../../support/pkcs11/softhsm-programs.js';

@@ -5,7 +5,7 @@ import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.j
 import { Placement } from '../../../src/cluster/control-plane/placement.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { createSubnet } from '../../../src/aws/ec2/subnets.js';
 import { createVpc } from '../../../src/aws/ec2/vpcs.js';
 import { Networks } from '../../../src/cluster/vpc/networks.js';

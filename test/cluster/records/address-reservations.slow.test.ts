@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { searchOrder } from '../../../src/cluster/records/eni-addresses.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

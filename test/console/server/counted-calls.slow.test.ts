@@ -3,7 +3,7 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import type { LiveCluster } from '../../../src/protocol/console/frames.js';

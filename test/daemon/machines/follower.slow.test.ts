@@ -9,7 +9,7 @@ import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openPkcs11Stream } from '../../../src/client/pkcs11-stream.js';
 import { CKA, CKM } from '../../../src/core/pkcs11.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { Machines, type Machine } from '../../support/machines/machines.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';

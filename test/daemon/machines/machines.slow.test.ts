@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { KeyspanClient } from '../../../src/client/client.js';
 import { pause } from '../../../src/core/deadline.js';
 import { CKA, CKR } from '../../../src/core/pkcs11.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { createExternalKey, createStoreKey } from '../../support/machines/machine-key-store.js';
 import { Machines, ROOT_KEY, type Machine } from '../../support/machines/machines.js';

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { launchChromium } from '../../../scripts/chromium.mjs';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';

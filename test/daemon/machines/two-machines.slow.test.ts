@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { byAttribute, callLogs, listAll } from '../../support/aws/logs-client.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { Machines, type Machine } from '../../support/machines/machines.js';

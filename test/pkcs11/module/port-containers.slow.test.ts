@@ -11,7 +11,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { MODULE_SOURCES, ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';

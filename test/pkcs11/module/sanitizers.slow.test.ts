@@ -1,7 +1,7 @@
 // Both modules run in other people's processes, where a data race or a stray write is their crash.
 // @module-tag linux
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { ARTIFACTS } from '../../../src/native-files/artifacts.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';

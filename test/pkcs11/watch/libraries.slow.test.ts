@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { finishRecord, startRecord } from '../../support/daemon/records.js';
 import { RunDirectory, RunningCommand } from '../../support/daemon/run-directory.js';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';

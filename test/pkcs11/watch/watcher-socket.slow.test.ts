@@ -4,7 +4,7 @@ import { createConnection } from 'node:net';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';

@@ -13,7 +13,7 @@ import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { WATCH } from '../../../src/protocol/p11/watch.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';

@@ -5,7 +5,7 @@ import { encodeCluster, type ClusterRecord } from '../../../src/cluster/records/
 import { Clusters } from '../../../src/cluster/clusters.js';
 import { Backups } from '../../../src/cluster/backups/backups.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';

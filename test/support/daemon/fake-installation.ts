@@ -3,7 +3,8 @@ import { createServer, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
-import { findHome, type Home } from '../../../src/core/home-paths.js';
+import type { Home } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 
 /** Produces the responses of the operator socket. A result with `error` becomes a 400. */

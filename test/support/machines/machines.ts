@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import type {
   OperatorAction,
   OperatorResults,

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 
 /** Has SoftHSM2 itself create the token `prepared`, and returns the variable that leads to it. */
 export function prepareToken(folder: string): { SOFTHSM2_CONF: string } {

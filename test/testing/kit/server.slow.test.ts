@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { findHome } from '../../../src/core/home-paths.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { findStatus } from '../../../src/installation/operator-client.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
