@@ -9,7 +9,8 @@ import { decodeText, InputError } from '../core/text/input-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { FLAGS } from './flags.js';
-import { ALL_SETTINGS, type Setting, type SettingName, type Settings } from './settings.js';
+import { ALL_SETTINGS, type SettingName, type Settings } from './settings.js';
+import type { Setting } from './setting.js';
 import { readSettingVariables, type SettingValues } from './variables.js';
 
 /** Where a value came from. */

@@ -13,7 +13,8 @@ import { line } from '../core/text/printable-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { port } from './setting-types.js';
-import { ALL_SETTINGS, type NamedSetting, type Setting, type SettingName } from './settings.js';
+import { ALL_SETTINGS, type NamedSetting, type SettingName } from './settings.js';
+import type { Setting } from './setting.js';
 
 export type SettingValues = Partial<Record<SettingName, unknown>>;
 

@@ -1,13 +1,10 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import type { SettingType } from '../../src/settings/setting-types.js';
-import {
-  ALL_SETTINGS,
-  KMS_SETTINGS,
-  nameVariable,
-  type Setting,
-} from '../../src/settings/settings.js';
+import { ALL_SETTINGS, nameVariable } from '../../src/settings/settings.js';
+import { KMS_SETTINGS } from '../../src/settings/groups/kms-and-s3.js';
+import type { Setting } from '../../src/settings/setting.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -16,7 +13,9 @@ import {
 } from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/configuration.md';
-const SOURCE = readFileSync(packageFile('src/settings/settings.ts'), 'utf8');
+const SOURCE = readdirSync(packageFile('src/settings/groups'))
+  .map((name) => readFileSync(packageFile(`src/settings/groups/${name}`), 'utf8'))
+  .join('\n');
 
 type Row = Setting & { readonly name: string };
 

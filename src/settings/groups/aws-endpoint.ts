@@ -1,0 +1,82 @@
+import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
+import * as types from '../setting-types.js';
+import type { Setting } from '../setting.js';
+
+export const ENDPOINT_SETTINGS = {
+  // AWS endpoint
+  port: {
+    type: types.port,
+    flag: '--port <port>',
+    help: 'port of the AWS endpoint; 0 is any free port (up: 4599 unless it is taken)',
+  },
+  /** The access key id of the account's root user, by default `test`. */
+  accessKeyId: {
+    type: types.matching(isAccessKeyId, '3 to 128 letters and digits'),
+    secret: true,
+    pairedWith: 'secretAccessKey',
+  },
+  /** The secret of that access key, by default `test`. */
+  secretAccessKey: {
+    type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
+    secret: true,
+  },
+  /** See [any credentials](docs/guides/aws-endpoint.md#any-credentials). */
+  auth: {
+    type: types.choice('verify', 'any'),
+    default: 'verify',
+    flag: '--auth <mode>',
+    help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
+  },
+  /** See [HTTPS](docs/guides/aws-endpoint.md#https). */
+  tls: {
+    type: types.boolean,
+    default: false,
+    flag: '--tls',
+    help: "give AWS's clients the HTTPS URL and its CA, for policies that require TLS",
+  },
+  /**
+   * Trusts a header that names the [AWS service](docs/guides/kms.md#aws-managed-keys) that a
+   * request came through. Any caller can forge it.
+   */
+  trustServiceHeader: { type: types.boolean, default: false },
+  /** It sets `aws:SourceVpc`. */
+  sourceVpc: {
+    type: types.ec2Id('vpc'),
+    flag: '--source-vpc <id>',
+    help: 'for policies: all clients come through an endpoint in this VPC',
+  },
+  /** It sets [`aws:SourceVpce`](docs/guides/vpc.md#policies-that-name-an-endpoint). */
+  sourceVpce: {
+    type: types.ec2Id('vpce'),
+    flag: '--source-vpce <id>',
+    help: 'for policies: all clients come through this VPC endpoint',
+  },
+  /** With `auth: any`, every request is in the installation's region, as in local-kms. */
+  singleRegion: { type: types.boolean, default: false },
+  /** With `auth: any`, an unknown access key of twelve digits does not select that account. */
+  singleAccount: { type: types.boolean, default: false },
+
+  /** See [Differences from AWS](docs/reference/aws-differences.md). */
+  enforce: {
+    type: types.boolean,
+    default: false,
+    flag: '--enforce',
+    help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
+  },
+  /** See [an example](docs/reference/aws-differences.md). */
+  closingLine: {
+    type: types.boolean,
+    default: true,
+    flag: '--no-closing-line',
+    help: 'do not say at the end how many requests AWS would refuse',
+  },
+  /**
+   * See [Verdicts without
+   * wrapping](docs/guides/verdicts-without-wrapping.md#after-the-container-is-gone).
+   */
+  reports: {
+    type: types.path,
+    flag: '--reports <dir>',
+    help: 'keep a current record in this folder, for keyspan report DIR',
+  },
+} as const satisfies Record<string, Setting>;

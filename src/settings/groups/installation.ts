@@ -1,0 +1,132 @@
+import { isFreeAccount, isRegion } from '../../core/arn.js';
+import { isClusterId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { accountId } from '../../protocol/file-schemas.js';
+import { mapOf, SchemaError } from '../../protocol/schema.js';
+import * as types from '../setting-types.js';
+import type { Setting } from '../setting.js';
+
+/** Only a seed of local-kms can use an account of another length, which the daemon checks. */
+const accountOfKeys = (value: unknown): string =>
+  typeof value === 'string' && isFreeAccount(value) ? value : accountId(value);
+
+function clustersByRegion(value: unknown): Readonly<Record<string, string>> {
+  const clusters = mapOf(types.matching(isClusterId, 'a cluster id').schema)(value);
+  const unexpected = Object.keys(clusters).find((name) => !isRegion(name));
+  if (unexpected === undefined) return clusters;
+  throw new SchemaError(`names ${unexpected}, which is not a region`);
+}
+
+export const INSTALLATION_SETTINGS = {
+  // one start
+  ephemeral: {
+    type: types.boolean,
+    default: false,
+    flag: '--ephemeral',
+    help: 'delete the home when it stops',
+    flagOnly: true,
+  },
+  ownCluster: {
+    type: types.boolean,
+    default: true,
+    flag: '--no-cluster',
+    help: 'start without a cluster; create one through the CloudHSM API',
+    flagOnly: true,
+  },
+  faults: {
+    type: types.boolean,
+    default: false,
+    flag: '--faults',
+    help: "let the account's root inject faults over WebSocket, as the operator always can",
+    flagOnly: true,
+  },
+
+  /** the file in which LocalStack's entry point keeps the state of its hooks */
+  hookState: { type: types.path, variable: 'KEYSPAN_HOOK_STATE', flagOnly: true },
+  /** the emulator whose image this one replaces */
+  standIn: {
+    type: types.choice('LocalStack', 'local-kms'),
+    variable: 'KEYSPAN_STAND_IN',
+    flagOnly: true,
+  },
+
+  // cluster
+  /** An existing cluster keeps its HSMs. */
+  hsms: {
+    type: types.integer(1, LIMITS.hsms_per_cluster_max),
+    default: 3,
+    flag: '--hsms <n>',
+    help: 'number of HSMs of a new cluster',
+  },
+  /** An existing cluster keeps [its mode](docs/reference/cloudhsm-rules.md#fips-mode). */
+  fips: {
+    type: types.boolean,
+    flag: '--fips',
+    help: "create the cluster in FIPS mode, which is AWS's default",
+  },
+  /** An existing cluster keeps its region. */
+  region: {
+    type: { ...types.matching(isRegion, 'a region'), expected: 'a region' },
+    default: 'us-east-1',
+    flag: '--region <name>',
+    help: 'the AWS region',
+  },
+  /**
+   * Stores the KMS keys of these regions in [separate
+   * clusters](docs/guides/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
+   */
+  regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
+  /**
+   * An existing cluster keeps it. [local-kms](docs/guides/switch-from-other-emulators.md#free-ids)
+   * allows other ids.
+   */
+  account: {
+    type: { schema: accountOfKeys, expected: '12 digits' },
+    default: '123456789012',
+    flag: '--account <id>',
+    help: 'the AWS account',
+  },
+  /** It cannot be changed after the first start. On macOS the default is `ports`. */
+  eniMode: {
+    type: types.choice('addresses', 'ports'),
+    // only Linux can listen on every address in 127/8
+    default: process.platform === 'linux' ? 'addresses' : 'ports',
+    flag: '--eni-mode <mode>',
+    help: 'give each HSM its own address or its own port',
+  },
+  /** See [what it opens](docs/guides/connect-from-another-machine.md#who-gets-in). */
+  bind: {
+    type: types.string(256),
+    default: '127.0.0.1',
+    flag: '--bind <address>',
+    help: 'an address for other machines, or 0.0.0.0 for all',
+  },
+  names: {
+    type: types.listOf(types.serverName, 64),
+    default: [],
+    flag: '--name <name>',
+    help: 'a name by which other machines know this one, for its certificates; repeatable',
+  },
+  seed: {
+    type: types.path,
+    flag: '--seed <file>',
+    help: 'create the same keys, tokens and accounts at every start (docs/guides/seeds.md)',
+  },
+  /** How often the HSMs are compared and [repaired](docs/guides/operate-clusters.md#repair). */
+  keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
+  /**
+   * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default; `up
+   * --timeout` is separate.
+   */
+  startTimeoutSeconds: {
+    type: types.integer(1, 3_600),
+    default: Math.min(3_600, Math.ceil(LIMITS.work_timeout_ms / 1_000)),
+    flag: '--start-timeout <s>',
+  },
+  /** The metrics are for [Prometheus](docs/guides/monitoring.md#watching-it). */
+  metricsPort: {
+    type: types.port,
+    flag: '--metrics <port>',
+    help: 'serve http://127.0.0.1:PORT/metrics; 0 is any free port',
+  },
+} as const satisfies Record<string, Setting>;

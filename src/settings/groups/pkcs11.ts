@@ -1,0 +1,60 @@
+import { LIMITS } from '../../core/limits.js';
+import * as types from '../setting-types.js';
+import type { Setting } from '../setting.js';
+
+export const PKCS11_SETTINGS = {
+  // PKCS #11
+  pkcs11Profile: {
+    type: types.choice('pkcs11', 'cloudhsm', 'softhsm'),
+    default: 'pkcs11',
+    flag: '--pkcs11-profile <name>',
+    help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
+  },
+  /** They keep [their own token directories](docs/guides/switch-from-softhsm.md). */
+  softhsm: {
+    type: types.boolean,
+    default: false,
+    flag: '--softhsm',
+    help: 'for programs that load SoftHSM2: watch their calls (Linux)',
+  },
+  /** Keyspan then [watches that library](docs/guides/watch-any-library.md) instead of SoftHSM2. */
+  module: {
+    type: types.path,
+    flag: '--module <path>',
+    help: 'for programs that load this PKCS #11 library: watch their calls (Linux)',
+  },
+  /** Installs [it](docs/guides/cloudhsm-client.md). */
+  cloudhsm: {
+    type: types.boolean,
+    default: false,
+    flag: '--cloudhsm',
+    help: "for programs that load AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli",
+  },
+  /** Every call then passes through the daemon, which is slower. */
+  recordCalls: {
+    type: types.boolean,
+    default: false,
+    flag: '--record-calls',
+    help: 'record every PKCS #11 call, for keyspan report',
+  },
+  /** The user to log in as when a PIN has no user name, by default the crypto-user of `up`. */
+  pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
+  pkcs11Group: {
+    type: types.group,
+    flag: '--pkcs11-group <name>',
+    help: 'let the members of a group use the PKCS #11 socket',
+  },
+  pkcs11Port: {
+    type: types.port,
+    flag: '--pkcs11-port <port>',
+    help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
+  },
+  /** The secret that this port demands. Required beyond loopback, unless `auth` is `any`. */
+  pkcs11Secret: {
+    type: types.matching(
+      (secret) => /^[!-~]+$/.test(secret) && secret.length <= LIMITS.p11_port_secret_max_chars,
+      `1 to ${LIMITS.p11_port_secret_max_chars} visible characters`,
+    ),
+    secret: true,
+  },
+} as const satisfies Record<string, Setting>;

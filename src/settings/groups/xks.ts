@@ -1,0 +1,49 @@
+import { mapOf } from '../../protocol/schema.js';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
+import { isAddressRange, LOOPBACK } from '../../core/text/address-range.js';
+import * as types from '../setting-types.js';
+import type { Setting } from '../setting.js';
+
+const hostAndPort = types.matching(
+  (text) => /^(?:[\w.-]+|\[[\da-f:]+\])(?::\d+)?$/i.test(text) && URL.canParse(`https://${text}`),
+  'a host, with or without a port',
+);
+
+export const XKS_SETTINGS = {
+  // XKS proxy
+  xksPort: {
+    type: types.port,
+    flag: '--xks-port <port>',
+    help: 'serve the XKS proxy API, for external key stores of AWS KMS; 0 is any free port',
+  },
+  /** Another name for the generated certificate, besides `localhost` and its addresses. */
+  xksHostname: { type: types.hostname },
+  /** Your own certificate, with its chain. */
+  xksCertificate: { type: types.path, pairedWith: 'xksPrivateKey' },
+  /** The private key of that certificate. */
+  xksPrivateKey: { type: types.path },
+  /** CAs from which clients must present a certificate. This shuts out AWS KMS, which has none. */
+  xksClientCa: { type: types.path },
+  /** The common name that client certificates must have. */
+  xksClientName: { type: types.string(256) },
+
+  // external key stores
+  /** The addresses at which KMS may connect to proxies. All others are refused. */
+  keyStoreAddresses: {
+    type: types.listOf(
+      types.matching(isAddressRange, 'an address or a block such as 10.0.0.0/8'),
+      256,
+    ),
+    default: LOOPBACK,
+  },
+  /** A CA to trust for the proxies' certificates, in addition to the public CAs. */
+  keyStoreCa: { type: types.path },
+  /** A client certificate for proxies that request one. AWS KMS has none. */
+  keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
+  /** The private key of that certificate. */
+  keyStorePrivateKey: { type: types.path },
+  /** Where the proxy behind a VPC endpoint service listens: `{ PRIVATE-DNS-NAME: 'HOST:PORT' }`. */
+  keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema), kind: 'map' }, default: {} },
+  /** How long a proxy has to respond. The default is what AWS allows. */
+  keyStoreTimeoutMs: { type: types.integer(1, 10_000), default: XKS_BOUNDS.answer_ms },
+} as const satisfies Record<string, Setting>;
