@@ -1,92 +1,34 @@
-import type { SimulatedTime } from '../../core/clock.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import {
-  isClusterId,
-  newClusterId,
-  type BackupId,
-  type ClusterId,
-  type HsmId,
-} from '../../core/ids.js';
+import { KeyspanError } from '../../core/errors.js';
+import { isClusterId, type BackupId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import type { Logger } from '../../core/logs/log.js';
-import { retryOnConflict } from '../../store/change.js';
-import type { Store } from '../../store/store.js';
-import { shownBackupState, type BackupRecord } from '../backups/backup-record.js';
-import { KMS_PURPOSE } from '../keys/key-ledger.js';
-import type { BackupJobs } from './backup-jobs.js';
-import type { Backups } from '../backups/backups.js';
 import { claim, prepareClaim, type Claim } from './claiming.js';
 import {
   dueAt,
   findPendingRollback,
-  HSM1,
   isActivated,
   listClusterSteps,
   shownState,
 } from '../records/cluster-states.js';
-import type { Clusters } from '../clusters.js';
 import type { ClusterRecord } from '../records/cluster.js';
-import { createCallerCluster, createFromBackup } from './cluster-creation.js';
 import type { Member } from '../records/member.js';
-import { newHsm, type NewHsm } from '../repair/membership.js';
-import type { OpenedBackup } from '../backups/restoring.js';
 import type { RunningCluster } from '../running-cluster.js';
-import type { Secrets } from '../records/secrets.js';
-import type { AccountRegion } from '../records/subnets.js';
+import { createCluster, type NewClusterRequest } from './create-cluster.js';
+import { createHsm } from './create-hsm.js';
+import { checkClusterDeletion, checkHsmDeletion } from './deletion-rules.js';
 import { removeHsmWhenDue } from './hsm-removal.js';
-import { checkHsmType } from './hsm-types.js';
-import type { Placement } from './placement.js';
-import { refused, wrongState } from './refusals.js';
+import type { ControlPlaneOptions, CreationContext } from './options.js';
+import { wrongState } from './refusals.js';
 import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clusters.js';
 import { changeHsmType } from './migration.js';
 import { finishRollback } from './rollback.js';
-import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
 import { listHsmSteps } from './hsm-steps.js';
-
-/** An account's limits in one region (CloudHSM User Guide, quotas). */
-export interface Quotas {
-  readonly clusters: number;
-  readonly hsms: number;
-}
-
-export interface ControlPlaneOptions extends Pick<SimulatedTime, 'simulated' | 'steady'> {
-  readonly clusters: Clusters;
-  readonly placement: () => Promise<Placement>;
-  readonly backups: Backups;
-  readonly jobs: Pick<BackupJobs, 'request' | 'create' | 'takeComplete'>;
-  readonly store: Store;
-  readonly secrets: Secrets;
-  /** scales the durations of AWS's steps: 0 is instant, 1 is as long as on AWS */
-  readonly timeScale: number;
-  readonly quotas: Quotas;
-  /** whether new hsm1.medium clusters are allowed, which they are not on AWS */
-  readonly allowsHsm1: boolean;
-  /** a cluster may have subnets in these zones, but no HSMs */
-  readonly zonesWithoutCloudHsm?: readonly string[];
-  /** called when a cluster receives its certificate */
-  readonly claimed: (cluster: ClusterId) => void;
-  /** called before CreateHsm reveals the new HSM's address */
-  readonly hsmAdded: () => void;
-  readonly log: Logger;
-}
-
-/** The parameters of CreateCluster. */
-export interface NewClusterRequest extends AccountRegion {
-  readonly hsmType: string;
-  readonly subnetIds: readonly string[];
-  readonly retentionDays: number;
-  /** by default FIPS, or the mode of the source backup */
-  readonly mode?: 'FIPS' | 'NON_FIPS' | undefined;
-  /** the backup to create the cluster from */
-  readonly source?: BackupRecord | undefined;
-  readonly networkType: 'IPV4' | 'DUALSTACK';
-}
+import { readSourceBackup } from './source-backup.js';
 
 /** Manages the lifecycle of clusters and HSMs for the CloudHSM API. */
 export class ControlPlane implements AsyncDisposable {
-  readonly #options: ControlPlaneOptions;
+  readonly #options: CreationContext;
   readonly #closing = new AbortController();
   /** removals and rollbacks that are in progress */
   readonly #work = new Map<string, Promise<void>>();
@@ -98,7 +40,7 @@ export class ControlPlane implements AsyncDisposable {
   });
 
   constructor(options: ControlPlaneOptions) {
-    this.#options = options;
+    this.#options = { ...options, listPresent: () => this.present() };
     for (const cluster of options.clusters.all) {
       this.#beginRollback(cluster);
       for (const { id, record } of cluster.members) {
@@ -215,78 +157,7 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException */
   create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    return this.#turns.run(() => this.#create(wanted));
-  }
-
-  async #create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    const { clusters, store, secrets, quotas, simulated, steady, timeScale } = this.#options;
-    checkHsmType(wanted, this.#options.allowsHsm1);
-    const { source } = wanted;
-    const opened = source && (await this.#openSourceBackup(wanted, source));
-    if (this.#counted(wanted).length >= quotas.clusters) {
-      throw refused(
-        `The account has reached its quota of ${quotas.clusters} clusters in ${wanted.region}.`,
-      );
-    }
-    const id = newClusterId();
-    const { account, region, hsmType, mode = 'FIPS', networkType, retentionDays } = wanted;
-    const of = {
-      id,
-      account,
-      region,
-      hsmType,
-      mode,
-      networkType,
-      retentionDays,
-      nowMs: simulated(),
-      origin: 'caller',
-      state: 'CREATE_IN_PROGRESS',
-      dueMs: dueAt('createCluster', steady(), timeScale),
-    } as const;
-    await retryOnConflict(async () => {
-      using placed = await (await this.#options.placement()).placeCluster(id, wanted);
-      const creation = { fields: { ...of, ...placed.place }, part: placed.part };
-      if (opened) await createFromBackup(store, secrets, creation, opened);
-      else await createCallerCluster(store, secrets, creation);
-    });
-    const cluster = await clusters.openCluster(id);
-    await cluster.start();
-    return cluster;
-  }
-
-  /** Checks that the requested cluster can be created from the backup, and opens the backup. */
-  async #openSourceBackup(
-    { hsmType, mode }: NewClusterRequest,
-    source: BackupRecord,
-  ): Promise<{ readonly id: BackupId; readonly backup: OpenedBackup }> {
-    const { id } = source;
-    const state = shownBackupState(source, this.#options.steady());
-    if (state !== 'READY') throw refused(`Backup '${id}' is in state ${state}.`);
-    if (mode !== undefined && mode !== source.mode) {
-      throw refused(`Backup '${id}' can be restored in mode ${source.mode} only.`);
-    }
-    if (hsmType === HSM1 && source.hsmType !== HSM1) {
-      throw refused(`Backup '${id}' can be restored on HsmType ${source.hsmType} only.`);
-    }
-    return { id, backup: await this.#read(id) };
-  }
-
-  /** @throws KeyspanError CloudHsmInvalidRequestException if the backup is unusable */
-  async #read(id: BackupId): Promise<OpenedBackup> {
-    try {
-      return await this.#options.backups.read(id);
-    } catch (error) {
-      if (!isKeyspanError(error, 'KeyspanBackupRefused')) throw error;
-      throw refused(`Backup '${id}' cannot be restored: ${error.message}.`, error);
-    }
-  }
-
-  /** Lists the clusters that count towards an account's quotas. */
-  #counted({ account, region }: AccountRegion): RunningCluster[] {
-    return this.present().filter(
-      ({ record }) =>
-        record.origin === 'caller' && record.account === account && record.region === region,
-    );
+    return this.#turns.run(() => createCluster(wanted, this.#options));
   }
 
   /**
@@ -295,67 +166,7 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
-    return this.#turns.run(() => this.#createHsm(cluster, az, ip));
-  }
-
-  async #createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
-    // check early as well, before waiting for another HSM to finish joining
-    this.#checkCapacity(cluster);
-    const id = await retryOnConflict(() =>
-      cluster.membership.enter(() => this.#placeHsm(cluster, az, ip)),
-    );
-    this.#options.hsmAdded();
-    return cluster.member(id);
-  }
-
-  async #placeHsm(cluster: RunningCluster, az: string, ip?: string): Promise<NewHsm> {
-    const { clusters, placement, steady, timeScale } = this.#options;
-    this.#checkCapacity(cluster);
-    const { record } = cluster;
-    const subnetId = record.subnets[az];
-    if (subnetId === undefined) throw refused(`Cluster '${record.id}' has no subnet in ${az}.`);
-    if (this.#options.zonesWithoutCloudHsm?.includes(az)) {
-      throw refused(`CloudHSM is not available in ${az} (the setting zonesWithoutCloudHsm).`);
-    }
-    // fail now if the backup is unusable, because the HSM could never become active
-    if (record.restoreFrom !== null) await this.#read(record.restoreFrom);
-    if (ip !== undefined) this.#requireUnused(record, ip);
-    const taken = clusters.takenEnis();
-    const { place, ...placed } = await (
-      await placement()
-    ).placeHsm(record, { subnetId, ip, taken });
-    const readyMs = dueAt('createHsm', steady(), timeScale);
-    return { ...placed, record: { ...newHsm({ az, subnetId, ...place }), readyMs } };
-  }
-
-  #requireUnused({ vpcId }: ClusterRecord, ip: string): void {
-    const neighbours = this.present().filter(({ record }) => record.vpcId === vpcId);
-    const hsms = neighbours.flatMap(({ members }) => members);
-    if (hsms.some(({ record }) => record.privateIp === ip)) {
-      throw refused(`The IpAddress ${ip} is already in use.`);
-    }
-  }
-
-  #checkCapacity(cluster: RunningCluster): void {
-    const { clusters, quotas, steady } = this.#options;
-    const { record, members } = cluster;
-    const state = shownState(record, steady());
-    if (isChangingType(state)) throw wrongState(record, state);
-    if (state !== 'ACTIVE' && members.length > 0) {
-      const message = 'already contains an HSM but has not yet been fully activated';
-      throw refused(`Cluster '${record.id}' ${message}`);
-    }
-    if (state !== 'ACTIVE' && state !== 'UNINITIALIZED') throw wrongState(record, state);
-    if (members.length >= LIMITS.hsms_per_cluster_max) {
-      throw refused(`A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`);
-    }
-    const counted = this.#counted(record).reduce((sum, one) => sum + one.members.length, 0);
-    if (record.origin === 'caller' && counted >= quotas.hsms) {
-      throw refused(
-        `The account has reached its quota of ${quotas.hsms} HSMs in ${record.region}.`,
-      );
-    }
-    clusters.checkCapacity();
+    return this.#turns.run(() => createHsm(cluster, { az, ip }, this.#options));
   }
 
   /**
@@ -368,12 +179,8 @@ export class ControlPlane implements AsyncDisposable {
 
   async #deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
     const { steady, timeScale } = this.#options;
-    const { id, record } = member;
-    const state = shownState(cluster.record, steady());
-    if (isChangingType(state)) throw wrongState(cluster.record, state);
-    if (record.leaveMs !== null) throw refused(`HSM '${id}' is being deleted already.`);
-    const staying = cluster.members.filter((one) => one.record.leaveMs === null);
-    if (staying.length === 1) this.#checkLast(cluster);
+    const { id } = member;
+    checkHsmDeletion(cluster, member, steady());
     const leaveMs = dueAt('deleteHsm', steady(), timeScale);
     member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({
       ...hsm,
@@ -383,16 +190,6 @@ export class ControlPlane implements AsyncDisposable {
     this.#beginRemoval(cluster, id);
   }
 
-  #checkLast(cluster: RunningCluster): void {
-    const { record, members } = cluster;
-    const isEmpty = members.every((one) => !one.record.joined);
-    if (record.restoreFrom !== null && isActivated(record) && !isEmpty) {
-      throw refused(`Cluster '${record.id}' is being restored: its HSM cannot be deleted yet.`);
-    }
-    const use = findUse(cluster);
-    if (use) throw refused(`Cluster '${record.id}' ${use}: its last HSM cannot be deleted.`);
-  }
-
   /** @throws KeyspanError CloudHsmInvalidRequestException while the cluster has HSMs */
   delete(cluster: RunningCluster): Promise<void> {
     return this.#turns.run(() => this.#delete(cluster));
@@ -400,13 +197,7 @@ export class ControlPlane implements AsyncDisposable {
 
   async #delete(cluster: RunningCluster): Promise<void> {
     const { steady, timeScale } = this.#options;
-    const { record, members } = cluster;
-    const use = findUse(cluster);
-    if (use) throw refused(`Cluster '${record.id}' ${use} and cannot be deleted.`);
-    if (members.length > 0) {
-      throw refused(`Cluster '${record.id}' still contains HSMs. Delete them first.`);
-    }
-    if (record.state === 'DELETE_IN_PROGRESS') throw wrongState(record, record.state);
+    checkClusterDeletion(cluster);
     const dueMs = dueAt('deleteCluster', steady(), timeScale);
     await cluster.changeRecord((now) => ({ ...now, state: 'DELETE_IN_PROGRESS', dueMs }));
   }
@@ -418,7 +209,8 @@ export class ControlPlane implements AsyncDisposable {
 
   /** See `changeHsmType`. */
   async changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
-    const options = { ...this.#options, checkBackup: (id: BackupId) => this.#read(id) };
+    const checkBackup = (id: BackupId) => readSourceBackup(this.#options.backups, id);
+    const options = { ...this.#options, checkBackup };
     await this.#turns.run(() => changeHsmType(cluster, hsmType, options));
     this.#beginRollback(cluster);
     // without a time scale, the next request should see the result, unless that takes long
@@ -452,18 +244,3 @@ export class ControlPlane implements AsyncDisposable {
     await Promise.all([this.#turns.drain(), ...this.#work.values()]);
   }
 }
-
-/** Says how Keyspan itself depends on the cluster, if it does. */
-function findUse(cluster: RunningCluster): string | undefined {
-  if (backsKms(cluster)) return 'backs KMS keys';
-  const hasTokens =
-    cluster.record.origin === 'installation' && cluster.partitions.list().length > 0;
-  return hasTokens ? 'holds tokens of the softhsm profile' : undefined;
-}
-
-/** Whether the cluster holds live keys for KMS. */
-const backsKms = ({ ledger, holdsKmsKeys }: RunningCluster): boolean =>
-  holdsKmsKeys &&
-  [...ledger.all().values()].some(
-    ({ state, purpose }) => state === 'live' && purpose === KMS_PURPOSE,
-  );
