@@ -52,19 +52,8 @@ export interface UsedKeyStore {
   readonly backingKeyId: string | undefined;
 }
 
-/** The context of one request while the daemon handles it. */
-export interface Call {
-  /** appears in logs, audit lines and errors */
-  readonly requestId: string;
-  readonly deadline: Deadline;
-  /** the HSM whose ENI received the request, which is preferred for serving it */
-  readonly entry?: HsmId | undefined;
-  /** true for a read that does not count as waiting under `--require-waits` */
-  readonly isPassive?: boolean;
-  /** set by KMS for callers' requests; absent for its background work */
-  purpose?: CallPurpose;
-  /** the operator's addition to a request that creates or updates an external key store */
-  readonly proxyCa?: string | undefined;
+/** What the daemon learns about a request while it handles it, for the response and the logs. */
+export interface CallOutcome {
   /** set by KMS for cryptography with a key in a custom key store */
   keyStore?: UsedKeyStore;
   /** set by KMS when it has created a key in a CloudHSM key store */
@@ -86,6 +75,45 @@ export interface Call {
   attempts?: Attempt[];
   /** why AWS would refuse the request, although Keyspan does not */
   breaches?: RuleBreach[];
+}
+
+/**
+ * Whether each field also goes back to a machine that has forwarded the request. The machine that
+ * serves a request audits it, so the other needs only what its response says.
+ */
+const IS_FORWARDED = {
+  keyStore: false,
+  newBackingKeyId: false,
+  servedBy: true,
+  refusedBy: false,
+  vaultFailure: false,
+  vaultAskedAt: false,
+  hsmMs: false,
+  attempts: false,
+  breaches: false,
+} as const satisfies Record<keyof CallOutcome, boolean>;
+
+const OUTCOME_FIELDS = Object.keys(IS_FORWARDED) as (keyof CallOutcome)[];
+
+type ForwardedField = {
+  [F in keyof CallOutcome]-?: (typeof IS_FORWARDED)[F] extends true ? F : never;
+}[keyof CallOutcome];
+
+export type ForwardedOutcome = { readonly [F in ForwardedField]: CallOutcome[F] | undefined };
+
+/** The context of one request while the daemon handles it. */
+export interface Call extends CallOutcome {
+  /** appears in logs, audit lines and errors */
+  readonly requestId: string;
+  readonly deadline: Deadline;
+  /** the HSM whose ENI received the request, which is preferred for serving it */
+  readonly entry?: HsmId | undefined;
+  /** true for a read that does not count as waiting under `--require-waits` */
+  readonly isPassive?: boolean;
+  /** set by KMS for callers' requests; absent for its background work */
+  purpose?: CallPurpose;
+  /** the operator's addition to a request that creates or updates an external key store */
+  readonly proxyCa?: string | undefined;
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;
   /** a follower has only this of such a request, and passes it on to the leader */
@@ -105,12 +133,14 @@ export const keyTimeoutMs = (type?: string): number =>
 export type CallStep<P, R> = (params: P, call: Call) => Promise<R>;
 
 /** Copies the outcome of a call that was made on behalf of another. */
-export function copyOutcome(call: Call, { servedBy, vaultAskedAt, hsmMs, attempts }: Call): void {
-  if (attempts !== undefined) call.attempts = attempts;
-  if (servedBy !== undefined) call.servedBy = servedBy;
-  if (vaultAskedAt !== undefined) call.vaultAskedAt = vaultAskedAt;
-  if (hsmMs !== undefined) call.hsmMs = hsmMs;
+export function copyOutcome(call: Call, from: CallOutcome | ForwardedOutcome): void {
+  for (const field of OUTCOME_FIELDS) {
+    const value = (from as CallOutcome)[field];
+    if (value !== undefined) Object.assign(call, { [field]: value });
+  }
 }
+
+export const forwardOutcome = ({ servedBy }: Call): ForwardedOutcome => ({ servedBy });
 
 /** Records an attempt that has just ended, with an error if it failed. */
 export function noteAttempt(call: Call, hsm: HsmId, beganMs: number, error?: unknown): void {

@@ -8,7 +8,7 @@ import {
   type ApplicationFaults,
 } from '../core/faults/application-faults.js';
 import { wipe } from '../core/bytes.js';
-import type { Call } from '../core/call.js';
+import { copyOutcome, type Call } from '../core/call.js';
 import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
 import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
@@ -296,7 +296,7 @@ export class Connection {
     const isMutation = isChange(action) || isApproved(params);
     const answer = isMutation ? this.#onceForUser(request, userCall, work) : work();
     return answer.then((result) => {
-      if (userCall.servedBy !== undefined) call.servedBy = userCall.servedBy;
+      copyOutcome(call, userCall);
       return result;
     });
   }

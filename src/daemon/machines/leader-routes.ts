@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import type { Call } from '../../core/call.js';
+import { forwardOutcome, type Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -92,7 +92,7 @@ export class LeaderRoutes {
         call,
         door,
       );
-      return { result, servedBy: call.servedBy };
+      return { result, ...forwardOutcome(call) };
     });
     this.#route(calls.HSM_USER, async ({ action, params, caller, ...sent }, leadership) => {
       const { dataPlane } = leadership;
@@ -100,7 +100,7 @@ export class LeaderRoutes {
       const chain = calls.receiveChain(caller.chain);
       const result: object = await dataPlane.perform(action, params, { ...caller, chain, call });
       const user = 'session' in result ? dataPlane.getUser(result.session) : undefined;
-      return { result: { ...result }, servedBy: call.servedBy, user };
+      return { result: { ...result }, ...forwardOutcome(call), user };
     });
     this.#route(
       calls.OPERATOR,

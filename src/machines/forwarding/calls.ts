@@ -1,9 +1,8 @@
 // What a follower forwards to the leader.
 import { X509Certificate } from 'node:crypto';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
-import type { Call } from '../../core/call.js';
+import type { Call, ForwardedOutcome } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
-import type { HsmId } from '../../core/ids.js';
 import type { EniCaller } from '../../hsm-users/data-plane.js';
 import type { KmsCall } from '../../aws/kms/following.js';
 import type { Method, Tunnel } from '../peers/messages.js';
@@ -24,9 +23,8 @@ export const sendChain = (chain: ClientChain | undefined): SentChain => chain?.m
 export const receiveChain = (chain: SentChain): ClientChain | undefined =>
   chain?.map((pem) => new X509Certificate(pem));
 
-export interface Answer {
+export interface Answer extends ForwardedOutcome {
   readonly result: Record<string, unknown>;
-  readonly servedBy?: HsmId | undefined;
 }
 
 export const KMS: Method<Omit<KmsCall, 'call'> & { call: SentCall }, Answer> = { name: 'kms' };

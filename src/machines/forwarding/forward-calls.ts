@@ -1,5 +1,5 @@
 // Forwards the requests that a follower has already authenticated.
-import type { Call } from '../../core/call.js';
+import { copyOutcome, type Call } from '../../core/call.js';
 import { remainingMs } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
@@ -12,8 +12,8 @@ export function sendCall({ requestId, deadline, entry, identity }: Call): SentCa
   return { requestId, timeoutMs: remainingMs(deadline), entry, identity };
 }
 
-export function receiveAnswer({ result, servedBy }: Answer, call: Call): Answer['result'] {
-  if (servedBy !== undefined) call.servedBy = servedBy;
+export function receiveAnswer({ result, ...outcome }: Answer, call: Call): Answer['result'] {
+  copyOutcome(call, outcome);
   return result;
 }
 

@@ -6,7 +6,7 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { UserChangeRequest } from '../../cluster/sessions/cluster-session.js';
 import type { ObjectPlan } from '../../cluster/users/object-plans.js';
 import type { MayDestroy, ObjectChange, Prepare } from '../../cluster/users/user-objects.js';
-import { newCall, type Call, type CallStep } from '../../core/call.js';
+import { newCall, copyOutcome, type Call, type CallStep } from '../../core/call.js';
 import { deadlineIn, remainingMs } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
@@ -104,7 +104,7 @@ export async function makeChange(sent: SentChange, all: Clusters, peers: Peers):
   if (!cluster) throw new KeyspanError('VaultUnavailable');
   const step: AnyStep = async (params, call) => {
     const [result, servedBy] = await peers.call(machine, RUN_STEP, { id, params }, call.deadline);
-    if (servedBy !== undefined) call.servedBy = servedBy;
+    copyOutcome(call, { servedBy });
     return result;
   };
   const call = { requestId, deadline: deadlineIn(timeoutMs) };
