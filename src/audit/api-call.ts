@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Attempt, RuleBreach, UsedKeyStore } from '../core/call.js';
+import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
@@ -70,6 +71,7 @@ export interface ApiCallEvent {
   /** the error and its message; absent after a success */
   readonly code?: string | undefined;
   readonly message?: string | undefined;
+  readonly detail?: ErrorDetail | undefined;
   /** a reason that is withheld from the response, for example why a ciphertext was rejected */
   readonly reason?: string | undefined;
   /** what Keyspan has accepted but does not act on */
@@ -161,14 +163,10 @@ function buildSessionContext(
 /** Rounds milliseconds to three decimals. */
 export const roundMs = (ms: number): number => Math.round(ms * 1_000) / 1_000;
 
-/** Matches error messages that quote a parameter which may be a grant token or a password. */
-const QUOTES_SECRET =
-  / at '(?:grantToken|keyStorePassword|xksProxyAuthenticationCredential|tokenCode)/;
-
-/** The message of an error, without the parts that must not be logged. */
+/** The message of an error, unless it is an internal one. */
 function getLoggedMessage(code: string, message: string | undefined): string | undefined {
   if (!message || /^(Hsm|Vault|Store)/.test(code)) return undefined;
-  return cut(QUOTES_SECRET.test(message) ? message.slice(0, message.indexOf(':')) : message);
+  return cut(message);
 }
 
 /** EC2's requests and responses are logged in full, because none of their fields is secret. */

@@ -207,7 +207,8 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       keyStore: call.keyStore,
       newBackingKeyId: call.newBackingKeyId,
       code: code && (steps.nameError?.(code) ?? code),
-      message: isKeyspanError(error) ? error.message : undefined,
+      message: isKeyspanError(error) ? getSafeMessage(error) : undefined,
+      detail: isKeyspanError(error) ? error.detail : undefined,
       reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,
       denial,
       breaches: code === undefined || code === DRY_RUN ? call.breaches : undefined,
@@ -226,3 +227,6 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
     this.#log.debug({ requestId, action: known, code, ms, hsm }, 'a request');
   }
 }
+
+const getSafeMessage = ({ message, detail }: KeyspanError): string =>
+  detail?.kind === 'quotes-secret' ? detail.safeMessage : message;

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ChainHead } from '../core/audit-seal.js';
 import type { Clock } from '../core/clock.js';
 import { SEED_ACTION, type RuleBreach } from '../core/call.js';
+import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import type { ClientSocket } from '../core/faults/application-faults.js';
@@ -185,6 +186,8 @@ interface RequestSeries {
   readonly hsm: Histogram;
 }
 
+type FailureWatcher = (record: string, detail: ErrorDetail | undefined) => void;
+
 /**
  * Records events. Each event has one method that both writes the audit line and updates the
  * metrics, so that neither can be forgotten.
@@ -202,7 +205,7 @@ export class Events {
   readonly #eventIdPrefix = randomUUID().slice(0, 24);
   readonly #records = new CallRecords();
   #watcher: ((request: WatchedRequest) => void) | undefined;
-  readonly #failureWatchers: ((record: string) => void)[] = [];
+  readonly #failureWatchers: FailureWatcher[] = [];
   readonly #callWatchers = new Set<CallWatcher>();
   #calls = 0;
   #timeMs = Number.NaN;
@@ -237,7 +240,7 @@ export class Events {
     const eventId = this.getEventId(this.#calls);
     const record = this.#records.format(event, { time: toSecond(time), eventId });
     this.#log.writeLine(record, time);
-    if (event.code !== undefined) this.#noteFailure(`${record}}`);
+    if (event.code !== undefined) this.#noteFailure(`${record}}`, event.detail);
     for (const watcher of this.#callWatchers) watcher.noteRequest(event);
     return this.#calls;
   }
@@ -337,7 +340,7 @@ export class Events {
   }
 
   /** Adds a function that gets the record of each failed AWS request, as JSON. */
-  watchFailures(watcher: (record: string) => void): void {
+  watchFailures(watcher: FailureWatcher): void {
     this.#failureWatchers.push(watcher);
   }
 
@@ -376,8 +379,8 @@ export class Events {
     this.#record('daemon.step', event, 'keyspan_daemon_steps_total', { step: event.step });
   }
 
-  #noteFailure(record: string): void {
-    for (const watcher of this.#failureWatchers) watcher(record);
+  #noteFailure(record: string, detail?: ErrorDetail): void {
+    for (const watcher of this.#failureWatchers) watcher(record, detail);
   }
 
   /** Counts an event and writes its audit line. */

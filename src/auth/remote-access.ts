@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import { equalConstantTime } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { getPeerAddress, isLoopback, listOwnAddresses } from '../core/network/server.js';
 import type { ListenerName } from '../protocol/keyspan/operator.js';
 import { KNOWN_ACCESS_KEY } from './callers/access-keys.js';
@@ -17,7 +18,7 @@ const CONFIGURE_KEY =
   'set KEYSPAN_ACCESS_KEY_ID and KEYSPAN_SECRET_ACCESS_KEY (or accessKeyId and secretAccessKey ' +
   'in keyspan.yaml) and restart, or start with --auth any.';
 
-export const KNOWN_SECRET_REFUSAL =
+const KNOWN_SECRET_REFUSAL =
   'The well-known default secret is not accepted from other machines. Use a certificate from ' +
   `keyspan cert issue. Alternatively, on the daemon's machine, ${CONFIGURE_KEY}`;
 
@@ -74,7 +75,11 @@ export function restrictKeys(keys: AccessKeys, peer: Peer): AccessKeys {
       if (!key || !equalConstantTime(key.secret, KNOWN_SECRET)) return key;
       // listing the interfaces is slow, so it comes last
       if (address && listOwnAddresses().includes(address)) return key;
-      throw new KeyspanError('UnrecognizedClientException', KNOWN_SECRET_REFUSAL);
+      throw new KeyspanError(
+        'UnrecognizedClientException',
+        KNOWN_SECRET_REFUSAL,
+        withKind('known-secret'),
+      );
     },
   };
 }

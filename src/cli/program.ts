@@ -1,5 +1,6 @@
 import { CommanderError, type Command as AnyCommand } from 'commander';
 import { KeyspanError } from '../core/errors.js';
+import { findDetail } from '../core/errors/released-wording.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { readVersion } from '../core/package-file.js';
 import { reportSuspension } from '../installation/operator-client.js';
@@ -65,16 +66,15 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   }
 }
 
-const KEY_FAILURE = /arn:\S+ is unavailable|No HSM is active\. Try|with your CloudHSM cluster/;
-
 /** Asks the daemon for the reason behind one of KMS's vague errors, which becomes the hint. */
 async function addDiagnosis(error: Error, home: string | undefined): Promise<void> {
-  if (error.message.includes('external key')) {
+  const detail = findDetail(error);
+  if (detail?.kind === 'proxy-failure') {
     const { explainProxyError } = await import('./key-stores/proxy-hint.js');
     await explainProxyError(error, home);
-  } else if (KEY_FAILURE.test(error.message)) {
+  } else if (detail?.kind === 'unusable-key') {
     const { explainKeyError } = await import('./kms/trouble-hint.js');
-    await explainKeyError(error, home);
+    await explainKeyError(error, detail, home);
   }
 }
 

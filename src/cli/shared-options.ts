@@ -1,5 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
+import { DefaultClusterOption } from './clusters/default-cluster.js';
 import type { Command } from './command.js';
 import { EXTRA_SERVICES, OPTIONAL_SERVICES } from '../installation/service-endpoints.js';
 
@@ -11,9 +12,9 @@ export const caller = (): Option =>
       'environment',
   );
 
-/** The `--cluster` option of commands that would otherwise use the default cluster. */
-export const clusterOption = (help = 'the cluster; otherwise the default cluster'): Option =>
-  new Option('--cluster <id>', help);
+/** The `--cluster` option. Without a help text, it stands for the default cluster if absent. */
+export const clusterOption = (help?: string): Option =>
+  help === undefined ? new DefaultClusterOption() : new Option('--cluster <id>', help);
 
 /** The `--cluster` option of commands that call KMS through a cluster's HSMs. */
 export const entryOption = (): Option =>

@@ -1,6 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { WebSocket, type RawData } from 'ws';
 import { KeyspanError } from '../core/errors.js';
+import { attachDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import {
   decodeMessage,
@@ -14,6 +15,7 @@ import { describeEni, openEniSocket } from './eni-socket.js';
 import { ServiceError, UnexpectedResponse } from './service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
 import type { TlsOptions } from './tls-options.js';
+import { classifyFailure } from './failure-causes.js';
 
 /** The identity of a client: a certificate, or an access key that signs the upgrade. */
 export type ClientIdentity =
@@ -135,7 +137,7 @@ export class Connection {
         (socket, stream) => new Connection(socket, stream, setup),
       );
     } catch (error) {
-      throw findServiceError(error) ?? connectionLost(describeEni(endpoint, tunnel), error);
+      throw findServiceError(error) ?? connectionFailed(endpoint, tunnel, error);
     }
   }
 
@@ -202,6 +204,12 @@ function findServiceError(error: unknown): ServiceError | undefined {
   if (reason) return reason.code.endsWith('Exception') ? reason : undefined;
   const code = status === 401 ? 'UnrecognizedClientException' : 'AccessDeniedException';
   return new ServiceError(code, 'the server does not accept this client');
+}
+
+function connectionFailed(eni: string, tunnel: string | undefined, cause: unknown): KeyspanError {
+  const error = connectionLost(describeEni(eni, tunnel), cause);
+  attachDetail(error, classifyFailure(cause, tunnel));
+  return error;
 }
 
 function connectionLost(endpoint: string, cause?: unknown, what?: string): KeyspanError {

@@ -2,11 +2,14 @@
 // tells them apart is that the second one's system accepts the connection.
 import type { ClientRequest } from 'node:http';
 import { deadlineIn, hasPassed } from '../core/deadline.js';
-import { KeyspanError } from '../core/errors.js';
+import { timedOut } from '../core/errors/timeout.js';
 import { LIMITS } from '../core/limits.js';
 import { describeTimeout } from '../core/limits/timeouts.js';
 
-class SlowHandshake extends Error {}
+class HandshakeTimeout extends Error {}
+class SlowHandshake extends HandshakeTimeout {}
+
+export const isHandshakeTimeout = (error: unknown): boolean => error instanceof HandshakeTimeout;
 
 /** The limit after a slow handshake, until one succeeds. All connections share it. */
 let raisedMs: number | undefined;
@@ -16,7 +19,8 @@ export function sendHandshake(request: ClientRequest): void {
   const limitMs = raisedMs ?? LIMITS.client_handshake_timeout_ms;
   const expire = (): void => {
     const message = describeTimeout('no handshake', limitMs);
-    if (request.socket?.connecting !== false) return void request.destroy(new Error(message));
+    if (request.socket?.connecting !== false)
+      return void request.destroy(new HandshakeTimeout(message));
     raisedMs = Math.min(2 * limitMs, LIMITS.client_handshake_max_ms);
     request.destroy(new SlowHandshake(message));
   };
@@ -36,8 +40,7 @@ export async function waitForSlowEnis<T>(connect: () => Promise<T>): Promise<T> 
       if (!((cause as Error).cause instanceof SlowHandshake)) throw cause;
       if (!hasPassed(deadline)) continue;
       const what = 'The ENIs accept connections, but none completed a handshake';
-      const message = describeTimeout(what, LIMITS.work_timeout_ms);
-      throw new KeyspanError('KeyspanConnection', message, { cause });
+      throw timedOut('KeyspanConnection', { what, limitMs: LIMITS.work_timeout_ms, cause });
     }
   }
 }

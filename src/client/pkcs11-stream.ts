@@ -23,6 +23,7 @@ import { waitForSlowEnis } from './handshake.js';
 import { UnexpectedResponse } from './service-error.js';
 import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
 import { isFatal } from './connection.js';
+import { classifyFailure } from './failure-causes.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
 export interface Pkcs11StreamOptions extends LookupOptions {
@@ -85,9 +86,10 @@ class StreamConnection {
         const eni = describeEni(url.host, this.#options.tunnel);
         const problem = isRefusal(cause) ? 'refused the connection' : 'cannot be reached';
         const message = `${eni} ${problem}: ${(cause as Error).message}`;
+        const detail = classifyFailure(cause, this.#options.tunnel);
         // a refusal says more than another ENI's being down
         if (!isRefusal(failure.cause))
-          failure = new KeyspanError('KeyspanConnection', message, { cause });
+          failure = new KeyspanError('KeyspanConnection', message, { cause, detail });
         this.#urls.push(...this.#urls.splice(0, 1));
         if (this.#state === 'known' && isRefusal(cause)) {
           this.#state = 'refused';

@@ -1,5 +1,6 @@
 import { hasPassed, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { TIMEOUT_ADVICE } from '../core/limits/timeouts.js';
 import { InFlight } from '../core/tasks/in-flight.js';
 import { LIMITS } from '../core/limits.js';
@@ -194,7 +195,7 @@ export function timeoutError(request: Request<unknown>): Error {
   if (request.refusal) return request.refusal;
   if (request.sends > 0) {
     const message = `the deadline passed (requestTimeoutMs). ${TIMEOUT_ADVICE}`;
-    return new KeyspanError('KeyspanDeadlineExceeded', message);
+    return new KeyspanError('KeyspanDeadlineExceeded', message, withKind('timeout'));
   }
   return new KeyspanError('KeyspanConnection', 'no ENI could be reached before the deadline');
 }

@@ -1,3 +1,5 @@
+import type { ErrorDetail } from '../core/errors/detail.js';
+
 /**
  * An error response from the service. `code` is the API's error name (`InvalidCiphertextException`,
  * `AccessDeniedException`, ...); compare that, not the message. Failures that the client detects
@@ -6,6 +8,11 @@
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';
   readonly code: string;
+  /**
+   * only on the operator socket
+   * @internal
+   */
+  declare readonly detail?: ErrorDetail;
 
   constructor(code: string, message: string) {
     super(message);

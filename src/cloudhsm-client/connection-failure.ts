@@ -1,4 +1,5 @@
 import { ServiceError, UnexpectedResponse } from '../client/service-error.js';
+import { findDetail } from '../core/errors/released-wording.js';
 
 /** AWS's messages, which do not tell the causes apart. */
 export const UNREACHABLE = 'Failed to initialize hsm1 context';
@@ -37,7 +38,8 @@ export function explainFailure(error: unknown, caFile: string): [message: string
   if (cause === 'ECONNRESET' || cause === 'EPIPE') return [DISCONNECTED, CLOSED];
   const refusal = findRefusal(error);
   // AWS's HSMs end the TLS handshake in these cases
-  if (refusal?.message.includes('client certificate')) return [DISCONNECTED, refusal.message];
+  if (refusal && findDetail(refusal)?.kind === 'client-certificate')
+    return [DISCONNECTED, refusal.message];
   const advise = (advice: string): [string, string] => [
     UNREACHABLE,
     `${message.replace(/\.?$/, '.')} ${advice}`,

@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
@@ -155,7 +156,7 @@ export class Clusters extends ClusterSet<RunningCluster> {
     const cluster = this.get(id);
     if (!cluster) return;
     if (cluster.members.length > 0) {
-      throw new KeyspanError('KeyspanRefused', `${id} still has HSMs`);
+      throw new KeyspanError('KeyspanRefused', `${id} still has HSMs`, withKind('cluster-state'));
     }
     await this.close(id);
     await eraseRecords(this.#options.store, id);

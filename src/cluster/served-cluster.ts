@@ -1,4 +1,5 @@
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import type { Channel } from '../supervision/channel.js';
 import type { HsmSupervisor } from '../supervision/supervisor.js';
@@ -119,7 +120,8 @@ export abstract class ServedCluster<S extends HsmSupervisor = HsmSupervisor> {
   /** @throws KeyspanError KeyspanUsage */
   member(id: string): Member {
     const member = this.#members.find((one) => one.id === id);
-    if (!member) throw new KeyspanError('KeyspanUsage', `there is no HSM ${id}`);
+    if (!member)
+      throw new KeyspanError('KeyspanUsage', `there is no HSM ${id}`, withKind('unknown-hsm'));
     return member;
   }
 

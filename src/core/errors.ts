@@ -1,3 +1,4 @@
+import { attachDetail, type ErrorDetail } from './errors/detail.js';
 import { EC2_ERRORS } from './errors/ec2.js';
 import { TIMEOUT_ADVICE } from './limits/timeouts.js';
 
@@ -183,6 +184,12 @@ export const ERRORS = {
 /** One of the codes in docs/reference/errors.md. */
 export type ErrorCode = keyof typeof ERRORS;
 
+interface KeyspanErrorOptions {
+  readonly cause?: unknown;
+  /** @internal */
+  readonly detail?: ErrorDetail | undefined;
+}
+
 /**
  * An expected failure, with a stable code, a message for the caller, and a cause that is only
  * logged.
@@ -190,10 +197,13 @@ export type ErrorCode = keyof typeof ERRORS;
 export class KeyspanError extends Error {
   override readonly name = 'KeyspanError';
   readonly code: ErrorCode;
+  /** @internal */
+  declare readonly detail?: ErrorDetail;
 
-  constructor(code: ErrorCode, message: string = ERRORS[code], options?: { cause?: unknown }) {
+  constructor(code: ErrorCode, message: string = ERRORS[code], options?: KeyspanErrorOptions) {
     super(message, options);
     this.code = code;
+    attachDetail(this, options?.detail);
   }
 }
 
@@ -201,6 +211,13 @@ export class KeyspanError extends Error {
 export function isKeyspanError(value: unknown, code?: ErrorCode): value is KeyspanError {
   return value instanceof KeyspanError && (code === undefined || value.code === code);
 }
+
+/**
+ * Whether an error says no more than its code does.
+ * @internal
+ */
+export const hasDefaultMessage = ({ code, message }: { code: string; message: string }): boolean =>
+  isErrorCode(code) && message === ERRORS[code];
 
 /** Whether a code is only for the log and is never shown to callers of an AWS API. */
 export const isInternal = (code: ErrorCode): boolean => /^(Hsm|Vault|Store|Keyspan)/.test(code);

@@ -122,7 +122,7 @@ async function main(): Promise<number> {
     const known = error instanceof KeyspanError;
     const code = known ? error.code : 'InternalFailure';
     const message = error instanceof Error ? error.message : 'unknown';
-    report({ failed: { code, message } });
+    report({ failed: { code, message, detail: known ? error.detail : undefined } });
     // the log belongs to the daemon that is running
     if (isCheck) return 1;
     const { openLog } = await import('../core/logs/log.js');

@@ -14,6 +14,7 @@ import { pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import type { CountingDrill } from '../core/faults/counting-drill.js';
 import { FaultRules } from '../core/faults/fault-rules.js';
+import { formatInjection } from '../core/faults/fault-text.js';
 import { LIMITS } from '../core/limits.js';
 import { describeEffect, inject, type Injection } from './injection.js';
 
@@ -144,7 +145,7 @@ export class CallFaults implements ApplicationFaults {
   #inject<T>(call: ApplicationCall, injection: Injection, work: () => T | Promise<T>): Promise<T> {
     const { origin } = injection;
     const effect = describeEffect(injection);
-    call.fault = `${origin}: ${effect}`;
+    call.fault = formatInjection(origin, effect);
     const { name: action, requestId } = call;
     this.#options.events.faultEvent({ action, origin, effect, requestId });
     return inject(injection, work);

@@ -3,6 +3,7 @@ import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { changePassword, createUser, deleteUser } from '../cluster/users/user-changes.js';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { TaskQueue } from '../core/tasks/queue.js';
 import { isTestName } from '../core/ids.js';
@@ -32,7 +33,7 @@ export function userActions(options: UserContext) {
       // it has no ENI yet, but the operator socket reaches it
       if (cluster.record.trustAnchor === null) {
         const message = `${cluster.id} is not initialized, so it accepts no clients.`;
-        throw new KeyspanError('KeyspanRefused', message);
+        throw new KeyspanError('KeyspanRefused', message, withKind('cluster-state'));
       }
       return { users: await getUsers(cluster).userList() };
     },

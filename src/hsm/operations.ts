@@ -9,6 +9,7 @@ import {
   type HsmResults,
 } from '../protocol/hsm/frames.js';
 import type { Flusher } from '../token/flusher.js';
+import { toError } from './authority/refusal.js';
 import { audited, auditRefusal, type Handler } from './state/command-audit.js';
 import { admit, type Session } from './authority/authority.js';
 import * as data from './operations/cryptography/data-operations.js';
@@ -228,7 +229,7 @@ export function perform(hsm: Hsm, request: OperationRequest): unknown {
   if (refusal) {
     const { fields } = request;
     auditRefusal(hsm, { operation, session, fields, code: refusal.refuse });
-    throw new KeyspanError(refusal.refuse, refusal.message);
+    throw toError(refusal);
   }
   const fields = readFields(operation, request.fields);
   const { mutating } = HSM_OPERATIONS[operation];

@@ -224,12 +224,12 @@ class Connection {
   }
 
   #fail(pending: PendingRequest, error: unknown): void {
-    const [code, message] = publicError(error);
+    const { code, message, detail } = publicError(error);
     const { operation, requestId } = pending;
     if (code === 'HsmDeviceError') {
       this.#log.error({ requestId, operation, err: error }, 'the token failed');
     }
-    this.#writer.push([pending.id, 1, code, message]);
+    this.#writer.push([pending.id, 1, code, message, ...(detail ? [detail] : [])]);
     if (requestId !== undefined) this.#trace(pending, code);
   }
 
@@ -276,8 +276,8 @@ const isMutating = (operation: string): boolean =>
 const isRequestId = (value: unknown): boolean =>
   typeof value === 'string' && value.length > 0 && value.length <= LIMITS.request_id_max_chars;
 
-/** Returns the error code and message to send to the peer, without the cause. */
-function publicError(error: unknown): [ErrorCode, string] {
-  if (error instanceof KeyspanError && isErrorCode(error.code)) return [error.code, error.message];
-  return ['HsmDeviceError', 'the HSM failed'];
+/** Returns the error to send to the peer. */
+function publicError(error: unknown): KeyspanError {
+  if (error instanceof KeyspanError && isErrorCode(error.code)) return error;
+  return new KeyspanError('HsmDeviceError', 'the HSM failed');
 }

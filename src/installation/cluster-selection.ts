@@ -1,4 +1,5 @@
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { isHsmId } from '../core/ids.js';
 import { findHome } from '../home/find-home.js';
 import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -15,7 +16,7 @@ export const listClusters = ({ cluster, clusters }: InstallationStatus): Cluster
 export function findCluster(status: InstallationStatus, id: string): ClusterStatus {
   const found = listClusters(status).find((cluster) => cluster.id === id);
   if (found) return found;
-  throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
+  throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`, withKind('unknown-cluster'));
 }
 
 /** Whether KMS keeps its own keys in a cluster: the default cluster, or that of a region. */
@@ -42,7 +43,11 @@ export async function resolveHsm(options: ClusterOptions, name: string): Promise
     throw new KeyspanError('KeyspanUsage', `"${name}" matches several HSMs: ${ids}`);
   }
   if (found[0] || id === undefined) return found[0]?.id ?? name;
-  throw new KeyspanError('KeyspanUsage', `there is no HSM ${name} in ${id}`);
+  throw new KeyspanError(
+    'KeyspanUsage',
+    `there is no HSM ${name} in ${id}`,
+    withKind('unknown-hsm'),
+  );
 }
 
 const isIdPrefix = (name: string): boolean => /^hsm-./.test(name);

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { deadlineIn, pause, remainingMs, within } from '../core/deadline.js';
+import { readDetail } from '../core/errors/detail.js';
 import { tryOr } from '../core/fallback.js';
 import { DAEMON_FLAGS } from '../core/processes/node-flags.js';
 import { packageFile } from '../core/package-file.js';
@@ -176,14 +177,15 @@ export function parseReady(line: string): StatusDocument {
   const said = JSON.parse(line) as {
     ready?: StatusDocument;
     warnings?: readonly string[];
-    failed?: { code?: unknown; message?: unknown };
+    failed?: { code?: unknown; message?: unknown; detail?: unknown };
   };
   for (const warning of said.warnings ?? []) warnOnce(warning);
   if (said.ready) return said.ready;
-  const { code, message } = said.failed ?? {};
+  const { code, message, detail } = said.failed ?? {};
   throw new KeyspanError(
     isErrorCode(code) ? code : 'KeyspanConfig',
     typeof message === 'string' ? message : 'the daemon did not start',
+    { detail: readDetail(detail) },
   );
 }
 

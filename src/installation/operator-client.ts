@@ -3,7 +3,9 @@ import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
-import { describeTimeout } from '../core/limits/timeouts.js';
+import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
+import { errorWithRemedy } from '../core/errors/remedy.js';
+import { timedOut } from '../core/errors/timeout.js';
 import type { Home } from '../core/home-paths.js';
 import {
   listOuterCommands,
@@ -120,9 +122,11 @@ async function send(
   try {
     const message = { method: 'POST', body: JSON.stringify(params), signal };
     const { status, body } = await exchange(home.operatorSocket, `/v1/${action}`, message);
-    const answer = JSON.parse(body) as { error?: unknown };
-    if (status !== 200) throw readServiceError(answer.error);
-    return answer;
+    const answer = JSON.parse(body) as { error?: { detail?: unknown } };
+    if (status === 200) return answer;
+    const refusal = readServiceError(answer.error);
+    attachDetail(refusal, readDetail(answer.error?.detail));
+    throw refusal;
   } catch (error) {
     throw explain(error, { home, action, ...(signal.aborted && { timeoutMs }) });
   } finally {
@@ -177,7 +181,8 @@ export async function findStatus(home: Home): Promise<OperatorResults['Status'] 
 
 /** Whether a call failed because the daemon had stopped, or stopped during the call. */
 export const isDaemonGone = (error: unknown): boolean =>
-  isKeyspanError(error) && (error.code === 'KeyspanNotRunning' || error.message === CUT);
+  isKeyspanError(error) &&
+  (error.code === 'KeyspanNotRunning' || error.detail?.kind === 'connection-cut');
 
 /**
  * Fetches the daemon's metrics in Prometheus's text format.
@@ -249,12 +254,12 @@ function explain(
 ): unknown {
   const { home, action, timeoutMs } = context;
   if (timeoutMs !== undefined) {
-    const message = describeTimeout(`the daemon did not respond to ${action}`, timeoutMs);
-    return new KeyspanError('KeyspanDeadlineExceeded', message, { cause });
+    const what = `the daemon did not respond to ${action}`;
+    return timedOut('KeyspanDeadlineExceeded', { what, limitMs: timeoutMs, cause });
   }
   const code = (cause as { code?: unknown }).code;
   if (typeof code === 'string' && CUT_CODES.has(code))
-    return new KeyspanError('KeyspanConnection', CUT, { cause });
+    return new KeyspanError('KeyspanConnection', CUT, { cause, ...withKind('connection-cut') });
   if (typeof code !== 'string' || !('syscall' in (cause as object))) {
     if (!(cause instanceof SyntaxError)) return cause;
     return new KeyspanError('KeyspanConnection', "the daemon's response is not valid JSON", {
@@ -264,8 +269,9 @@ function explain(
   if (NOT_LISTENING_CODES.has(code)) {
     const obstacle = whyUnreachable(home);
     if (obstacle) return new KeyspanError('KeyspanConnection', obstacle, { cause });
-    const message = `no daemon is running for ${home.root}; start it with: keyspan up --detach`;
-    return new KeyspanError('KeyspanNotRunning', message, { cause });
+    const problem = `no daemon is running for ${home.root};`;
+    const remedy = 'start it with: keyspan up --detach';
+    return errorWithRemedy('KeyspanNotRunning', { problem, remedy, cause });
   }
   return new KeyspanError(
     'KeyspanConnection',

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { isAbsolute } from 'node:path';
 import { promisify } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
+import { timedOut } from '../core/errors/timeout.js';
 import { LIMITS } from '../core/limits.js';
-import { describeTimeout } from '../core/limits/timeouts.js';
 import { isOnPath, readVariable } from '../core/processes/environment.js';
 
 export interface BuildJob {
@@ -107,10 +107,12 @@ export async function runTool(
     await promisify(execFile)(program, args, { timeout: LIMITS.work_timeout_ms });
   } catch (cause) {
     const { stderr = '', killed, code } = cause as Record<string, unknown> & { stderr?: string };
+    if (killed) {
+      const what = `${program} did not finish compiling ${title}`;
+      throw timedOut('KeyspanConfig', { what, limitMs: LIMITS.work_timeout_ms, cause });
+    }
     const reason = code === 'ENOENT' ? 'it is not installed' : FIRST_ERROR.exec(stderr)?.[0];
-    const message = killed
-      ? describeTimeout(`${program} did not finish compiling ${title}`, LIMITS.work_timeout_ms)
-      : `${program} cannot compile ${title}${reason ? `: ${reason}` : ''}`;
+    const message = `${program} cannot compile ${title}${reason ? `: ${reason}` : ''}`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }

@@ -3,6 +3,7 @@ import { accessSync, constants, existsSync, mkdirSync, readFileSync } from 'node
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { errorWithRemedy } from '../core/errors/remedy.js';
 import { packageFile, readVersion } from '../core/package-file.js';
 import { isArchive } from '../core/packaging/distribution.js';
 import { readVariable } from '../core/processes/environment.js';
@@ -127,6 +128,6 @@ function copyToStablePath({ file }: Artifact, path: string): string {
 export function loadBinding(): unknown {
   const path = findArtifact('binding');
   if (path !== undefined) return createRequire(path)(path);
-  const message = `No build of ${ARTIFACTS.binding.title} fits this system. Run: keyspan up`;
-  throw new KeyspanError('KeyspanConfig', message);
+  const problem = `No build of ${ARTIFACTS.binding.title} fits this system.`;
+  throw errorWithRemedy('KeyspanConfig', { problem, remedy: 'Run: keyspan up' });
 }

@@ -7,6 +7,7 @@ import { newPassword, type Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificates.js';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import type { Home } from '../core/home-paths.js';
 import { parsePrincipal } from '../auth/principal.js';
 import { basicConstraints, readSubject } from '../core/x509.js';
@@ -61,7 +62,7 @@ export function csrHandlers(control: Pick<ControlPlane, 'find'>, secrets: Secret
       const { ceremony } = control.find(cluster).record;
       if (!ceremony) {
         const message = `${cluster} has no CSR, because it is initialized or has no active HSM.`;
-        throw new KeyspanError('KeyspanRefused', message);
+        throw new KeyspanError('KeyspanRefused', message, withKind('cluster-state'));
       }
       // this certificate has the subject and the key of the CSR
       const hsm = new X509Certificate(ceremony.hsmCertificate);

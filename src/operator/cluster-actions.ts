@@ -3,6 +3,7 @@ import type { Clusters, ClusterSet } from '../cluster/clusters.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { describeCertificates } from '../cluster/trust/certificate-status.js';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { formatAddress, toLocalHost } from '../core/network/server.js';
 import type { CertificateStatus } from '../protocol/keyspan/credential-actions.js';
 import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -15,7 +16,11 @@ import type { NameLost } from './diagnosis/key-troubles.js';
  */
 export function requireOwnCluster<C extends ServedCluster>({ own }: ClusterSet<C>): C {
   if (own) return own;
-  throw new KeyspanError('KeyspanRefused', 'This installation has no cluster of its own.');
+  throw new KeyspanError(
+    'KeyspanRefused',
+    'This installation has no cluster of its own.',
+    withKind('no-default-cluster'),
+  );
 }
 
 /**
@@ -28,7 +33,7 @@ export function selectCluster<C extends ServedCluster>(
 ): C {
   const found = id === undefined ? requireOwnCluster(clusters) : clusters.get(id);
   if (found) return found;
-  throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
+  throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`, withKind('unknown-cluster'));
 }
 
 /** Finds the host of an HSM's ENI, if there are several machines. */
@@ -42,7 +47,11 @@ function describeEndpoints(
   const { region, origin, trustAnchor } = record;
   if (trustAnchor === null || members.length === 0) {
     const why = trustAnchor === null ? 'is not initialized' : 'has no HSMs';
-    throw new KeyspanError('KeyspanRefused', `${id} ${why}, so it accepts no clients.`);
+    throw new KeyspanError(
+      'KeyspanRefused',
+      `${id} ${why}, so it accepts no clients.`,
+      withKind('cluster-state'),
+    );
   }
   const websocket = members.map((member) => {
     const host = toLocalHost(locate?.(member).host ?? member.record.eniIp);

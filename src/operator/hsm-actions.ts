@@ -4,6 +4,7 @@ import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import type { Member } from '../cluster/records/member.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import type { HsmId } from '../core/ids.js';
 import type { HsmStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
@@ -19,7 +20,7 @@ const INTENTS = {
 } as const;
 
 function unknownHsm(id: string): never {
-  throw new KeyspanError('KeyspanUsage', `unknown HSM ${id}`);
+  throw new KeyspanError('KeyspanUsage', `unknown HSM ${id}`, withKind('unknown-hsm'));
 }
 
 interface HsmParts {

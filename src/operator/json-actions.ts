@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { KeyspanError } from '../core/errors.js';
+import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { encodeMessage } from '../protocol/keyspan/client-frames.js';
@@ -15,7 +16,7 @@ import { decodeUtf8 } from '../core/bytes.js';
 export async function serveAction(
   response: ServerResponse,
   perform: ((params: unknown) => Promise<object>) | undefined,
-  log: Logger,
+  { log, sendsDetail = false }: { log: Logger; sendsDetail?: boolean },
 ): Promise<void> {
   try {
     if (response.req.method !== 'POST' || !perform) {
@@ -25,7 +26,9 @@ export async function serveAction(
     if (!body) throw new KeyspanError('SerializationException');
     reply(response, 200, await perform(parseJson(body)));
   } catch (error) {
-    if (error instanceof KeyspanError) return replyWithError(response, 400, error);
+    if (error instanceof KeyspanError) {
+      return reply(response, 400, toErrorBody(error, sendsDetail ? error.detail : undefined));
+    }
     log.error({ err: error }, 'an operator request failed');
     replyWithError(response, 500, new KeyspanError('InternalFailure'));
   }
@@ -35,8 +38,8 @@ export async function serveAction(
 export const readParams = (action: string, schema: Schema<unknown>, value: unknown): unknown =>
   validate(schema, value, (why) => new KeyspanError('ValidationException', `${action}: ${why}`));
 
-export const toErrorBody = ({ code, message }: KeyspanError): object => ({
-  error: { code, message },
+export const toErrorBody = ({ code, message }: KeyspanError, detail?: ErrorDetail): object => ({
+  error: { code, message, ...(detail && { detail }) },
 });
 
 export const replyWithError = (to: ServerResponse, status: number, error: KeyspanError): void =>

@@ -86,6 +86,6 @@ export class OperatorServer {
     if (isMetricsRequest(request)) return await serveMetrics(response, this.#metrics, this.#log);
     const name = /^\/v1\/(\w+)$/.exec(request.url ?? '')?.[1] ?? '';
     const perform = isAction(name) ? (params: unknown) => this.perform(name, params) : undefined;
-    await serveAction(response, perform, this.#log);
+    await serveAction(response, perform, { log: this.#log, sendsDetail: true });
   }
 }

@@ -14,10 +14,10 @@ export const isSetUp = ({ door, caller: { origin } }: ApiCallEvent): boolean =>
     ? origin?.userAgent !== DIRECT_USER_AGENT
     : origin?.userAgent === SET_UP_USER_AGENT || origin?.isSetUp === true;
 
-export const isDenied = ({ code, message }: ApiCallEvent): boolean =>
+export const isDenied = ({ code, detail }: ApiCallEvent): boolean =>
   code !== undefined &&
   /AccessDenied|UnauthorizedOperation/.test(code) &&
-  !message?.startsWith('injected by');
+  detail?.kind !== 'injected';
 
 /** Once a list is full, all new names share one entry. */
 export const findPlace = (

@@ -4,6 +4,7 @@ import { wipe } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import { deadlineIn, pause } from '../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { hasCode, TRANSIENT } from '../core/errors/retryable.js';
 import { newRequestId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
@@ -61,7 +62,7 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
   try {
     if (seed.keys.length > 0 && !target.own) {
       const message = 'The seed has keys, but this installation has no cluster of its own.';
-      throw new KeyspanError('KeyspanConfig', message);
+      throw new KeyspanError('KeyspanConfig', message, withKind('seed-needs-cluster'));
     }
     // tokens come first, because the profile may refuse them
     const tokens = seed.tokens?.length ? await target.tokens.apply(seed.tokens) : undefined;
@@ -74,11 +75,10 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
     if (target.signal.aborted) return result;
     target.log.info(result, 'applied the seed');
     target.events.operatorEvent({ action: 'seed' });
-    const warning = [
-      ...warnOfSeed({ ...seed, ...(skipped && { skipped }) }),
-      ...(await reportBreaches(seed, target)),
-    ].join('\n');
-    return { ...result, ...(warning && { warning }) };
+    const policyWarnings = await reportBreaches(seed, target);
+    const seedWarnings = warnOfSeed({ ...seed, ...(skipped && { skipped }) });
+    const warning = [...seedWarnings, ...policyWarnings].join('\n');
+    return { ...result, ...(warning && { warning, policyWarnings }) };
   } catch (error) {
     // some principals and keys may have been created before the failure
     const code = isKeyspanError(error) ? error.code : 'InternalFailure';

@@ -5,6 +5,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { isAccount, isRegion } from '../core/arn.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/processes/environment.js';
 import { expandTilde } from '../core/home-paths.js';
@@ -88,8 +89,8 @@ export function readSettingVariables(
     const wouldOpen = ACCESS.includes(name) && (file[name] ?? standard) !== standard;
     const wouldMissEtcd = flags.ephemeral !== true && isMeantForEtcd(setting);
     if (GUARDS.includes(name) || wouldOpen || wouldMissEtcd)
-      throw new KeyspanError('KeyspanConfig', problem);
-    warnings.push(`Warning: ${problem.replace('The', 'the')} It is ignored.`);
+      throw new KeyspanError('KeyspanConfig', problem, withKind('invalid-variable'));
+    warnings.push(`Warning: ${problem.charAt(0).toLowerCase()}${problem.slice(1)} It is ignored.`);
     delete values[name];
   };
   const open = ALL_SETTINGS.filter(({ name }) => flags[name] === undefined);

@@ -2,6 +2,7 @@ import { createConnection } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { remainingMs, hasPassed, within, type Deadline } from '../core/deadline.js';
 import { KeyspanError, isErrorCode } from '../core/errors.js';
+import { readDetail } from '../core/errors/detail.js';
 import type { ClusterId, HsmId } from '../core/ids.js';
 import { InFlight } from '../core/tasks/in-flight.js';
 import { LIMITS } from '../core/limits.js';
@@ -250,11 +251,12 @@ export class Channel {
 
   #settle(frame: unknown): void {
     if (!Array.isArray(frame)) throw new KeyspanError('HsmBadFrame');
-    const [id, failed, value, message] = frame as [number, number, unknown, unknown];
+    const [id, failed, value, message, detail] = frame as [number, number, ...unknown[]];
     const pending = this.#drop(id);
     if (!pending) return;
     if (failed === 0) return pending.resolve(value as never);
     const code = isErrorCode(value) ? value : 'HsmDeviceError';
-    pending.reject(new KeyspanError(code, typeof message === 'string' ? message : undefined));
+    const text = typeof message === 'string' ? message : undefined;
+    pending.reject(new KeyspanError(code, text, { detail: readDetail(detail) }));
   }
 }

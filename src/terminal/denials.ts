@@ -1,3 +1,4 @@
+import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
@@ -48,7 +49,7 @@ export function formatDenial({ reason, fixes, failsOnCondition }: DenialExplanat
     line`  ${JSON.stringify(statement)}`,
   ]);
   // each statement that the reason names begins a line
-  const reasons = printable(reason).split(/(?<=\.) (?=Statement \d)/);
+  const reasons = splitAtStatements(printable(reason));
   if (failsOnCondition) return [...reasons, MEET_CONDITION];
   return [...reasons, ...(fixes.length > 0 ? advice : ['No added statement can allow it.'])];
 }

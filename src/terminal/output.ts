@@ -1,3 +1,4 @@
+import { findDetail } from '../core/errors/released-wording.js';
 import { describeArchiveDamage } from '../core/packaging/archive-check.js';
 import { readVariable } from '../core/processes/environment.js';
 import { isErrorCode, isKeyspanError } from '../core/errors.js';
@@ -23,8 +24,7 @@ export const EXIT = {
 
 const UNREACHED = new Set(['KeyspanConnection', 'KeyspanNotRunning', 'KeyspanDeadlineExceeded']);
 const ABSENT = new Set(['ENOENT', 'EISDIR', 'EACCES', 'ENOTDIR', 'EPERM', 'EBADF']);
-/** The failures that a damaged archive causes. It is matched against `CODE: MESSAGE`. */
-const UNEXPLAINED = /^(?:InternalFailure|MODULE_NOT_FOUND|KeyspanRefused: No HSM could be brought)/;
+const UNEXPLAINED = new Set(['InternalFailure', 'MODULE_NOT_FOUND']);
 
 /** The exit code for an error. */
 export function getExitCode(error: unknown): number {
@@ -43,7 +43,8 @@ export function getExitCode(error: unknown): number {
 /** Converts any thrown value to `{"error":{"code","message"}}`. Messages never contain secrets. */
 export function describeError(error: unknown): { error: { code: string; message: string } } {
   const { code, message } = classifyError(error);
-  const damage = UNEXPLAINED.test(`${code}: ${message}`) && describeArchiveDamage();
+  const mayBeDamage = UNEXPLAINED.has(code) || findDetail(error)?.kind === 'no-hsm-started';
+  const damage = mayBeDamage && describeArchiveDamage();
   return { error: { code, message: damage ? `${damage} The failure was: ${message}` : message } };
 }
 

@@ -1,3 +1,4 @@
+import { namesInjection } from '../core/faults/fault-text.js';
 import { printable } from '../core/text/printable-text.js';
 import { formatFields, type TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
 
@@ -11,7 +12,7 @@ export const formatCall = (call: TracedCall): string =>
  */
 export function formatOutcome({ rv, reason, results, hsm, fault }: TracedCall): string {
   const details = reason === undefined ? ` ${formatFields(results)}`.trimEnd() : `: ${reason}`;
-  const mark = fault === undefined || reason?.startsWith('injected') ? '' : ` (${fault})`;
+  const mark = fault === undefined || namesInjection(reason, fault) ? '' : ` (${fault})`;
   const place = hsm === undefined || reason?.includes(hsm) ? '' : ` [${hsm}]`;
   return printable(`${rv}${details}${mark}${place}`);
 }

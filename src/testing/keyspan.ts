@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { readPolicyWarnings } from '../core/errors/released-wording.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import { orderEndpoints } from '../installation/cluster-client.js';
 import { readVariables } from '../installation/client-variables.js';
@@ -303,9 +304,9 @@ export class Keyspan implements AsyncDisposable {
   }
 
   async #applySeed(path: string): Promise<void> {
-    const { warning = '' } = await callLongRunning(this.#home, 'Seed', { path });
+    const { warning = '', policyWarnings } = await callLongRunning(this.#home, 'Seed', { path });
     // those about policies mean that a test may pass although AWS would deny it
-    for (const text of warning.split('\n').filter((one) => one.includes(' in a seed'))) {
+    for (const text of policyWarnings ?? readPolicyWarnings(warning)) {
       if (this.#test) this.#test.warn(text);
       else {
         this.seedWarnings.push(text);

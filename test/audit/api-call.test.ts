@@ -100,13 +100,6 @@ test('an error has a code and a message, but no response', () => {
   expect(silent).not.toHaveProperty('errorMessage');
 });
 
-test('an error message that quotes a secret is truncated before the secret', () => {
-  const value = "Value '[marked]' at 'grantTokens' failed to satisfy constraint: Member must …";
-  const message = `1 validation error detected: ${value}`;
-  const record = buildRecord({ ...DECRYPT, code: 'ValidationException', message });
-  expect(record['errorMessage']).toBe('1 validation error detected');
-});
-
 test('the record of a mutating call includes its response and the key', () => {
   const alias: ApiCallEvent = {
     ...DECRYPT,

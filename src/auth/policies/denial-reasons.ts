@@ -56,7 +56,8 @@ export function describeGaps(
   return [...gaps.map((gap) => describeGap(request, policies, gap)), ...nearMisses].join(' ');
 }
 
-function describeGap(request: AccessRequest, { resource }: Policies, gap: PolicyType): string {
+function describeGap(request: AccessRequest, policies: Policies, gap: PolicyType): string {
+  const { resource, sessionTitle } = policies;
   const { action, principal } = request;
   const policy = getResourcePolicyName(request);
   const isForeign = resource !== undefined && resource.account !== principal.account;
@@ -64,6 +65,8 @@ function describeGap(request: AccessRequest, { resource }: Policies, gap: Policy
     const whose = isForeign ? `${policy} in account ${resource.account}` : policy;
     return `The ${whose} allows ${action} neither to the caller nor to its account.`;
   }
+  if (gap === 'session policy' && sessionTitle)
+    return `The ${sessionTitle} does not allow ${action}.`;
   if (gap !== 'identity-based policy') return `The caller's ${gap} does not allow ${action}.`;
   const none = `identity policy of the caller allows ${action}`;
   if (isForeign) return `Access to another account needs both sides, and no ${none}.`;
@@ -78,13 +81,19 @@ function listStatements(request: AccessRequest, policies: Policies): NamedStatem
   return explain(request, policies).policies.flatMap(({ type, group, statements }) =>
     statements.map((statement) => {
       const sid = statement.sid === null ? '' : ` ${JSON.stringify(statement.sid)}`;
-      const name = `Statement ${statement.number}${sid} of ${namePolicy(request, type, group)}`;
+      const policy = namePolicy(request, policies, { type, group });
+      const name = `Statement ${statement.number}${sid} of ${policy}`;
       return { ...statement, type, name };
     }),
   );
 }
 
-function namePolicy(request: AccessRequest, type: PolicyType, group?: string): string {
+function namePolicy(
+  request: AccessRequest,
+  { sessionTitle }: Policies,
+  { type, group }: { type: PolicyType; group: string | undefined },
+): string {
+  if (type === 'session policy' && sessionTitle) return `the ${sessionTitle}`;
   if (group !== undefined) return `a policy of group ${group}`;
   if (type === 'identity-based policy') return 'an identity policy';
   return `the ${type === RESOURCE ? getResourcePolicyName(request) : type}`;

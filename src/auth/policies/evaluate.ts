@@ -42,6 +42,8 @@ export interface Policies {
   readonly boundary?: PolicyDocument | undefined;
   /** its session policies; if empty or absent, they impose no restriction */
   readonly session?: readonly PolicyDocument[] | undefined;
+  /** what the reason for a denial calls the session policies, if they stand for something else */
+  readonly sessionTitle?: string;
   /** see IamIdentity */
   readonly names?: readonly string[] | undefined;
 }

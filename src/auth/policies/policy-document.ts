@@ -1,5 +1,5 @@
 import { isAccount, localizeArn, rootArn } from '../../core/arn.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -118,10 +118,20 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
   return { statements, index: indexStatements(statements) };
 }
 
+/** A fault in a statement whose number is not known yet. */
+class StatementError extends KeyspanError {
+  /** the rest of a sentence about the statement */
+  readonly what: string;
+
+  constructor(what: string) {
+    super('MalformedPolicyDocumentException', `A statement ${what}`);
+    this.what = what;
+  }
+}
+
 /** Keyspan's own messages say which statement they mean. AWS's stay as they are. */
 function numberStatement(error: unknown, number: number): unknown {
-  if (!isKeyspanError(error)) return error;
-  return malformed(error.message.replace(/^A statement /, `Statement ${number} `));
+  return error instanceof StatementError ? malformed(`Statement ${number} ${error.what}`) : error;
 }
 
 /** Single-valued keys, for which ForAllValues would match requests without the key. */
@@ -214,7 +224,7 @@ function readNegatable(
     throw malformed(`Policy statement must contain ${field.toLowerCase()}s.`);
   }
   if ((plain === undefined) === (negative === undefined)) {
-    throw malformed(`A statement must have either ${field} or Not${field}.`);
+    throw new StatementError(`must have either ${field} or Not${field}.`);
   }
   return { given: plain ?? negative, negated: plain === undefined };
 }
@@ -280,7 +290,7 @@ function buildPatternMatch(
     exact: new Set(patterns.filter(isExact)),
     patterns: inexact.map((text) => {
       const template = readTemplate(text, { wildcards: true, variables: hasVariable(text) });
-      if (!template) throw malformed('A statement has an invalid policy variable.');
+      if (!template) throw new StatementError('has an invalid policy variable.');
       return template;
     }),
   };
@@ -361,7 +371,7 @@ function readConditions(given: unknown, variables: boolean): Condition[] {
 
 function strings(given: unknown, field: string): string[] {
   const list: readonly unknown[] = Array.isArray(given) ? given : [given];
-  if (list.length === 0) throw malformed(`A statement has an empty ${field}.`);
+  if (list.length === 0) throw new StatementError(`has an empty ${field}.`);
   return list.map((one) => string(one, field));
 }
 
@@ -389,7 +399,7 @@ function requireKnownFields(given: Json, known: ReadonlySet<string>): void {
 export const malformed = (message: string): KeyspanError =>
   new KeyspanError('MalformedPolicyDocumentException', message);
 const invalidField = (field: string): KeyspanError =>
-  malformed(`A statement has an invalid ${field}.`);
+  new StatementError(`has an invalid ${field}.`);
 export const INVALID_PRINCIPALS =
   'Policy contains a statement with one or more invalid principals.';
 const invalidPrincipals = (): KeyspanError => malformed(INVALID_PRINCIPALS);

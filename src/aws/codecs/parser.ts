@@ -55,6 +55,7 @@ function uniform<S extends Field>(shape: S): S {
     readonly [name in NameOf<StringShape | ListShape | MapShape | StructureShape>]?: unknown;
   } = shape;
   const { kind, min, max, pattern: constraint, values, secret, key, of, members: fields } = all;
+  const { unlogged } = all;
   const { required: isRequired } = shape;
   const item = of && uniform(of as Shape);
   const uniformShape = {
@@ -65,6 +66,7 @@ function uniform<S extends Field>(shape: S): S {
     pattern: constraint,
     values,
     secret,
+    unlogged,
     key,
     of: item,
     members: fields,
@@ -78,6 +80,8 @@ interface ParserState {
   readonly isQuoting: boolean;
   /** allocated with the first problem, to keep valid requests fast */
   problems: string[] | undefined;
+  /** whether a problem is about a field that must stay out of logs */
+  hasSecret: boolean;
   /** a service-specific message that replaces all others */
   refusal: string | undefined;
 }
@@ -94,22 +98,30 @@ export function parseStructure(
   encoding: Encoding,
   { isQuoting = true }: { readonly isQuoting?: boolean } = {},
 ): Record<string, unknown> {
-  const parsing: ParserState = { encoding, isQuoting, problems: undefined, refusal: undefined };
+  const parsing: ParserState = {
+    encoding,
+    isQuoting,
+    problems: undefined,
+    hasSecret: false,
+    refusal: undefined,
+  };
   const result = readFields(plan, source, '', parsing);
   if (parsing.refusal !== undefined) {
     throw new KeyspanError('ValidationException', parsing.refusal);
   }
-  if (parsing.problems) throw validationError(parsing.problems);
+  if (parsing.problems) throw validationError(parsing.problems, parsing);
   return result;
 }
 
 /** AWS's message for one or more violated constraints. */
-export function validationError(problems: readonly string[]): KeyspanError {
+export function validationError(
+  problems: readonly string[],
+  { hasSecret = false } = {},
+): KeyspanError {
   const noun = problems.length === 1 ? 'validation error' : 'validation errors';
-  return new KeyspanError(
-    'ValidationException',
-    `${problems.length} ${noun} detected: ${problems.join('; ')}`,
-  );
+  const summary = `${problems.length} ${noun} detected`;
+  const detail = hasSecret ? ({ kind: 'quotes-secret', safeMessage: summary } as const) : undefined;
+  return new KeyspanError('ValidationException', `${summary}: ${problems.join('; ')}`, { detail });
 }
 
 /** The constraint violation for a missing field. */
@@ -140,6 +152,7 @@ function readFields(
   for (const { name, path, shape } of plan) {
     const value = given[name];
     const isPresent = value !== undefined && value !== null;
+    const problemsBefore = parsing.problems?.length;
     const member = isPresent ? readValue(shape, value, prefix + path, parsing) : undefined;
     read.push(member);
     if (isPresent && member === value) same += 1;
@@ -147,9 +160,17 @@ function readFields(
       const isSecret = 'secret' in shape && shape.secret;
       addProblem(parsing, prefix + path, NOT_NULL, isSecret ? undefined : 'null');
     }
+    if (parsing.problems?.length !== problemsBefore && holdsSecret(shape)) parsing.hasSecret = true;
   }
   // fast path: a request that parsing did not change need not be copied
   return same === countFields(given) ? given : collectFields(plan, read);
+}
+
+/** Errors never quote a blob, and a structure's fields answer for themselves. */
+function holdsSecret(shape: Shape): boolean {
+  if (shape.kind === 'string') return shape.secret === true || shape.unlogged === true;
+  if (shape.kind === 'list') return holdsSecret(shape.of);
+  return shape.kind === 'map' && shape.of !== undefined && holdsSecret(shape.of);
 }
 
 function collectFields(plan: Plan, read: readonly unknown[]): Record<string, unknown> {

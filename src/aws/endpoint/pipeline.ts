@@ -9,7 +9,6 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
-import { findMissingAction, tellsOfMissingAction } from '../codecs/missing-action.js';
 import type { Codec, Exchange } from './codec.js';
 import { performWithFaults } from './injected-faults.js';
 import { refuseOtherService } from './other-services.js';
@@ -102,7 +101,8 @@ export class Pipeline {
         if (cause instanceof DroppedResponse) return void response.destroy();
         const error = this.#toPublicError(codec, cause, requestId);
         if (!verified) this.#auditRefusal(codec, exchange, error);
-        if (tellsOfMissingAction(error.message)) this.#noteUnserved(codec, exchange, error);
+        if (error.detail?.kind === 'not-emulated')
+          this.#noteUnserved(codec, exchange, error.detail.action);
         answer = codec.encodeError(error, exchange);
       }
       const sending = sendAnswer(response, answer);
@@ -136,9 +136,9 @@ export class Pipeline {
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
   }
 
-  #noteUnserved(codec: Codec, exchange: Exchange, { message }: Failure): void {
+  #noteUnserved(codec: Codec, exchange: Exchange, missing: string | undefined): void {
     const { service = 'unknown', action = 'Unknown' } = codec.readAction(exchange) ?? {};
-    const name = `${service}:${findMissingAction(message) ?? action}`;
+    const name = `${service}:${missing ?? action}`;
     this.#options.events.unservedEvent(exchange.requestId, name);
   }
 

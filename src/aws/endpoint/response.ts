@@ -1,4 +1,5 @@
 import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import type { ErrorDetail } from '../../core/errors/detail.js';
 
 /** The HTTP response to one AWS request. */
 export interface AwsAnswer {
@@ -14,6 +15,8 @@ export interface Failure {
   readonly code: string;
   readonly message: string;
   readonly cause?: unknown;
+  /** never sent */
+  readonly detail?: ErrorDetail | undefined;
 }
 
 export const NO_BODY = new Uint8Array();

@@ -1,5 +1,5 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
-import { ERRORS, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { KeyspanError, hasDefaultMessage, type ErrorCode } from '../../core/errors.js';
 import { describeMissingAction, missingAction } from '../codecs/missing-action.js';
 import type { Encoding } from '../codecs/parser.js';
 import type { Codec, Received } from './codec.js';
@@ -73,7 +73,7 @@ export function rpcCodec(
     toPublicError: publicError,
     encodeError(error, received) {
       // for Keyspan's own clients it is a typing error, but AWS may have added the action
-      const isBare = error.message === ERRORS.UnknownOperationException;
+      const isBare = error.code === 'UnknownOperationException' && hasDefaultMessage(error);
       const { action } = protocol.readOperation(received.head);
       const message = isBare && action !== '' ? describeMissingAction(action) : error.message;
       return protocol.encodeError({ code: error.code, message }, received);

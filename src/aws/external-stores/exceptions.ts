@@ -156,6 +156,9 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
   },
 };
 
+/** KMS cannot reach the proxy, or the proxy cannot reach its key manager. */
+const OUT_OF_REACH: ReadonlySet<XksFault> = new Set(['Unreachable', 'InternalException']);
+
 /** The operation that needed the proxy. */
 export type NeededBy = 'store' | 'key' | 'cryptography';
 
@@ -163,7 +166,8 @@ export type NeededBy = 'store' | 'key' | 'cryptography';
 export function toException(error: unknown, by: NeededBy): unknown {
   if (!(error instanceof XksFailure)) return error;
   const message = error.awsMessage ?? CONSEQUENCES[error.fault].message;
-  return new ExplainedError(chooseCode(error, by), error.message, message);
+  const detail = { kind: 'proxy-failure', isUnreachable: OUT_OF_REACH.has(error.fault) } as const;
+  return new ExplainedError(chooseCode(error, by), error.message, message, detail);
 }
 
 function chooseCode({ fault, isTransient }: XksFailure, by: NeededBy): ErrorCode {

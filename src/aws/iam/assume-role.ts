@@ -65,7 +65,7 @@ const ARN = string({
 });
 export const MFA_DEVICE = {
   SerialNumber: string({ min: 9, max: 256, pattern: pattern('[\\w+=/:,.@-]*') }),
-  TokenCode: string({ min: 6, max: 6, pattern: pattern('[\\d]*') }),
+  TokenCode: string({ min: 6, max: 6, pattern: pattern('[\\d]*'), unlogged: true }),
 };
 export const TOKEN_SIZE = {
   MinimumSessionTokenSize: integer({ min: 0, max: LIMITS.session_token_max_bytes }),

@@ -1,3 +1,4 @@
+import type { ErrorDetail } from '../../core/errors/detail.js';
 import { InjectedError } from '../../core/faults/application-faults.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
@@ -143,6 +144,7 @@ interface S3ErrorOptions {
   /** for the audit log: what S3's message does not say */
   readonly reason?: string | undefined;
   readonly cause?: unknown;
+  readonly detail?: ErrorDetail | undefined;
 }
 
 /** An error as S3 returns it. The errors of KMS have the prefix `KMS.`. */
@@ -158,6 +160,10 @@ export class S3Error extends Error {
     this.code = code;
     this.status = status;
     this.options = options;
+  }
+
+  get detail(): ErrorDetail | undefined {
+    return this.options.detail;
   }
 }
 
@@ -176,14 +182,18 @@ export const invalidRequest = (message: string): S3Error => new S3Error('Invalid
 
 /** @param what names the operation, header, parameter or value */
 export const unsupported = (what: string): S3Error =>
-  new S3Error('NotImplemented', `Keyspan's S3 does not support ${what}.`);
+  new S3Error('NotImplemented', `Keyspan's S3 does not support ${what}.`, {
+    detail: { kind: 'not-emulated' },
+  });
 
 const DISK_FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
 /** Returns the error that the caller sees. An internal error becomes its cause. */
 export function toS3Error(cause: unknown): S3Error {
   if (cause instanceof S3Error) return cause;
-  if (cause instanceof InjectedError) return new S3Error(cause.code as S3ErrorCode, cause.message);
+  if (cause instanceof InjectedError) {
+    return new S3Error(cause.code as S3ErrorCode, cause.message, { detail: cause.detail });
+  }
   if (isKeyspanError(cause, 'StoreConflict')) return s3Error('OperationAborted');
   if (isKeyspanError(cause, 'ThrottlingException')) return s3Error('SlowDown');
   if (isKeyspanError(cause, 'KeyspanFileFormat')) {

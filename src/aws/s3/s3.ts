@@ -161,6 +161,7 @@ export class S3 implements AsyncDisposable {
       breaches: response && request.call.breaches,
       code: error?.code,
       message: error?.message,
+      detail: error?.detail,
       reason: error?.options.reason,
       denial: error?.options.denial,
       latencyMs: monotonic() - beganMs,

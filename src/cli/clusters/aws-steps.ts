@@ -1,8 +1,8 @@
 import { rootArn } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { backoff } from '../../core/tasks/backoff.js';
@@ -162,8 +162,8 @@ export class AwsSteps implements ClusterSteps {
       // the early pauses stay short, because most steps take about a second
       await pause(pollMs(Math.floor(polls / 4)));
     }
-    const message = describeTimeout(`Gave up waiting for ${what}, which did not happen`, timeoutMs);
-    throw new KeyspanError('KeyspanDeadlineExceeded', message);
+    const failure = `Gave up waiting for ${what}, which did not happen`;
+    throw timedOut('KeyspanDeadlineExceeded', { what: failure, limitMs: timeoutMs });
   }
 
   #format(service: string, action: string, params: Params): string {

@@ -2,8 +2,8 @@ import { request, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { readServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 import { signingHeaders, type Credentials } from '../../protocol/aws/signing.js';
 import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 
@@ -26,8 +26,8 @@ export async function callCloudHsm(
   const { status, answer } = await post(access, action, params).catch((cause: unknown) => {
     const what = `the AWS endpoint did not respond to ${action}`;
     const isLate = (cause as Error).name === 'AbortError';
-    const message = isLate ? describeTimeout(what, LIMITS.operator_timeout_ms) : what;
-    throw new KeyspanError('KeyspanConnection', message, { cause });
+    if (!isLate) throw new KeyspanError('KeyspanConnection', what, { cause });
+    throw timedOut('KeyspanConnection', { what, limitMs: LIMITS.operator_timeout_ms, cause });
   });
   if (status === 200) return answer;
   const { __type: code, message, Message = message } = answer;

@@ -1,8 +1,15 @@
-import type { Command, Option } from 'commander';
+import { Option, type Command } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../home/find-home.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
+
+/** The `--cluster` option of commands that would otherwise use the default cluster. */
+export class DefaultClusterOption extends Option {
+  constructor(what = 'the cluster') {
+    super('--cluster <id>', `${what}; otherwise the default cluster`);
+  }
+}
 
 /** Names the other clusters in the daemon's refusal, if the command fell back to the default. */
 export async function explainDefaultCluster(error: unknown, command: Command): Promise<unknown> {
@@ -15,9 +22,9 @@ export async function explainDefaultCluster(error: unknown, command: Command): P
 
 /** An option that rules out `--cluster` means that the command is not about a cluster. */
 function usesDefaultCluster(command: Command): boolean {
-  const option = command.options.find(({ long }) => long === '--cluster');
-  if (!option?.description.endsWith('the default cluster')) return false;
-  const { conflictsWith } = option as Option & { readonly conflictsWith: readonly string[] };
+  const option = command.options.find((candidate) => candidate instanceof DefaultClusterOption);
+  if (!option) return false;
+  const { conflictsWith } = option as typeof option & { readonly conflictsWith: readonly string[] };
   const given = command.optsWithGlobals();
   return ['cluster', ...conflictsWith].every((name) => given[name] === undefined);
 }

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { ServiceError } from '../../client/service-error.js';
+import { findDetail } from '../../core/errors/released-wording.js';
 import { findHome } from '../../home/find-home.js';
 import { printable } from '../../core/text/printable-text.js';
 import type {
@@ -91,9 +91,7 @@ async function explainPolicy(options: ExplainOptions, command: Command): Promise
   };
   const explanation = await callOperator(findHome(options.home), 'PolicyExplain', question).catch(
     (error: unknown) => {
-      const isUnknown =
-        error instanceof ServiceError && error.message.startsWith('Unknown permission');
-      if (!isUnknown) throw error;
+      if (findDetail(error)?.kind !== 'unknown-permission') throw error;
       const isPair = action === 'kms:ReEncrypt';
       throw withHint(
         error,

@@ -1,3 +1,4 @@
+import type { UnusableKey } from '../../core/errors/detail.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -5,24 +6,37 @@ import { summarizeTrouble, type KeyTrouble } from '../../protocol/keyspan/key-ac
 import { withHint } from '../../terminal/error-text.js';
 import { findRefusal } from './refusal-record.js';
 
-const NAMED_KEY = /(arn:\S+) is unavailable/;
-
 /** AWS's messages about a key that does not work are vague, but the daemon knows the reason. */
-export async function explainKeyError(failure: Error, home: string | undefined): Promise<void> {
-  const trouble = await findTrouble(findHome(home), failure.message).catch(() => undefined);
-  if (trouble) return void withHint(failure, summarizeTrouble(trouble));
-  // the request may have met damage that no repair has found yet
-  if (NAMED_KEY.test(failure.message)) withHint(failure, (await findRefusal(failure, home)).reason);
+export async function explainKeyError(
+  failure: Error,
+  detail: UnusableKey,
+  home: string | undefined,
+): Promise<void> {
+  withHint(failure, detail.diagnosis ?? (await requestDiagnosis(failure, detail, home)));
 }
 
-async function findTrouble(home: Home, message: string): Promise<KeyTrouble | undefined> {
-  const [, key] = NAMED_KEY.exec(message) ?? [];
-  if (key !== undefined) return (await callOperator(home, 'KeyShow', { key })).trouble;
+/** An error that came over the WebSocket has no diagnosis. */
+async function requestDiagnosis(
+  failure: Error,
+  detail: UnusableKey,
+  home: string | undefined,
+): Promise<string | undefined> {
+  const trouble = await findTrouble(findHome(home), detail).catch(() => undefined);
+  if (trouble) return summarizeTrouble(trouble);
+  // the request may have met damage that no repair has found yet
+  return detail.arn === undefined ? undefined : (await findRefusal(failure, home)).reason;
+}
+
+async function findTrouble(
+  home: Home,
+  { scope, arn }: UnusableKey,
+): Promise<KeyTrouble | undefined> {
+  if (arn !== undefined) return (await callOperator(home, 'KeyShow', { key: arn })).trouble;
+  if (scope === 'key') return undefined;
   const { keyTroubles = [] } = await callOperator(home, 'Status');
-  const isOfStore = message.includes('your CloudHSM cluster');
   const candidates = keyTroubles
     .filter(({ keys }) => keys === undefined)
-    .filter(({ keyStore }) => (keyStore !== undefined) === isOfStore);
-  // the message names no cluster, so with several, the usual hint leads to the status
+    .filter(({ keyStore }) => (keyStore !== undefined) === (scope === 'key-store'));
+  // the error names no cluster, so with several, the usual hint leads to the status
   return candidates.length === 1 ? candidates[0] : undefined;
 }

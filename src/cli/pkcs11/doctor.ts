@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { existsSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
+import { splitRemedy } from '../../core/errors/remedy.js';
 import { loadAllAlgorithms } from '../../core/packaging/algorithm-packages.js';
 import { isArchive } from '../../core/packaging/distribution.js';
 import { listArchiveDamage, REPAIR_ADVICE } from '../../core/packaging/archive-check.js';
@@ -87,8 +88,8 @@ async function machine(): Promise<Finding[]> {
       return fine(await find());
     } catch (error) {
       if (!isKeyspanError(error)) throw error;
-      const [what = '', command] = error.message.split(' Run: ');
-      return wrong(what, command === undefined ? 'Run keyspan up for details.' : `Run: ${command}`);
+      const { problem, remedy = 'Run keyspan up for details.' } = splitRemedy(error, error.message);
+      return wrong(problem, remedy);
     }
   };
   const cache = findCacheInUse();

@@ -5,7 +5,7 @@ import type { Command } from '../command.js';
 import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
 import { readPolicyFile } from '../files/policy-file.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { clusterOption } from '../shared-options.js';
+import { DefaultClusterOption } from '../clusters/default-cluster.js';
 import { checked, integer } from '../../terminal/option-values.js';
 import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
@@ -34,7 +34,7 @@ export function define(program: Command): void {
     .add('create', 'print a new credential in the JSON format that the AWS console accepts')
     .option('-o, --out <file>', 'write it to a file that only you can read')
     .option(PREFIX, prefixText)
-    .addOption(clusterOption("the crypto-user's cluster; otherwise the default cluster"))
+    .addOption(new DefaultClusterOption("the crypto-user's cluster"))
     .option('--user <name>', 'the crypto-user; by default the one that `up` created')
     .option(
       '--password-file <file>',

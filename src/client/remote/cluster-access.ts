@@ -1,5 +1,6 @@
 // Finds out how to reach a cluster: from a client folder, or from the variables of `keyspan env`.
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { readInputFile } from '../../core/text/input-file.js';
@@ -44,11 +45,16 @@ async function lookUpCluster(
     throw new KeyspanError(
       'KeyspanUsage',
       `there is no cluster ${id} with HSMs at ${folder.tunnel}`,
+      withKind('unknown-cluster'),
     );
   }
   const ca = await downloadTrustAnchor(folder, id);
   if (ca !== undefined) return { region, ca };
-  throw new KeyspanError('KeyspanRefused', `${id} is not initialized, so it accepts no clients.`);
+  throw new KeyspanError(
+    'KeyspanRefused',
+    `${id} is not initialized, so it accepts no clients.`,
+    withKind('cluster-state'),
+  );
 }
 
 /** @throws KeyspanError KeyspanUsage if a variable is missing, KeyspanConfig if its file is */

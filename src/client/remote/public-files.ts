@@ -4,6 +4,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { get as getSecurely, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { KeyspanError } from '../../core/errors.js';
+import type { ErrorDetail } from '../../core/errors/detail.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
@@ -13,9 +14,8 @@ import {
   parseAddressFile,
   type HsmAddresses,
 } from '../../protocol/keyspan/hsm-addresses.js';
+import { isUnknownCa } from '../failure-causes.js';
 
-/** OpenSSL's codes for a certificate whose CA is not trusted */
-const UNKNOWN_CA = /^(?:UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO|CERT_SIGNATURE)/;
 const BAD_CERTIFICATE = /^(?:ERR_TLS_CERT|CERT_)/;
 
 const readCode = (error: unknown): string => String((error as NodeJS.ErrnoException).code);
@@ -31,7 +31,7 @@ export async function downloadAddresses(endpoint: string, ca?: KeyInput): Promis
   try {
     // the option `ca` replaces the usual CAs, so those need an attempt of their own
     const content = await download(url, pem ? { ca: pem } : {}).catch((error: unknown) => {
-      if (pem && UNKNOWN_CA.test(readCode(error))) return download(url, {});
+      if (pem && isUnknownCa(error)) return download(url, {});
       throw error;
     });
     return parseAddressFile(content ?? '');
@@ -76,12 +76,18 @@ async function download(url: URL, tls: RequestOptions): Promise<string | undefin
 }
 
 function explainFailure(what: string, { origin }: URL, cause: unknown): KeyspanError {
-  return new KeyspanError('KeyspanConnection', `${what}: ${findReason(origin, cause)}`, { cause });
+  const message = `${what}: ${findReason(origin, cause)}`;
+  return new KeyspanError('KeyspanConnection', message, { cause, detail: classify(cause) });
+}
+
+function classify(cause: unknown): ErrorDetail | undefined {
+  if (isUnknownCa(cause)) return { kind: 'foreign-installation' };
+  return readCode(cause) === 'ABORT_ERR' ? { kind: 'timeout' } : undefined;
 }
 
 function findReason(origin: string, cause: unknown): string {
   const code = readCode(cause);
-  if (UNKNOWN_CA.test(code)) {
+  if (isUnknownCa(cause)) {
     const advice = "The client needs the installation's customerCA.crt.";
     return `the certificate of ${origin} is not trusted. ${advice}`;
   }

@@ -1,5 +1,6 @@
 import { deadlineIn, hasPassed, remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import type { BackupId, ClusterId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
@@ -275,7 +276,11 @@ export class BackupJobs implements AsyncDisposable {
 }
 
 const refusal = ({ id }: RunningCluster, why: string): KeyspanError =>
-  new KeyspanError('KeyspanRefused', `${id} cannot be backed up: ${why}.`);
+  new KeyspanError(
+    'KeyspanRefused',
+    `${id} cannot be backed up: ${why}.`,
+    withKind('cluster-state'),
+  );
 
 /** Says why a cluster cannot be backed up now, if it cannot. */
 function findObstacle({ record, members }: RunningCluster): string | undefined {

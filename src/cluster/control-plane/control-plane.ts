@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import { isClusterId, type BackupId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
@@ -104,14 +105,18 @@ export class ControlPlane implements AsyncDisposable {
     const { own } = this.#options.clusters;
     const found = id === undefined ? own : present.find((cluster) => cluster.id === id);
     if (found) return found;
-    if (id !== undefined) throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
+    if (id !== undefined)
+      throw new KeyspanError(
+        'KeyspanUsage',
+        `there is no cluster ${id}`,
+        withKind('unknown-cluster'),
+      );
     const [only] = present;
     if (only && present.length === 1) return only;
-    const which =
-      present.length === 0
-        ? 'there is no cluster'
-        : 'there are several clusters; name the cluster to use';
-    throw new KeyspanError('KeyspanUsage', which);
+    if (present.length === 0) {
+      throw new KeyspanError('KeyspanUsage', 'there is no cluster', withKind('unknown-cluster'));
+    }
+    throw new KeyspanError('KeyspanUsage', 'there are several clusters; name the cluster to use');
   }
 
   /** Lists the clusters that have not been deleted. */

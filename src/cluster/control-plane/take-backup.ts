@@ -1,9 +1,9 @@
 import { addAbortListener } from 'node:events';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import {
@@ -50,8 +50,8 @@ export async function unlessStalled<T>(
   const ending = new AbortController();
   const { signal } = ending;
   const end = (why: string): void => ending.abort(new KeyspanError('KeyspanRefused', why));
-  const stall = describeTimeout('The backup made no progress', LIMITS.backup_stall_ms);
-  const timer = setTimeout(() => end(stall), LIMITS.backup_stall_ms);
+  const stall = { what: 'The backup made no progress', limitMs: LIMITS.backup_stall_ms };
+  const timer = setTimeout(() => ending.abort(timedOut('KeyspanRefused', stall)), stall.limitMs);
   const ended = new Promise<never>((_, reject) =>
     addAbortListener(signal, () => reject(signal.reason as Error)),
   );

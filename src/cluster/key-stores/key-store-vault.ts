@@ -20,10 +20,16 @@ export function toVaultOptions(
   const run: ClusterSession['run'] = (...args) =>
     cluster.mtls.admits() ? session.run(...args) : Promise.reject(mtlsEnforced());
   const members = (): ServedCluster['members'] => cluster.members;
+  const detail = { kind: 'unusable-key', scope: 'key-store' } as const;
   const unavailable = (cause: unknown): KeyspanError =>
     cluster.mtls.admits()
-      ? new KeyspanError('KMSInvalidStateException', UNAVAILABLE, { cause })
-      : new ExplainedError('KMSInvalidStateException', explainEnforcement(cluster.id), UNAVAILABLE);
+      ? new KeyspanError('KMSInvalidStateException', UNAVAILABLE, { cause, detail })
+      : new ExplainedError(
+          'KMSInvalidStateException',
+          explainEnforcement(cluster.id),
+          UNAVAILABLE,
+          detail,
+        );
   return { id, session: { run }, ledger: cluster.ledger, members, unavailable };
 }
 

@@ -1,10 +1,10 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { isKeyspanError } from '../../core/errors.js';
 import { hasCode } from '../../core/errors/retryable.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 import { channelLost, type Channel } from '../../supervision/channel.js';
 import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
@@ -172,8 +172,8 @@ export class Mount {
     } catch (cause) {
       if (!hasPassed(deadline)) throw cause;
       this.close();
-      const message = describeTimeout('the call did not finish', timeoutMs);
-      throw new KeyspanError('HsmDeadlineExceeded', message, { cause });
+      const what = 'the call did not finish';
+      throw timedOut('HsmDeadlineExceeded', { what, limitMs: timeoutMs, cause });
     }
   }
 

@@ -2,9 +2,10 @@ import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 
+import { withKind } from '../../core/errors/detail.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
@@ -225,7 +226,8 @@ export class Membership {
 
   #find(id: HsmId): Member {
     const member = this.#options.members().find((one) => one.id === id);
-    if (!member) throw new KeyspanError('KeyspanUsage', `there is no HSM ${id}`);
+    if (!member)
+      throw new KeyspanError('KeyspanUsage', `there is no HSM ${id}`, withKind('unknown-hsm'));
     return member;
   }
 
@@ -374,8 +376,7 @@ export class Membership {
       if (hasPassed(deadline)) {
         const reason = member.supervisor.reason ?? 'it is not active yet';
         const what = `${id} is still joining in the background: ${reason}. It made no progress`;
-        const message = describeTimeout(what, LIMITS.work_timeout_ms);
-        throw new KeyspanError('KeyspanDeadlineExceeded', message);
+        throw timedOut('KeyspanDeadlineExceeded', { what, limitMs: LIMITS.work_timeout_ms });
       }
       await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
     }

@@ -1,7 +1,8 @@
 import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
 import { detectPairSpec } from '../../core/cryptography/spki.js';
-import { ERRORS, KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { findDetail } from '../../core/errors/released-wording.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type {
   CopyingVault,
@@ -148,8 +149,7 @@ export class ClusterVault
       if (this.isDeleted(error, wrappingKey)) throw new KeyspanError('VaultKeyMissing');
       if (isKeyspanError(error, 'HsmAttributeRefused')) throw wrongMaterial(spec, error);
       if (!isKeyspanError(error, 'HsmDataInvalid')) throw error;
-      // an HSM says what is wrong with a key, but not why data does not decrypt
-      if (error.message !== ERRORS.HsmDataInvalid) throw wrongMaterial(spec, error);
+      if (findDetail(error)?.kind !== 'undecryptable') throw wrongMaterial(spec, error);
       throw new KeyspanError('VaultDataInvalid', UNDECRYPTABLE);
     }
   }

@@ -1,7 +1,8 @@
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 import { type Condition } from '../../core/tasks/condition.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { type Member, formatReasons } from '../records/member.js';
@@ -59,11 +60,15 @@ export async function waitUntilReady(
     if (wanted.every(isHopeless)) {
       const message = `No HSM could be brought into service. ${formatReasons(wanted)}`;
       const isNew = cluster.record.clusterKey === null;
-      throw new KeyspanError('KeyspanRefused', isNew ? message : `${message} ${NO_NEW_KEYS}`);
+      throw new KeyspanError(
+        'KeyspanRefused',
+        isNew ? message : `${message} ${NO_NEW_KEYS}`,
+        withKind('no-hsm-started'),
+      );
     }
     if (hasPassed(deadline)) {
-      const message = describeTimeout('the HSMs did not come up (startTimeoutSeconds)', timeoutMs);
-      throw new KeyspanError('KeyspanDeadlineExceeded', message);
+      const what = 'the HSMs did not come up (startTimeoutSeconds)';
+      throw timedOut('KeyspanDeadlineExceeded', { what, limitMs: timeoutMs });
     }
     await progress.wait(LIMITS.hsm_recheck_ms);
     if (signal.aborted) throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');

@@ -76,7 +76,9 @@ export class ConsoleServer implements AsyncDisposable {
     if (path === '/api/live' && request.method === 'GET') return this.#options.stream(response);
     const action = this.#options.actions.get(path.slice('/api/'.length));
     const peer = request.socket.remoteAddress ?? 'unknown';
-    void serveAction(response, action && ((params) => action(params, peer)), this.#options.log);
+    void serveAction(response, action && ((params) => action(params, peer)), {
+      log: this.#options.log,
+    });
   }
 
   #serveAsset(path: string, response: ServerResponse): void {

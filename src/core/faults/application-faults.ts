@@ -1,5 +1,6 @@
 // Faults that an application sees, as the endpoints and KMS know them (src/faults).
 import { KeyspanError, type ErrorCode } from '../errors.js';
+import { withKind } from '../errors/detail.js';
 import type { CountingDrill } from './counting-drill.js';
 import type { FaultRule, Listed } from './fault-rules.js';
 
@@ -115,7 +116,7 @@ export class InjectedError extends KeyspanError {
   readonly when: FaultRule['when'];
 
   constructor(code: string, { when, origin }: { when: FaultRule['when']; origin: string }) {
-    super(code as ErrorCode, `injected by ${origin}`);
+    super(code as ErrorCode, `injected by ${origin}`, withKind('injected'));
     this.when = when;
   }
 }

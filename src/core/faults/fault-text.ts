@@ -18,3 +18,12 @@ function describeAction(action: FaultAction | ApplicationAction): string {
   if (action.do === 'error') return `fails it with ${'ckr' in action ? action.ckr : action.code}`;
   return action.do === 'drop' ? 'drops its reply' : 'kills the process';
 }
+
+/** Says in a trace what a fault has done to a call, such as "fault 3: delay". */
+export const formatInjection = (origin: string, effect: string): string => `${origin}: ${effect}`;
+
+/** Whether the reason for a call's failure already names the origin of its fault. */
+export function namesInjection(reason: string | undefined, injection: string): boolean {
+  const origin = injection.slice(0, injection.indexOf(':'));
+  return reason?.includes(origin) === true;
+}

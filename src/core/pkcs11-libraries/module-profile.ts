@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { errorWithRemedy } from '../errors/remedy.js';
 import { packageFile } from '../package-file.js';
 import { isArchive } from '../packaging/distribution.js';
 import { readVariable } from '../processes/environment.js';
@@ -98,10 +99,12 @@ export function findLibraryPath(file: ModuleProfileFile): string {
   const found = findUsualLibrary(file);
   if (found !== undefined) return found;
   if (ownProfile() !== undefined) throw notInstalled(file);
-  const message = isArchive()
-    ? `The archive is damaged: its ${file.title} is missing. Unpack it again.`
-    : `${file.title} is not installed. Run: keyspan doctor --fix`;
-  throw new KeyspanError('KeyspanConfig', message);
+  if (isArchive()) {
+    const message = `The archive is damaged: its ${file.title} is missing. Unpack it again.`;
+    throw new KeyspanError('KeyspanConfig', message);
+  }
+  const problem = `${file.title} is not installed.`;
+  throw errorWithRemedy('KeyspanConfig', { problem, remedy: 'Run: keyspan doctor --fix' });
 }
 
 /** The first of the profile's paths that exists. SoftHSM2 may also be an uninstalled copy. */

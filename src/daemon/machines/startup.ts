@@ -1,6 +1,7 @@
 import type { ServedClusters } from '../../cluster/clusters.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
 import { TIMEOUT_ADVICE } from '../../core/limits/timeouts.js';
 import { Election } from '../../machines/leases/election.js';
@@ -80,7 +81,11 @@ async function waitUntil(
     }
     if (hasPassed(deadline)) {
       const limit = `startTimeoutSeconds is ${context.config.startTimeoutSeconds}.`;
-      throw new KeyspanError('KeyspanDeadlineExceeded', `${failure} ${limit} ${TIMEOUT_ADVICE}`);
+      throw new KeyspanError(
+        'KeyspanDeadlineExceeded',
+        `${failure} ${limit} ${TIMEOUT_ADVICE}`,
+        withKind('timeout'),
+      );
     }
     await pause(LIMITS.machine_retry_ms / 2, signal);
   }

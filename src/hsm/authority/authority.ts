@@ -108,7 +108,8 @@ export function checkUserCreation(
     return { refuse: 'HsmAlreadyExists', message: 'User already exists' };
   }
   if (users.size + pending.size >= LIMITS.hsm_users_max) {
-    return { refuse: 'HsmBusy', message: `an HSM holds at most ${LIMITS.hsm_users_max} users` };
+    const message = `an HSM holds at most ${LIMITS.hsm_users_max} users`;
+    return { refuse: 'HsmBusy', message, detail: { kind: 'hsm-full' } };
   }
   return undefined;
 }

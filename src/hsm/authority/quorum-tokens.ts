@@ -1,6 +1,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { asBuffer, equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import type { BootId, ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { AdminService, QuorumService } from '../../protocol/hsm/session.js';
@@ -83,7 +84,11 @@ export class QuorumTokens {
     if (this.#issued.size < LIMITS.quorum_tokens_max) return;
     for (const [name, one] of this.#issued) if (this.#isExpired(one)) this.#issued.delete(name);
     if (this.#issued.size < LIMITS.quorum_tokens_max) return;
-    throw new KeyspanError('HsmBusy', `an HSM holds at most ${LIMITS.quorum_tokens_max} tokens`);
+    throw new KeyspanError(
+      'HsmBusy',
+      `an HSM holds at most ${LIMITS.quorum_tokens_max} tokens`,
+      withKind('hsm-full'),
+    );
   }
 
   #create(content: {

@@ -1,6 +1,7 @@
 import { monotonic } from '../../core/clock.js';
 import type { Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import type { FaultRules } from '../../core/faults/fault-rules.js';
 import type { BootId, ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -369,7 +370,11 @@ export class Hsm {
 
   openSession(login: Omit<Session, 'id'>): Session {
     if (this.#sessions.size >= LIMITS.hsm_sessions_max) {
-      throw new KeyspanError('HsmBusy', `an HSM holds at most ${LIMITS.hsm_sessions_max} sessions`);
+      throw new KeyspanError(
+        'HsmBusy',
+        `an HSM holds at most ${LIMITS.hsm_sessions_max} sessions`,
+        withKind('hsm-full'),
+      );
     }
     const session = { id: this.#nextSession, ...login };
     this.#nextSession += 1;

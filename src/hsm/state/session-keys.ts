@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { destroyObject } from '../../token/objects.js';
@@ -33,7 +34,7 @@ export class SessionKeys {
     if (this.#keys.size >= LIMITS.session_keys_max) {
       if (key.handle) destroyObject(this.#token, key.handle);
       const message = `an HSM holds at most ${LIMITS.session_keys_max} session keys`;
-      throw new KeyspanError('HsmBusy', message);
+      throw new KeyspanError('HsmBusy', message, withKind('hsm-full'));
     }
     this.#keys.set(key.record.id, key);
   }

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { KeyspanError } from '../../core/errors.js';
+import { timedOut } from '../../core/errors/timeout.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/limits/timeouts.js';
 
 const REASON_LINES_MAX = 10;
 
@@ -17,8 +17,8 @@ export function runSetupCommand([program = '', ...args]: readonly string[]): voi
   });
   if (status === 0) return;
   if (error && 'code' in error && error.code === 'ETIMEDOUT') {
-    const message = describeTimeout(`${program} did not finish`, LIMITS.work_timeout_ms);
-    throw new KeyspanError('KeyspanConfig', message, { cause: error });
+    const what = `${program} did not finish`;
+    throw timedOut('KeyspanConfig', { what, limitMs: LIMITS.work_timeout_ms, cause: error });
   }
   const reason = error?.message ?? stderr.trim().split('\n').slice(-REASON_LINES_MAX).join(' ');
   const message = `${program} failed: ${reason || (signal ?? `exit code ${status}`)}`;

@@ -55,7 +55,7 @@ async function exchangeFile(
   const result = await leader.call(OPERATOR, request, eventually()).catch((error: unknown) => {
     if (!isKeyspanError(error)) throw error;
     const message = error.message.replace(new RegExp(`\\S*${file.name}`), () => path);
-    throw new KeyspanError(error.code, message);
+    throw new KeyspanError(error.code, message, { detail: error.detail });
   });
   if (action === 'BackupExport') await copy(file.path, path, { path, verb: 'written' });
   return result;

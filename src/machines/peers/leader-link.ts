@@ -30,7 +30,7 @@ export const translateFor =
     if (!isKeyspanError(cause) || !isInternal(cause.code)) throw cause;
     const codes: Translation = TRANSLATIONS[client];
     const code = codes[cause.code] ?? codes.otherInternal;
-    throw code ? new KeyspanError(code, cause.message, { cause }) : cause;
+    throw code ? new KeyspanError(code, cause.message, { cause, detail: cause.detail }) : cause;
   };
 
 /**

@@ -3,6 +3,7 @@
 import type { Readable } from 'node:stream';
 import { deserialize, serialize } from 'node:v8';
 import { isErrorCode, isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { readDetail } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
 
 /** A request with one response. The optional field exists only to carry the types. */
@@ -43,12 +44,17 @@ export async function readMessage(stream: Readable): Promise<unknown> {
 const MESSAGE_MAX_CHARS = 4_096;
 
 export function encodeError(error: unknown): string {
-  const { code, message } = isKeyspanError(error) ? error : new KeyspanError('InternalFailure');
-  const text = JSON.stringify([code, message.slice(0, MESSAGE_MAX_CHARS)]);
+  const known = isKeyspanError(error) ? error : new KeyspanError('InternalFailure');
+  const { code, message, detail } = known;
+  // older machines read only the first two elements
+  const text = JSON.stringify([code, message.slice(0, MESSAGE_MAX_CHARS), detail]);
   return Buffer.from(text).toString('base64');
 }
 
 export function decodeError(header: string): KeyspanError {
-  const [code, message] = JSON.parse(Buffer.from(header, 'base64').toString()) as [string, string];
-  return new KeyspanError(isErrorCode(code) ? code : 'InternalFailure', message);
+  const text = Buffer.from(header, 'base64').toString();
+  const [code, message, detail] = JSON.parse(text) as [string, string, unknown];
+  return new KeyspanError(isErrorCode(code) ? code : 'InternalFailure', message, {
+    detail: readDetail(detail),
+  });
 }

@@ -1,4 +1,4 @@
-import { ERRORS, KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError, isKeyspanError, hasDefaultMessage } from '../../core/errors.js';
 import { CKR } from '../../core/pkcs11.js';
 import { P11Failure, fail } from '../failure.js';
 
@@ -80,6 +80,6 @@ export async function withReturnValues<T>(
     const name = overrides[error.code];
     if (name === undefined) throw error;
     // an error's default message says less than the specific return value
-    throw fail(name, error.message === ERRORS[error.code] ? undefined : error.message);
+    throw fail(name, hasDefaultMessage(error) ? undefined : error.message);
   }
 }

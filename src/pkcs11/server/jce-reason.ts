@@ -1,6 +1,7 @@
 // Tells the JCE provider why a call failed. It chooses its exception, and whether to repeat the
 // call, by the cause, because one return value can have several.
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../../core/errors.js';
+import { findDetail } from '../../core/errors/released-wording.js';
 import { CKR } from '../../core/pkcs11.js';
 import { AFTER_THE_CALL, REASON_PREFIXES } from '../../protocol/p11/jce-reason.js';
 import { P11Failure, RuleFailure } from '../failure.js';
@@ -37,9 +38,6 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'VaultUnsupported',
 ]);
 
-/** An HSM that is full has the same error code as one whose queue is. */
-const FULL = /^an HSM holds at most /;
-
 /** @param hasStarted whether the call had its session and its login when it began */
 export function explainToJce(error: unknown, { hasStarted }: { hasStarted?: boolean }): string {
   const isLate = hasStarted && REPEATED.has(returnValue(error));
@@ -58,7 +56,9 @@ function classifyFailure(failure: P11Failure): string {
   return failure instanceof InjectedFailure && THROTTLING.has(failure.rv) ? THROTTLED : '';
 }
 
-function classifyError({ code, message }: KeyspanError): string {
-  if (BUSY.has(code)) return FULL.test(message) ? FORBIDDEN : THROTTLED;
-  return PERMANENT.has(code) ? FORBIDDEN : '';
+function classifyError(error: KeyspanError): string {
+  // an HSM that is full has the same error code as one whose queue is
+  if (findDetail(error)?.kind === 'hsm-full') return FORBIDDEN;
+  if (BUSY.has(error.code)) return THROTTLED;
+  return PERMANENT.has(error.code) ? FORBIDDEN : '';
 }

@@ -21,6 +21,8 @@ export interface StringShape<V extends string = string> {
   readonly values?: readonly V[];
   /** whether errors must not quote the value */
   readonly secret?: boolean;
+  /** whether logs must not quote the value, although AWS's errors do */
+  readonly unlogged?: boolean;
 }
 
 export interface IntegerShape {

@@ -1,7 +1,7 @@
 // The protocol between the daemon and an HSM (src/hsm/DESIGN.md, "Frames"). After a `hello` from
 // each side, a request is `[id, timeoutMs, epoch, operation, session, fields]`, and a response is
-// `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
-// client's request id as a seventh element, for the HSM's log.
+// `[id, 0, result]` or `[id, 1, code, message, detail?]`. If the daemon logs at debug level, it
+// adds the client's request id as a seventh element, for the HSM's log.
 import type { ListedFault } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { faultRule } from '../fault.js';

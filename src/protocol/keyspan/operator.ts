@@ -230,6 +230,8 @@ export interface SeedResult {
   readonly tokens?: TokenSeedResult;
   /** what is probably a mistake in the seed, one line for each */
   readonly warning?: string;
+  /** the lines of `warning` that are about policies; absent before 0.10.0 */
+  readonly policyWarnings?: readonly string[];
 }
 
 export interface TokenSeedResult {

@@ -1,3 +1,4 @@
+import { withKind } from '../../core/errors/detail.js';
 import type { KeyConditions, NewResource } from '../../core/faults/application-faults.js';
 import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -49,7 +50,7 @@ export class DrilledKeys implements KeyConditions {
     if (hasPassed(this.#outageEnd)) return;
     if (!inject('KMSInvalidStateException before the call')) return;
     const message = 'KMS cannot communicate with your custom key store';
-    throw new KeyspanError('KMSInvalidStateException', message);
+    throw new KeyspanError('KMSInvalidStateException', message, withKind('key-store-outage'));
   }
 
   hides(kind: NewResource, action: string, id: string): boolean {

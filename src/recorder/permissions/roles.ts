@@ -45,10 +45,10 @@ export class Roles {
 
   constructor(parts: RoleParts) {
     this.#parts = parts;
-    parts.events.watchFailures((record) => {
+    parts.events.watchFailures((record, detail) => {
       // a command's hint has the reason why a proxy or a key has failed, in any installation
-      if (parts.isEphemeral || /external key| is unavailable/.test(record))
-        this.#noteFailure(record);
+      const isForHint = detail?.kind === 'proxy-failure' || detail?.kind === 'unusable-key';
+      if (parts.isEphemeral || isForHint) this.#noteFailure(record);
     });
   }
 

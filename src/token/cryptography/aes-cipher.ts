@@ -6,6 +6,7 @@ import { PARAMS, type Mechanism } from '../cryptoki.js';
 import { GCM_IV_BYTES } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import { DECRYPTION_FAILURES, decryptWith, encryptWith } from './cipher.js';
+import { undecryptable } from './undecryptable.js';
 
 const BLOCK = 16;
 /** enough for the padding of AES-CBC-PAD and the tag of AES-GCM */
@@ -85,7 +86,7 @@ export function aesEncrypt(token: Token, key: Handle, cipher: AesCipher, data: U
   }
   const mechanism = toMechanism(cipher);
   const isUnpadded = cipher.type === CKM.AES_ECB || cipher.type === CKM.AES_CBC;
-  if (isUnpadded && !isBlockAligned(data)) throw new KeyspanError('HsmDataInvalid');
+  if (isUnpadded && !isBlockAligned(data)) throw undecryptable();
   // applications pass an all-zero IV to have the HSM generate one, so it must never be used as the
   // IV itself
   const isGcm = cipher.type === CKM.AES_GCM;
@@ -104,7 +105,7 @@ export function aesEncrypt(token: Token, key: Handle, cipher: AesCipher, data: U
  */
 export function aesDecrypt(token: Token, key: Handle, cipher: AesCipher, data: Uint8Array): Buffer {
   if (cipher.type === CKM.CLOUDHSM_AES_GCM) {
-    if (data.length <= GCM_IV_BYTES) throw new KeyspanError('HsmDataInvalid');
+    if (data.length <= GCM_IV_BYTES) throw undecryptable();
     const [iv, rest] = [data.subarray(0, GCM_IV_BYTES), data.subarray(GCM_IV_BYTES)];
     return aesDecrypt(token, key, { ...cipher, type: CKM.AES_GCM, iv }, rest);
   }
@@ -112,11 +113,11 @@ export function aesDecrypt(token: Token, key: Handle, cipher: AesCipher, data: U
   const { tagBits = 128 } = cipher;
   const isCtr = cipher.type === CKM.AES_CTR;
   const isGcm = cipher.type === CKM.AES_GCM;
-  if (!isCtr && !isGcm && !isBlockAligned(data)) throw new KeyspanError('HsmDataInvalid');
+  if (!isCtr && !isGcm && !isBlockAligned(data)) throw undecryptable();
   checkCounter(cipher, data);
-  if (isGcm && data.length < tagBits / 8) throw new KeyspanError('HsmDataInvalid');
+  if (isGcm && data.length < tagBits / 8) throw undecryptable();
   if (data.length === 0) {
-    if (cipher.type === CKM.AES_CBC_PAD) throw new KeyspanError('HsmDataInvalid');
+    if (cipher.type === CKM.AES_CBC_PAD) throw undecryptable();
     return EMPTY;
   }
   return decryptWith(token, key, mechanism, data, DECRYPTION_FAILURES);

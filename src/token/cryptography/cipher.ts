@@ -6,6 +6,7 @@ import { extractCkr } from '../ckr.js';
 import type { Mechanism } from '../cryptoki.js';
 import { aesGcm, nonNullBuffer, GCM_IV_BYTES, GCM_TAG_BYTES } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
+import { undecryptable } from './undecryptable.js';
 
 /** What SoftHSM returns for invalid padding or an invalid tag. */
 export const DECRYPTION_FAILURES: ReadonlySet<number> = new Set([
@@ -63,7 +64,7 @@ export function decryptWith(
     output.fill(0);
     const ckr = extractCkr(error);
     if (!isStarted || ckr === undefined || !invalidDataCodes.has(ckr)) throw error;
-    throw new KeyspanError('HsmDataInvalid', undefined, { cause: error });
+    throw undecryptable({ cause: error });
   }
 }
 
@@ -96,7 +97,7 @@ export function gcmDecrypt(
   ciphertextAndTag: Uint8Array,
 ): Buffer {
   assert(iv.length === GCM_IV_BYTES, 'an IV is 12 bytes');
-  if (ciphertextAndTag.length <= GCM_TAG_BYTES) throw new KeyspanError('HsmDataInvalid');
+  if (ciphertextAndTag.length <= GCM_TAG_BYTES) throw undecryptable();
   const { gcmAuthenticationFailures } = token.profile.quirks;
   const mechanism = aesGcm(asBuffer(iv), asBuffer(aad));
   return decryptWith(token, key, mechanism, ciphertextAndTag, gcmAuthenticationFailures);

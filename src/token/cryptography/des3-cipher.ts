@@ -5,6 +5,7 @@ import { CKM } from '../../core/pkcs11.js';
 import type { Mechanism } from '../cryptoki.js';
 import type { Handle, Token } from '../token.js';
 import { DECRYPTION_FAILURES, decryptWith, encryptWith } from './cipher.js';
+import { undecryptable } from './undecryptable.js';
 
 const BLOCK = 8;
 
@@ -35,7 +36,7 @@ export function des3Encrypt(
 ): Buffer {
   const mechanism = toMechanism(cipher);
   const isPadded = cipher.type === CKM.DES3_CBC_PAD;
-  if (!isPadded && data.length % BLOCK !== 0) throw new KeyspanError('HsmDataInvalid');
+  if (!isPadded && data.length % BLOCK !== 0) throw undecryptable();
   // for empty output SoftHSM would leave the operation active in its session
   if (!isPadded && data.length === 0) return Buffer.alloc(0);
   return encryptWith(token, key, mechanism, data, BLOCK);
@@ -54,7 +55,7 @@ export function des3Decrypt(
   const mechanism = toMechanism(cipher);
   const isPadded = cipher.type === CKM.DES3_CBC_PAD;
   if (data.length % BLOCK !== 0 || (isPadded && data.length === 0)) {
-    throw new KeyspanError('HsmDataInvalid');
+    throw undecryptable();
   }
   if (data.length === 0) return Buffer.alloc(0);
   return decryptWith(token, key, mechanism, data, DECRYPTION_FAILURES);

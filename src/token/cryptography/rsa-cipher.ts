@@ -6,6 +6,7 @@ import { RSA_RAW } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import { decryptWith } from './cipher.js';
 import { padOaep, padPkcs1, unpadOaep, unpadPkcs1, type Oaep } from './rsa-padding.js';
+import { undecryptable } from './undecryptable.js';
 
 /** The padding of an RSA encryption. */
 export type RsaPadding = { readonly name: 'pkcs1' | 'none' } | ({ readonly name: 'oaep' } & Oaep);
@@ -53,7 +54,7 @@ export function rsaDecryptData(
   data: Uint8Array,
 ): Buffer {
   const { n } = extractRsaParts(key.spki);
-  if (data.length !== n.length) throw new KeyspanError('HsmDataInvalid');
+  if (data.length !== n.length) throw undecryptable();
   const block = rawBlock(data, n);
   const decrypted = decryptWith(token, key.handle, RSA_RAW, block, NO_CODES);
   const padded = Buffer.concat([Buffer.alloc(n.length - decrypted.length), decrypted]);

@@ -2,6 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { equalConstantTime, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
+import { undecryptable } from './undecryptable.js';
 
 /**
  * The RSA encryption paddings that the token lacks (RFC 8017, 7). They are removed in constant
@@ -58,7 +59,7 @@ export function unpadOaep(padded: Uint8Array, oaep: Oaep): Buffer {
   const length = HASHES[hash].bytes;
   const whole = Buffer.from(padded);
   try {
-    if (whole.length < 2 * length + 2) throw new KeyspanError('HsmDataInvalid');
+    if (whole.length < 2 * length + 2) throw undecryptable();
     const seed = whole.subarray(1, 1 + length);
     const block = whole.subarray(1 + length);
     xor(seed, mask(block, length, mgf));
@@ -69,7 +70,7 @@ export function unpadOaep(padded: Uint8Array, oaep: Oaep): Buffer {
       : 1;
     const start = offsetAfter(block, length, 0x01, 0x00);
     bad |= start === 0 ? 1 : 0;
-    if (bad !== 0) throw new KeyspanError('HsmDataInvalid');
+    if (bad !== 0) throw undecryptable();
     return Buffer.from(block.subarray(start));
   } finally {
     wipe(whole);
@@ -118,7 +119,7 @@ export function unpadPkcs1(padded: Uint8Array): Buffer {
     const start = offsetAfter(whole, 2, 0x00);
     let bad = (whole[0] ?? 1) | ((whole[1] ?? 0) ^ 2);
     bad |= start < PKCS1_OVERHEAD ? 1 : 0;
-    if (bad !== 0) throw new KeyspanError('HsmDataInvalid');
+    if (bad !== 0) throw undecryptable();
     return Buffer.from(whole.subarray(start));
   } finally {
     wipe(whole);

@@ -10,6 +10,7 @@ import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { importPublicKey } from '../../core/cryptography/spki.js';
 import { gcmDecrypt, gcmEncrypt } from '../cryptography/cipher.js';
+import { undecryptable } from '../cryptography/undecryptable.js';
 import { GCM_IV_BYTES, RSA_RAW } from '../mechanism.js';
 import {
   padOaep,
@@ -177,7 +178,7 @@ function unwrapGcm(
   if (length === TAG_BYTES && iv.length === GCM_IV_BYTES) {
     return gcmDecrypt(token, handle, iv, mechanism.aad, data);
   }
-  if (iv.length === 0 || data.length <= length) throw new KeyspanError('HsmDataInvalid');
+  if (iv.length === 0 || data.length <= length) throw undecryptable();
   const decipher = createDecipheriv(gcmCipherName(bytes), bytes, iv, { authTagLength: length });
   decipher.setAAD(mechanism.aad).setAuthTag(data.subarray(data.length - length));
   return decipherAll(decipher, data.subarray(0, data.length - length));
@@ -197,7 +198,7 @@ function decipherAll(decipher: Decipher, data: Uint8Array): Buffer {
     first = decipher.update(data);
     return Buffer.concat([first, decipher.final()]);
   } catch {
-    throw new KeyspanError('HsmDataInvalid');
+    throw undecryptable();
   } finally {
     wipe(first);
   }
@@ -229,16 +230,16 @@ function keyWrap(key: Uint8Array, payload: Uint8Array): Buffer {
 }
 
 function keyUnwrap(key: Uint8Array, data: Uint8Array): Buffer {
-  if (data.length % SEMIBLOCK !== 0) throw new KeyspanError('HsmDataInvalid');
+  if (data.length % SEMIBLOCK !== 0) throw undecryptable();
   return decipherAll(createDecipheriv(`id-aes${key.length * 8}-wrap`, key, KW_IV), data);
 }
 
 function keyUnwrapPad(key: Uint8Array, data: Uint8Array): Buffer {
-  if (data.length % SEMIBLOCK !== 0) throw new KeyspanError('HsmDataInvalid');
+  if (data.length % SEMIBLOCK !== 0) throw undecryptable();
   try {
     return unwrapPadded(key, data);
   } catch {
-    throw new KeyspanError('HsmDataInvalid');
+    throw undecryptable();
   }
 }
 
@@ -258,7 +259,7 @@ function unpadBlock(padded: Buffer): Buffer {
   const isValid = count >= 1 && count <= SEMIBLOCK && padded.subarray(-count).every(isPadding);
   if (isValid) return padded.subarray(0, padded.length - count);
   wipe(padded);
-  throw new KeyspanError('HsmDataInvalid');
+  throw undecryptable();
 }
 
 function rsaEncrypt({ spki }: WrappingKey, pad: (size: number) => Buffer): Buffer {
@@ -292,7 +293,7 @@ function rsaDecrypt(
     return unpad(padded);
   } catch {
     // use the same error whatever the reason
-    throw new KeyspanError('HsmDataInvalid');
+    throw undecryptable();
   } finally {
     wipe(out);
   }
@@ -321,11 +322,11 @@ function unwrapRsaAes(token: Token, key: WrappingKey, oaep: Oaep, data: Uint8Arr
   if (!spki) throw new KeyspanError('HsmUsageRefused');
   const read = importPublicKey(spki);
   const size = Math.ceil((read.asymmetricKeyDetails?.modulusLength ?? 0) / 8);
-  if (data.length <= size) throw new KeyspanError('HsmDataInvalid');
+  if (data.length <= size) throw undecryptable();
   const unpad = (padded: Buffer): Buffer => unpadOaep(padded, oaep);
   const ephemeral = rsaDecrypt(token, key, data.subarray(0, size), unpad);
   try {
-    if (![16, 24, 32].includes(ephemeral.length)) throw new KeyspanError('HsmDataInvalid');
+    if (![16, 24, 32].includes(ephemeral.length)) throw undecryptable();
     return keyUnwrapPad(ephemeral, data.subarray(size));
   } finally {
     wipe(ephemeral);

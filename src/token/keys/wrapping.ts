@@ -2,6 +2,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { attempt, tokenError } from '../ckr.js';
+import { undecryptable } from '../cryptography/undecryptable.js';
 import { moveToToken } from '../objects.js';
 import { AES_KEY_GEN, AES_KWP } from '../mechanism.js';
 import type { NativeTemplate } from '../cryptoki.js';
@@ -107,6 +108,6 @@ export function unwrapInMemory(
     const failure = tokenError(error, 'C_UnwrapKey');
     // SoftHSM reports an invalid blob as a general failure
     if (!isKeyspanError(failure, 'HsmDeviceError')) throw failure;
-    throw new KeyspanError('HsmDataInvalid', undefined, { cause: failure });
+    throw undecryptable({ cause: failure });
   }
 }

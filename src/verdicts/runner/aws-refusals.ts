@@ -1,5 +1,6 @@
 // What `keyspan run` says about its command's AWS requests if the command fails.
 import { parseArn, type Arn } from '../../core/arn.js';
+import { readMissingKey } from '../../core/errors/released-wording.js';
 import { isCustomerAlias, isKmsKeyId } from '../../core/ids.js';
 import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
@@ -11,7 +12,6 @@ import { explainEntry, isDenied, type DeniedEntry } from '../../terminal/denials
 const SHOWN_MAX = 5;
 const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;
 const ALGORITHM_FIELD = /^(?:signing|mac|encryption|keyAgreement|encapsulation)Algorithm$/;
-const MISSING_KEY = /^(?:Key '(\S+)' does not exist|Alias (\S+) is not found)/;
 
 interface RefusedEntry extends DeniedEntry {
   readonly eventName?: string;
@@ -45,8 +45,7 @@ export async function describeAwsRefusals(home: Home): Promise<string | undefine
 /** For a key in another account, only the denial's reason says that it does not exist. */
 function findMissingKey({ additionalEventData, errorMessage }: DeniedEntry): Arn | undefined {
   const message = additionalEventData?.denial?.reason ?? String(errorMessage);
-  const [, key, alias] = MISSING_KEY.exec(message) ?? [];
-  return parseArn(key ?? alias ?? '');
+  return parseArn(readMissingKey(message) ?? '');
 }
 
 /** The fields that a seeded key needs in order to serve a request. */

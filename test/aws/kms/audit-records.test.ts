@@ -106,3 +106,21 @@ test('secrets of requests and responses never reach the log', async () => {
     expect(text).not.toContain([...secret].slice(0, 6).join(','));
   }
 });
+
+test.each([
+  ['Encrypt', { KeyId: 'alias/a', Plaintext: Buffer.of(1), GrantTokens: ['', 'marked'] }],
+  ['RetireGrant', { GrantToken: 'marked'.repeat(2_000) }],
+  ['UpdateCustomKeyStore', { CustomKeyStoreId: 'cks-1', KeyStorePassword: 'marked' }],
+  [
+    'UpdateCustomKeyStore',
+    {
+      CustomKeyStoreId: 'cks-1',
+      XksProxyAuthenticationCredential: { AccessKeyId: 'A'.repeat(20) },
+    },
+  ],
+])('the record of %s only counts the problems with a secret field', async (action, params) => {
+  await using at = await KmsFixture.open();
+  await at.refused(action, params);
+  const [record] = await at.auditLines();
+  expect(record).toMatchObject({ errorMessage: '1 validation error detected' });
+});

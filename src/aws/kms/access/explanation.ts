@@ -4,6 +4,8 @@ import { formatDenial } from '../../../auth/policies/denial.js';
 import { explain, type Explanation } from '../../../auth/policies/explain.js';
 import { parsePolicy } from '../../../auth/policies/policy-document.js';
 import { parsePrincipal } from '../../../auth/principal.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { withKind } from '../../../core/errors/detail.js';
 import { isKmsAction } from '../../../protocol/aws/kms.js';
 import type {
   PolicyExplanation,
@@ -86,7 +88,10 @@ function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
   if (keyPolicy !== undefined && key === undefined) throw invalid('A key policy needs a key.');
   const name = action.slice('kms:'.length);
   const isKnown = isKmsAction(name) ? name !== 'ReEncrypt' : /^ReEncrypt(From|To)$/.test(name);
-  if (!isKnown) throw invalid(`Unknown permission ${action}.`);
+  if (!isKnown) {
+    const message = `Unknown permission ${action}.`;
+    throw new KeyspanError('ValidationException', message, withKind('unknown-permission'));
+  }
   if (name === 'RetireGrant') {
     throw invalid('RetireGrant depends on the grant: no policy alone allows it.');
   }

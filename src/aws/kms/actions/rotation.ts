@@ -184,7 +184,9 @@ function requireRotatable(
   requireState(key, rules);
   if (!isSymmetric(key)) {
     const reason = `keys of spec ${key.spec} cannot be rotated`;
-    throw new ExplainedError('UnsupportedOperationException', reason);
+    throw new ExplainedError('UnsupportedOperationException', reason, '', {
+      kind: 'reason-in-audit',
+    });
   }
   requireOrigin(key, ...origins);
   refuseReplica(key, action);

@@ -46,7 +46,7 @@ export function checkTagCharacters(tags: readonly Tag[]): void {
     const reason =
       `the tag ${JSON.stringify(key)} contains ${JSON.stringify(character)}, ` +
       'but AWS allows only letters, digits, spaces and _ . : / = + - @';
-    throw new ExplainedError('TagException', reason, 'Invalid tag');
+    throw new ExplainedError('TagException', reason, 'Invalid tag', { kind: 'reason-in-audit' });
   }
 }
 

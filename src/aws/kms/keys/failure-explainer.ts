@@ -7,6 +7,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/logs/log.js';
 import { BoundedMap } from '../../../core/memo.js';
 import { summarizeTrouble, type KeyTrouble } from '../../../protocol/keyspan/key-actions.js';
+import { blameKey } from '../requests/vault-errors.js';
 import type { KeyInventory } from './key-inventory.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsRequest } from '../requests/request.js';
@@ -46,11 +47,9 @@ export class FailureExplainer {
     if (!trouble) return error;
     const reason = summarizeTrouble(trouble);
     this.#log(trouble, reason, request.call);
-    const explained = new ExplainedError(
-      error.code,
-      reason,
-      chooseMessage(error, trouble, request),
-    );
+    const { message, detail } = describeFailure(error, trouble, request);
+    const diagnosed = detail?.kind === 'unusable-key' ? { ...detail, diagnosis: reason } : detail;
+    const explained = new ExplainedError(error.code, reason, message, diagnosed);
     return Object.assign(explained, { cause: error.cause });
   }
 
@@ -69,13 +68,13 @@ export class FailureExplainer {
 }
 
 /** Names the key that has failed, where the usual message would blame the whole cluster. */
-function chooseMessage(
+function describeFailure(
   error: KeyspanError,
   { cause, keys }: KeyTrouble,
   request: KmsRequest,
-): string {
-  if (error.code === 'DependencyTimeoutException') return error.message;
-  if (keys?.[0]) return `${keys[0].arn} is unavailable.`;
-  if (error.code !== 'KeyUnavailableException' || cause === 'no-hsm') return error.message;
-  return `${request.resource ?? 'The key'} is unavailable.`;
+): Pick<KeyspanError, 'message' | 'detail'> {
+  if (error.code === 'DependencyTimeoutException') return error;
+  if (keys?.[0]) return blameKey(keys[0].arn);
+  if (error.code !== 'KeyUnavailableException' || cause === 'no-hsm') return error;
+  return blameKey(request.resource);
 }

@@ -1,5 +1,6 @@
 import { aliasArn, getAwsPartition, isAccount, keyArn, parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { withKind } from '../../../core/errors/detail.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
@@ -157,6 +158,7 @@ const aliasNotSupported = (action: string): KeyspanError =>
     'InvalidArnException',
     `${action} needs the key's id or ARN, which DescribeKey returns for an alias`,
     'Key Aliases are not supported for this operation.',
+    { kind: 'alias-not-allowed' },
   );
 export const aliasNotFound = (arn: string): KeyspanError =>
-  new KeyspanError('NotFoundException', `Alias ${arn} is not found.`);
+  new KeyspanError('NotFoundException', `Alias ${arn} is not found.`, withKind('unknown-alias'));

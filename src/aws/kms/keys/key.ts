@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
+import type { ErrorDetail } from '../../../core/errors/detail.js';
 import type { KeyState, KeyUsage, Origin } from '../../../protocol/aws/kms-fields.js';
 import { requireAlgorithm, type SpecAndUsage } from '../formats/key-spec.js';
 import type { ActionRules, KmsRequest, StateGroup } from '../requests/request.js';
@@ -48,11 +49,19 @@ interface KeyInState {
 
 /** @throws DisabledException, KMSInvalidStateException */
 export function requireState(key: KeyInState, { states }: ActionRules): void {
-  const refusal = REFUSALS[states][key.transition ?? key.state];
+  const state = key.transition ?? key.state;
+  const refusal = REFUSALS[states][state];
   if (refusal === undefined) return;
-  const isDisabled = refusal === DISABLED.Disabled;
+  const isDisabled = state === 'Disabled' && states !== 'cancel';
   const code = isDisabled ? 'DisabledException' : 'KMSInvalidStateException';
-  throw new KeyspanError(code, `${key.arn} ${refusal}`);
+  throw new KeyspanError(code, `${key.arn} ${refusal}`, {
+    detail: describeRefusal(key.arn, state, states),
+  });
+}
+
+function describeRefusal(arn: string, state: KeyState, group: StateGroup): ErrorDetail | undefined {
+  if (group === 'cancel' || state === 'PendingDeletion') return { kind: 'pending-deletion' };
+  return state === 'Unavailable' ? { kind: 'unusable-key', scope: 'key', arn } : undefined;
 }
 
 /** @throws UnsupportedOperationException */

@@ -6,6 +6,7 @@ import {
   KeyspanError,
   type ErrorCode,
 } from '../../../core/errors.js';
+import type { ErrorDetail } from '../../../core/errors/detail.js';
 
 /** The request in which an internal error occurred. */
 export interface ErrorContext {
@@ -23,6 +24,12 @@ export const THROTTLED =
 export const invalidCiphertext = (cause?: unknown): KeyspanError =>
   new KeyspanError('InvalidCiphertextException', '', { cause });
 
+/** The message and the detail for a single key that does not work. */
+export const blameKey = (arn: string | undefined): { message: string; detail: ErrorDetail } => ({
+  message: `${arn ?? 'The key'} is unavailable.`,
+  detail: { kind: 'unusable-key', scope: 'key', arn },
+});
+
 /**
  * Translates errors from vaults and the store to KMS API errors. AWS errors pass through unchanged,
  * and so do assertion errors, which the endpoint must see.
@@ -33,25 +40,26 @@ export function toKmsError(error: unknown, place: ErrorContext): KeyspanError | 
     return new KeyspanError('KMSInternalException', INTERNAL, { cause: error });
   }
   if (!isInternal(error.code)) return error;
-  const { code, message } = translate(error, place);
-  return new KeyspanError(code, message, { cause: error });
+  const { code, message, detail } = translate(error, place);
+  return new KeyspanError(code, message, { cause: error, detail });
 }
 
 function translate(
   error: KeyspanError,
   { decrypts, resource }: ErrorContext,
-): { code: ErrorCode; message?: string } {
+): { code: ErrorCode; message?: string; detail?: ErrorDetail } {
   switch (error.code) {
     case 'VaultUnavailable':
-      return { code: 'KeyUnavailableException', message: 'No HSM is active. Try again later.' };
-    case 'VaultKeyMissing':
       return {
-        code: 'KMSInvalidStateException',
-        message: `${resource ?? 'The key'} is unavailable.`,
+        code: 'KeyUnavailableException',
+        message: 'No HSM is active. Try again later.',
+        detail: { kind: 'unusable-key', scope: 'cluster' },
       };
+    case 'VaultKeyMissing':
+      return { code: 'KMSInvalidStateException', ...blameKey(resource) };
     case 'VaultTimeout':
     case 'KeyspanDeadlineExceeded':
-      return { code: 'DependencyTimeoutException' };
+      return { code: 'DependencyTimeoutException', detail: { kind: 'timeout' } };
     case 'VaultBusy':
       return { code: 'ThrottlingException', message: THROTTLED };
     case 'VaultDataInvalid':

@@ -96,10 +96,10 @@ export class KmsCalls {
       return await this.#kms(action, params, this.caller, call);
     } catch (cause) {
       if (!isKeyspanError(cause)) throw cause;
-      const { code, message } = cause;
-      if (code !== 'AccessDeniedException') throw new S3Error(`KMS.${code}`, message);
+      const { code, message, detail } = cause;
+      if (code !== 'AccessDeniedException') throw new S3Error(`KMS.${code}`, message, { detail });
       const denial = cause instanceof DeniedError ? cause.denial : undefined;
-      throw new S3Error('AccessDenied', message, { denial });
+      throw new S3Error('AccessDenied', message, { denial, detail });
     }
   }
 }

@@ -44,7 +44,7 @@ export const restXmlCodec = (
   },
   toPublicError: (error) =>
     isKeyspanError(error, 'AccessDeniedException')
-      ? new S3Error('AccessDenied', error.message)
+      ? new S3Error('AccessDenied', error.message, { detail: error.detail })
       : toS3Error(error),
   encodeError({ status, code: Code, message: Message, options }, received) {
     const body = formatS3Error({ Code, Message, ...options.details }, received);

@@ -22,7 +22,6 @@ import type { S3Caller } from '../request.js';
 import type { RequestHead } from '../../endpoint/request-head.js';
 import { NO_BODY } from '../../endpoint/response.js';
 import type { Address } from './address.js';
-import { KNOWN_SECRET_REFUSAL } from '../../../auth/remote-access.js';
 
 export const CONTENT_SHA256 = 'x-amz-content-sha256';
 export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
@@ -113,7 +112,7 @@ export function findAccessKey(
   } catch (error) {
     if (isKeyspanError(error, 'ExpiredTokenException')) throw s3Error('ExpiredToken');
     if (!isKeyspanError(error, 'UnrecognizedClientException')) throw error;
-    if (error.message === KNOWN_SECRET_REFUSAL)
+    if (error.detail?.kind === 'known-secret')
       throw new S3Error('InvalidAccessKeyId', error.message);
   }
   throw token ? s3Error('InvalidToken') : s3Error('InvalidAccessKeyId', { AWSAccessKeyId });

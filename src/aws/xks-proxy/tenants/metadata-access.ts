@@ -52,13 +52,15 @@ export function explainPathDenial(
   request: ProxyRequest,
   path: string,
 ): DenialExplanation {
-  const policies = { identity: [], session: [policy] };
+  const policies = { identity: [], session: [policy], sessionTitle: "path's policy" };
   const denial = explainDenial([{ request: toAccessRequest(request), policies }]);
-  const { reason, fixes } = denial;
   return {
     ...denial,
-    reason: reason.replaceAll(/(?:caller's )?session policy/g, "path's policy"),
-    fixes: fixes.map((fix) => ({ ...fix, policy: 'XKS policy', where: `the policy of ${path}` })),
+    fixes: denial.fixes.map((fix) => ({
+      ...fix,
+      policy: 'XKS policy',
+      where: `the policy of ${path}`,
+    })),
   };
 }
 

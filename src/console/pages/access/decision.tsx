@@ -119,7 +119,9 @@ function Fix({
   const text = JSON.stringify(fix.statement, null, 2);
   // within one account, a key policy can allow whatever an IAM policy can
   const isForKms = [Action].flat().every((name) => name.startsWith('kms:'));
-  const canAdd = onAdd && isForKms && /^(?:resource|identity)-based/.test(fix.policy);
+  const isGranting =
+    fix.policy === 'resource-based policy' || fix.policy === 'identity-based policy';
+  const canAdd = onAdd && isForKms && isGranting;
   return (
     <div class="stack">
       <div>

@@ -1,4 +1,5 @@
 import { shortenArn } from '../../../core/arn.js';
+import { readS3Denial } from '../../../core/errors/released-wording.js';
 import type { AuditPage } from '../../../protocol/console/api.js';
 import { link } from '../state/route.js';
 
@@ -45,8 +46,6 @@ interface CallRecord {
   };
 }
 
-const S3_DENIAL = /perform: (s3:\w+) on resource: "(.+?)" (?:because|with)/s;
-
 type NameResource = (arn: string) => string;
 
 export function toRow(record: AuditRecord, aliases: AuditPage['aliases']): AuditRow {
@@ -60,7 +59,7 @@ function linkToExplanation(call: CallRecord): string | undefined {
   const principal = call.userIdentity.arn;
   if (!call.eventSource.startsWith('kms.')) {
     // S3's permissions are not named after its operations, but the message has the permission
-    const [, action, resource] = S3_DENIAL.exec(call.errorMessage ?? '') ?? [];
+    const { action, resource } = readS3Denial(call.errorMessage ?? '');
     return action && link('access', { principal, action, resource });
   }
   const pairs = Object.entries(call.requestParameters?.encryptionContext ?? {});

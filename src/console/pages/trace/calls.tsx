@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { namesInjection } from '../../../core/faults/fault-text.js';
 import { formatFields, type TracedCall } from '../../../protocol/keyspan/pkcs11-trace.js';
 import { CopyButton } from '../components/command.js';
 import { CodeBlock, Empty } from '../components/layout.js';
@@ -114,7 +115,7 @@ function Remarks({ one, isOpen }: { one: CallRow; isOpen: boolean }) {
           {reason}
         </p>
       )}
-      {fault !== undefined && !reason?.startsWith('injected') && <Mark tone="warn">{fault}</Mark>}
+      {fault !== undefined && !namesInjection(reason, fault) && <Mark tone="warn">{fault}</Mark>}
       {isOpen && <CodeBlock label="The whole call" text={text} />}
       {isOpen && (
         <div>

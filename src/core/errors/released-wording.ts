@@ -1,0 +1,76 @@
+// The only place that recognizes Keyspan's messages by their words. It is for text that arrives
+// without a detail: from an older release, over the WebSocket or HTTP, or in a stored record.
+//
+// The patterns describe released messages, most of which are AWS's own, so they never follow a
+// change of wording. A test checks that they still match the messages that have no other way.
+import { readDetail, type ErrorDetail } from './detail.js';
+
+interface ReceivedError {
+  readonly code: string;
+  readonly message: string;
+}
+
+/** Each pattern is matched against `CODE: MESSAGE`, and the first match wins. */
+const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
+  [
+    /client certificate (?:\w+ has been revoked|expired)/,
+    { kind: 'client-certificate', isWithdrawn: true },
+  ],
+  [
+    /^KMSInvalidState.*cannot communicate.*external key/,
+    { kind: 'proxy-failure', isUnreachable: true },
+  ],
+  [/^\w+Exception: .*external key/, { kind: 'proxy-failure', isUnreachable: false }],
+  [/No HSM is active\. Try/, { kind: 'unusable-key', scope: 'cluster' }],
+  [/with your CloudHSM cluster/, { kind: 'unusable-key', scope: 'key-store' }],
+  [/^KMSInvalidState.*cannot communicate/, { kind: 'key-store-outage' }],
+  [/^KMSInvalidState.*pending deletion/, { kind: 'pending-deletion' }],
+  [/^NotFoundException: Alias/, { kind: 'unknown-alias' }],
+  [/^InvalidArnException: Key Aliases/, { kind: 'alias-not-allowed' }],
+  [/^(?:TagException: Invalid tag|UnsupportedOperationException: $)/, { kind: 'reason-in-audit' }],
+  [/^ValidationException: Unknown permission/, { kind: 'unknown-permission' }],
+  [/^KeyspanUsage: (?:unknown|there is no) HSM/, { kind: 'unknown-hsm' }],
+  [/^KeyspanUsage: there is no cluster/, { kind: 'unknown-cluster' }],
+  [/The seed has keys, but/, { kind: 'seed-needs-cluster' }],
+  [/no cluster of its own/, { kind: 'no-default-cluster' }],
+  [/^KeyspanRefused: cluster-/, { kind: 'cluster-state' }],
+  [/^HsmBusy: an HSM holds at most /, { kind: 'hsm-full' }],
+  [/^HsmDataInvalid: the data or its authentication tag is wrong$/, { kind: 'undecryptable' }],
+  [/KEYSPAN_TIMEOUT_FACTOR\.$/, { kind: 'timeout' }],
+  [/client certificate/, { kind: 'client-certificate', isWithdrawn: false }],
+];
+
+/** Returns an error's own detail, or else the one that its released message stands for. */
+export function findDetail(error: unknown): ErrorDetail | undefined {
+  const { code, message, detail } = (error ?? {}) as Partial<ReceivedError> & { detail?: unknown };
+  if (typeof code !== 'string' || typeof message !== 'string') return undefined;
+  return readDetail(detail) ?? recognize({ code, message });
+}
+
+function recognize({ code, message }: ReceivedError): ErrorDetail | undefined {
+  const [, arn] = /(arn:\S+) is unavailable/.exec(message) ?? [];
+  if (arn !== undefined) return { kind: 'unusable-key', scope: 'key', arn };
+  return DETAILS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1];
+}
+
+/** Reads the ARN from KMS's message about a missing key or alias, in an audit record. */
+export function readMissingKey(message: string): string | undefined {
+  const [, key, alias] =
+    /^(?:Key '(\S+)' does not exist|Alias (\S+) is not found)/.exec(message) ?? [];
+  return key ?? alias;
+}
+
+/** Reads the permission from S3's message about a denial, in an audit record. */
+export function readS3Denial(message: string): Record<'action' | 'resource', string | undefined> {
+  const pattern = /perform: (s3:\w+) on resource: "(.+?)" (?:because|with)/s;
+  const [, action, resource] = pattern.exec(message) ?? [];
+  return { action, resource };
+}
+
+/** Splits the reason for a denial in an audit record before each statement that it names. */
+export const splitAtStatements = (reason: string): string[] =>
+  reason.split(/(?<=\.) (?=Statement \d)/);
+
+/** Picks the warnings about policies from the answer of a daemon before 0.10.0 to a seed. */
+export const readPolicyWarnings = (warning: string): string[] =>
+  warning.split('\n').filter((text) => text.includes(' in a seed'));

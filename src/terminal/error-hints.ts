@@ -1,0 +1,75 @@
+// What to do about an error, by its detail or else by its code.
+import type { ErrorDetail } from '../core/errors/detail.js';
+import { referToTroubleshooting } from '../core/troubleshooting.js';
+
+const SEE_STATUS = 'Check `keyspan status`.';
+const SEE_NEXT_STEP = '`keyspan status` shows its next step.';
+const SEE_KEY_STORE = '`keyspan status` and `keyspan audit tail` show why.';
+
+const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
+  'foreign-installation':
+    'The client folder may belong to another installation, or to one that has since been deleted ' +
+    "and created again. Issue a new folder on the daemon's machine.",
+  'unknown-alias': '`keyspan key list` shows the aliases of all regions.',
+  'key-store-outage': SEE_KEY_STORE,
+  'pending-deletion': '`keyspan key delete KEY --cancel` keeps the key.',
+  'reason-in-audit': '`keyspan audit tail --errors` shows why.',
+  'alias-not-allowed': "Use the key's id, which `keyspan key list` shows.",
+  'unknown-hsm': '`keyspan hsm list` shows the HSMs.',
+  'unknown-cluster': '`keyspan cluster list` shows the clusters.',
+  'seed-needs-cluster': 'Remove the keys from the seed, or start without --no-cluster.',
+  'no-default-cluster': 'Name a cluster with --cluster; `keyspan cluster list` shows them.',
+  'cluster-state': SEE_NEXT_STEP,
+  timeout: `${SEE_STATUS} ${referToTroubleshooting('A slow start')}`,
+};
+
+const BY_CODE: readonly (readonly [RegExp, string])[] = [
+  [/^KeyspanNotRunning/, 'Start it with `keyspan up -d`, or select another home with --home.'],
+  [
+    /^\w*AccessDenied/,
+    '`keyspan audit tail --denied` shows why, and what would allow it. ' +
+      referToTroubleshooting('AccessDenied'),
+  ],
+  [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
+  [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
+  [
+    /^UnknownOperationException/,
+    'The daemon may be of an older release: stop it, and start it again.',
+  ],
+  [/^DisabledException/, 'Enable it with `keyspan key enable KEY`.'],
+  [/^(?:KMSInvalidState|InvalidKeyUsage)/, '`keyspan key show KEY` shows its state and usage.'],
+  [/^(?:InvalidCiphertext|IncorrectKey)/, '`keyspan audit tail` shows what is wrong with it.'],
+  [
+    /^KMSInvalidSignature/,
+    'Check that the file, the key and --algorithm are the ones that signed.',
+  ],
+  [/^HsmMtlsRequired/, 'Use the cloudhsm-cli of `keyspan cloudhsm-client`, with a certificate.'],
+  [/^CloudHsmInvalidRequest/, SEE_NEXT_STEP],
+  [/^(?:KeyspanConnection|KeyspanDeadline|Dependency|KeyUnavail)/, SEE_STATUS],
+  [/^(?:InternalFailure|KMSInternal)/, 'Check `keyspan logs`; KEYSPAN_DEBUG=1 adds a stack trace.'],
+];
+
+/** @returns undefined if only general advice applies */
+export function chooseHint(code: string, detail: ErrorDetail | undefined): string | undefined {
+  const specific = detail && findSpecificHint(code, detail);
+  return specific ?? BY_CODE.find(([pattern]) => pattern.test(code))?.[1];
+}
+
+function findSpecificHint(code: string, detail: ErrorDetail): string | undefined {
+  switch (detail.kind) {
+    case 'client-certificate':
+      return detail.isWithdrawn
+        ? '`keyspan cert issue --principal ARN --out DIR` issues another.'
+        : undefined;
+    case 'unusable-key':
+      return detail.scope === 'key-store' ? SEE_KEY_STORE : undefined;
+    case 'proxy-failure':
+      return detail.isUnreachable && code === 'KMSInvalidStateException'
+        ? SEE_KEY_STORE
+        : undefined;
+    case 'timeout':
+      return code === 'CloudHsmInvalidRequestException' ? undefined : BY_KIND.timeout;
+    default:
+      return BY_KIND[detail.kind];
+  }
+}
