@@ -5,7 +5,7 @@ import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed
 import { OfflineShell } from '../support/programs/offline-shell.js';
 import { loadRecipes } from '../support/manual/recipes.js';
 
-const recipe = loadRecipes('docs/guides/third-party-tools.md');
+const recipe = loadRecipes('docs/guides/sdk-recipes.md');
 
 let prefix: string;
 let daemon: DaemonFixture;
@@ -17,7 +17,7 @@ afterAll(() => daemon?.[Symbol.asyncDispose]());
 
 async function runRecipe(heading: string): Promise<{ shell: OfflineShell; output: string }> {
   const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
-  return { shell, output: await shell.run(`${recipe('Before each recipe')}\n${recipe(heading)}`) };
+  return { shell, output: await shell.run(`${recipe('Tools that use KMS')}\n${recipe(heading)}`) };
 }
 
 test('Vault unseals itself after a restart', async () => {
