@@ -12,7 +12,10 @@ test('the AWS CLI initializes a cluster, and finds its activation, a failed logi
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
   await expectWalkthrough(
-    ['docs/tutorials/initialize-a-cluster.md', 'docs/guides/audit-logs.md'],
+    [
+      'docs/tutorials/initialize-a-cluster.md',
+      'docs/guides/audit-logs.md#cloudwatch-logs-and-cloudtrail',
+    ],
     (script) => outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );
 }, 200_000);

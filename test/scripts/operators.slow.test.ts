@@ -91,7 +91,13 @@ test('the examples in the guide run as printed', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 3, port: 0 });
   const env = { ...withoutNpm(), KEYSPAN_HOME: daemon.home.root };
   await expectWalkthrough(
-    ['hsm-users', 'monitoring', 'homes'].map((name) => `docs/guides/${name}.md`),
+    [
+      'docs/guides/hsm-users.md',
+      'docs/guides/monitoring.md',
+      'docs/guides/audit-logs.md#the-daemons-audit-log',
+      'docs/guides/audit-logs.md#the-hsms-audit-logs',
+      'docs/guides/homes.md',
+    ],
     (script) => outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );
 });

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
+import { anchorsIn } from '../tidy.js';
 
 /** A `sh` block of a page, and the `text` block directly below it that shows its output. */
 export interface Step {
@@ -13,8 +14,18 @@ const END_OF_STEP = '<end of step>\n';
 /** An example breaks one of AWS's rules only if its page shows that. */
 const FINDING = 'AWS would refuse';
 
+/** Reads a page, or for `PAGE#ANCHOR` only that `##` section with its subsections. */
+function readPage(link: string): string {
+  const [page = '', anchor] = link.split('#');
+  const text = readFileSync(packageFile(page), 'utf8');
+  if (anchor === undefined) return text;
+  const found = text.split(/^(?=## )/m).find((section) => anchorsIn(section)[0] === anchor);
+  if (found === undefined) throw new Error(`${page} has no section ${anchor}`);
+  return found;
+}
+
 export function readSteps(page: string): Step[] {
-  const found = readFileSync(packageFile(page), 'utf8').matchAll(STEP);
+  const found = readPage(page).matchAll(STEP);
   return [...found].map(([, commands = '', output]) => ({ commands, output }));
 }
 
@@ -32,6 +43,7 @@ export function outputPattern(output: string): RegExp {
 
 /**
  * Runs the `sh` blocks of the pages in one shell, and expects the output that the pages show.
+ * @param pages their paths; `PAGE#ANCHOR` selects one section
  * @param run runs a bash script, and rejects if it fails
  */
 export async function expectWalkthrough(
