@@ -39,6 +39,6 @@ export function strictObject<M extends Record<string, Schema<unknown>>>(
     const known = Object.keys(schemas);
     const similar = findSimilarName(unknown, known);
     const advice = similar ? `did you mean ${similar}?` : `valid fields are ${known.join(', ')}`;
-    throw new SchemaError(`is unknown; ${advice}`, [unknown]);
+    throw new SchemaError(`is unknown; ${advice}`, [unknown], 'unknown-field');
   };
 }

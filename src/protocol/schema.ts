@@ -13,22 +13,27 @@ export type Schema<T> = (value: unknown) => T;
 /** The type that a schema produces. */
 export type Infer<F> = F extends Schema<infer T> ? T : never;
 
+/** The errors that some callers treat specially. The path of `unknown-field` ends at that field. */
+type SchemaErrorKind = 'not-a-string' | 'not-base64' | 'unknown-field';
+
 /** A value that failed validation. */
 export class SchemaError extends Error {
   override readonly name = 'SchemaError';
   /** the path to the invalid field, outermost first */
   readonly path: readonly string[];
+  readonly what: string;
+  readonly kind: SchemaErrorKind | undefined;
 
-  constructor(what: string, path: readonly string[] = []) {
+  constructor(what: string, path: readonly string[] = [], kind?: SchemaErrorKind) {
     super(path.length === 0 ? what : `${path.join('.')} ${what}`);
     this.path = path;
     this.what = what;
+    this.kind = kind;
   }
 
-  readonly what: string;
-
-  within(field: string): SchemaError {
-    return new SchemaError(this.what, [field, ...this.path]);
+  /** @param fields the path to the value that was validated, outermost first */
+  within(...fields: readonly string[]): SchemaError {
+    return new SchemaError(this.what, [...fields, ...this.path], this.kind);
   }
 }
 
@@ -193,7 +198,7 @@ export function tuple<F extends readonly Schema<unknown>[]>(...schemas: F): Sche
 export function text(range: { min?: number; max: number; pattern?: RegExp }): Schema<string> {
   const { min = 1, max, pattern } = range;
   return (value) => {
-    if (typeof value !== 'string') throw new SchemaError('must be a string');
+    if (typeof value !== 'string') throw new SchemaError('must be a string', [], 'not-a-string');
     if (value.length < min || value.length > max) {
       throw new SchemaError(`must have ${min} to ${max} characters`);
     }
@@ -217,7 +222,7 @@ export function base64(range: { min?: number; max: number }): Schema<Uint8Array>
   const decoded = bytes(range);
   return (value) => {
     const read = typeof value === 'string' ? parseBase64(value) : undefined;
-    if (!read) throw new SchemaError('must be Base64');
+    if (!read) throw new SchemaError('must be Base64', [], 'not-base64');
     return decoded(read);
   };
 }

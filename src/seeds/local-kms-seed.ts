@@ -66,10 +66,10 @@ function readPart<T>(
       return schema(value);
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error;
-      const placed = new SchemaError(error.what, [...path, ...error.path]);
+      const placed = error.within(...path);
       if (!skip) throw placed;
       skip(placed);
-      if (!error.what.startsWith('is unknown') || !removeField(value, error.path)) return undefined;
+      if (error.kind !== 'unknown-field' || !removeField(value, error.path)) return undefined;
     }
   }
 }

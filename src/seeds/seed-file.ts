@@ -82,8 +82,8 @@ export async function parseSeed(content: string, folder = '.', skip?: Skip): Pro
   } catch (error) {
     if (error instanceof InputError) throw refused(error.message);
     if (!(error instanceof SchemaError)) throw error;
-    const { path, what } = error;
-    const hint = what === 'must be a string' ? ': numbers, true and false need quotes' : '';
+    const { path, what, kind } = error;
+    const hint = kind === 'not-a-string' ? ': numbers, true and false need quotes' : '';
     const message = path.length === 0 ? `it ${what}` : `${formatPath(path)}: ${what}${hint}`;
     const space = findNoBreakSpace(content);
     throw refused(space ? `${message} (${space})` : message);

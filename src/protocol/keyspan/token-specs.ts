@@ -20,7 +20,7 @@ const LABEL_MAX_BYTES = 32;
 const sized =
   (min: number, max: number): Schema<string> =>
   (value) => {
-    if (typeof value !== 'string') throw new SchemaError('must be a string');
+    if (typeof value !== 'string') throw new SchemaError('must be a string', [], 'not-a-string');
     if (/\p{Cc}/u.test(value)) throw new SchemaError('must not contain control characters');
     const bytes = Buffer.byteLength(value);
     if (bytes < min || bytes > max) throw new SchemaError(`must have ${min} to ${max} bytes`);
