@@ -5,36 +5,67 @@ const CIPHERS =
   'TLS_AES_256_GCM_SHA384, TLS_CHACHA20_POLY1305_SHA256, ECDHE-RSA-AES256-GCM-SHA384 and ' +
   'ECDHE-ECDSA-AES256-GCM-SHA384';
 
+export type ConnectionProblem =
+  | 'untrusted-certificate'
+  | 'wrong-host'
+  /** the certificate has expired, or is not valid yet */
+  | 'certificate-dates'
+  | 'plain-http'
+  | 'tls-version'
+  | 'client-certificate'
+  | 'cipher-suites'
+  | 'not-listening'
+  | 'unknown-host'
+  | 'other';
+
+type Reason = readonly [pattern: RegExp, problem: ConnectionProblem, text: string];
+
 /** The first pattern that matches the error's code and message applies. `%` is that message. */
-const REASONS: readonly (readonly [RegExp, string])[] = [
+const REASONS: readonly Reason[] = [
   [
     UNTRUSTED,
+    'untrusted-certificate',
     'its certificate is not trusted (%). Name its CA with --ca, and let it send the whole chain',
   ],
-  [/ALTNAME/, 'its certificate does not name the host (%)'],
-  [/^CERT_HAS_EXPIRED/, 'its certificate has expired'],
-  [/^CERT_NOT_YET_VALID/, 'its certificate is not valid yet'],
-  [/wrong version number|packet length too long/, 'it does not speak TLS, but probably plain HTTP'],
-  [/protocol version|unsupported protocol/, 'it does not support TLS 1.2 or 1.3'],
-  [/certificate required/, 'it requires a client certificate, and AWS KMS has none'],
+  [/ALTNAME/, 'wrong-host', 'its certificate does not name the host (%)'],
+  [/^CERT_HAS_EXPIRED/, 'certificate-dates', 'its certificate has expired'],
+  [/^CERT_NOT_YET_VALID/, 'certificate-dates', 'its certificate is not valid yet'],
+  [
+    /wrong version number|packet length too long/,
+    'plain-http',
+    'it does not speak TLS, but probably plain HTTP',
+  ],
+  [/protocol version|unsupported protocol/, 'tls-version', 'it does not support TLS 1.2 or 1.3'],
+  [
+    /certificate required/,
+    'client-certificate',
+    'it requires a client certificate, and AWS KMS has none',
+  ],
   [
     /unknown ca|bad certificate|certificate unknown|certificate expired/,
+    'client-certificate',
     'it refuses the client certificate',
   ],
   [
     /handshake failure|insufficient security|no ciphers/,
+    'cipher-suites',
     `it has none of the cipher suites ${CIPHERS}, or it requires a client certificate`,
   ],
-  [/^ECONNREFUSED/, 'nothing is listening there (ECONNREFUSED)'],
-  [/before secure TLS/, 'it closed the connection during the TLS handshake'],
-  [/^(?:ECONNRESET|EPIPE)/, 'it closed the connection before its response was complete'],
-  [/^HPE_/, 'its response is not valid HTTP/1.1 (%)'],
+  [/^ECONNREFUSED/, 'not-listening', 'nothing is listening there (ECONNREFUSED)'],
+  [/^(?:ENOTFOUND|EAI_AGAIN)/, 'unknown-host', '%'],
+  [/before secure TLS/, 'other', 'it closed the connection during the TLS handshake'],
+  [/^(?:ECONNRESET|EPIPE)/, 'other', 'it closed the connection before its response was complete'],
+  [/^HPE_/, 'other', 'its response is not valid HTTP/1.1 (%)'],
   // the reason stands between OpenSSL's routine and its source file
-  [/SSL routines/, 'the TLS handshake failed (%)'],
+  [/SSL routines/, 'other', 'the TLS handshake failed (%)'],
 ];
 
-export function explainConnectionError({ code = '', message }: NodeJS.ErrnoException): string {
+export function explainConnectionError({ code = '', message }: NodeJS.ErrnoException): {
+  readonly problem: ConnectionProblem;
+  readonly text: string;
+} {
   const short = /SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message.split(';')[0] ?? '';
-  const [, reason = '%'] = REASONS.find(([pattern]) => pattern.test(`${code} ${message}`)) ?? [];
-  return reason.replace('%', () => short.trim());
+  const reason = REASONS.find(([pattern]) => pattern.test(`${code} ${message}`));
+  const [, problem = 'other', text = '%'] = reason ?? [];
+  return { problem, text: text.replace('%', () => short.trim()) };
 }

@@ -44,23 +44,32 @@ export function readXksError(value: unknown): XksErrorResponse | undefined {
   return { errorName: response.errorName, errorMessage: response.errorMessage };
 }
 
-/** Says how an error response departs from the specification, if it does. */
-export function findErrorFault(status: number, value: unknown): string | undefined {
+/** How an error response departs from the specification. */
+export interface ErrorFault {
+  readonly kind: 'no-name' | 'unknown-name' | 'invalid-message' | 'wrong-status';
+  readonly text: string;
+}
+
+export function findErrorFault(status: number, value: unknown): ErrorFault | undefined {
   const { errorName } = (value ?? {}) as { errorName?: unknown };
   const response = `a response with status ${status}`;
-  if (typeof errorName !== 'string') return `${response} has no JSON with an errorName`;
-  if (!isErrorName(errorName))
-    return `${response} has the unknown errorName ${shortenErrorName(errorName)}`;
+  if (typeof errorName !== 'string') {
+    return { kind: 'no-name', text: `${response} has no JSON with an errorName` };
+  }
+  if (!isErrorName(errorName)) {
+    const text = `${response} has the unknown errorName ${shortenErrorName(errorName)}`;
+    return { kind: 'unknown-name', text };
+  }
   if (!readXksError(value)) {
-    return (
+    const text =
       `the errorMessage of ${errorName} is not at most ` +
-      `${XKS_BOUNDS.message_chars} printable ASCII characters`
-    );
+      `${XKS_BOUNDS.message_chars} printable ASCII characters`;
+    return { kind: 'invalid-message', text };
   }
   const expected = XKS_ERRORS[errorName];
-  return status === expected
-    ? undefined
-    : `${errorName} has the status ${status} instead of ${expected}`;
+  if (status === expected) return undefined;
+  const text = `${errorName} has the status ${status} instead of ${expected}`;
+  return { kind: 'wrong-status', text };
 }
 
 /** Cuts between words, because `hideSecrets` would not recognize the beginning of a secret. */

@@ -1,3 +1,4 @@
+import type { ConnectionProblem } from './connection-errors.js';
 import type { XksErrorName } from './errors.js';
 
 /** A proxy failure for which the proxy returned no error of its API. */
@@ -17,12 +18,26 @@ export type ConnectionFault =
 
 export type XksFault = XksErrorName | ConnectionFault;
 
-type FailureOptions = ErrorOptions & Partial<Pick<XksFailure, 'isLate' | 'status' | 'awsMessage'>>;
+/** What exactly went wrong, for `xks check` to choose its advice by. */
+export type FailureDetail =
+  | { readonly kind: 'connection'; readonly problem: ConnectionProblem }
+  /** a binary field of the answer is not in standard Base64 */
+  | { readonly kind: 'not-base64' }
+  /** a top-level field of the answer is missing, or is invalid in another way */
+  | { readonly kind: 'invalid-field'; readonly field: string }
+  /** the ciphertext is longer than the plaintext by the length of a tag */
+  | { readonly kind: 'appended-tag' }
+  /** the two lengths differ by any other amount */
+  | { readonly kind: 'wrong-length' };
+
+type FailureOptions = ErrorOptions &
+  Partial<Pick<XksFailure, 'detail' | 'isLate' | 'status' | 'awsMessage'>>;
 
 /** A request to a proxy that failed. The message is for the operator, not for KMS's callers. */
 export class XksFailure extends Error {
   override readonly name = 'XksFailure';
   readonly fault: XksFault;
+  readonly detail: FailureDetail | undefined;
   /** whether the time ran out, while connecting or afterwards */
   readonly isLate: boolean;
   /** the HTTP status, if the proxy answered with an error */
@@ -35,6 +50,7 @@ export class XksFailure extends Error {
   constructor(fault: XksFault, message: string, options?: FailureOptions) {
     super(message, options);
     this.fault = fault;
+    this.detail = options?.detail;
     this.isLate = options?.isLate ?? false;
     this.status = options?.status;
     this.awsMessage = options?.awsMessage;

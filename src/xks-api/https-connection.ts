@@ -221,8 +221,10 @@ class Progress {
 
   failure(host: string, error: Error): XksFailure {
     if (error instanceof XksFailure) return error;
-    return new XksFailure(this.#classifyError(error), `${host}: ${explainConnectionError(error)}`, {
+    const { problem, text } = explainConnectionError(error);
+    return new XksFailure(this.#classifyError(error), `${host}: ${text}`, {
       cause: error,
+      detail: { kind: 'connection', problem },
     });
   }
 

@@ -114,6 +114,7 @@ export function requireSameLength(
   throw new XksFailure(
     'Malformed',
     `the ciphertext and the plaintext differ in length (${lengths})${guess}`,
+    { detail: { kind: hasTag ? 'appended-tag' : 'wrong-length' } },
   );
 }
 

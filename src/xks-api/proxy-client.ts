@@ -2,14 +2,14 @@ import { wipe } from '../core/bytes.js';
 import { monotonic } from '../core/clock.js';
 import { deadlineIn, hasPassed, type Deadline } from '../core/deadline.js';
 import { tryOr } from '../core/fallback.js';
-import { validate, type Schema } from '../protocol/schema.js';
+import { SchemaError, type Schema } from '../protocol/schema.js';
 import { XKS_RESPONSES, type XksResponses } from './responses.js';
 import { writeXksBody } from './body.js';
 import { findErrorFault, readXksError } from './errors.js';
 import { requireAvailable } from './kms-requests.js';
 import { writeXksPath, type XksOperation } from './operations.js';
 import type { XksRequests } from './requests.js';
-import { XksFailure } from './failure.js';
+import { XksFailure, type FailureDetail } from './failure.js';
 import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-connection.js';
 import { signedRequest, type ProxyAccess } from './signed-request.js';
 import { hideSecrets } from './secrets.js';
@@ -166,21 +166,30 @@ export function parseResponse<O extends XksOperation>(
   const value = parseJson(body);
   if (status === 200) {
     if (value === undefined) throw new XksFailure('Malformed', 'the response is not JSON');
-    const toError = (reason: string): Error =>
-      new XksFailure(
-        'Malformed',
-        `the response is invalid: ${reason.replace(/base64$/i, STRICT_BASE64)}`,
-      );
-    return validate(XKS_RESPONSES[operation] as Schema<XksResponses[O]>, value, toError);
+    try {
+      return (XKS_RESPONSES[operation] as Schema<XksResponses[O]>)(value);
+    } catch (error) {
+      throw error instanceof SchemaError ? toMalformed(error) : error;
+    }
   }
   const named = status >= 400 ? readXksError(value) : undefined;
-  if (!named) throw new XksFailure('Malformed', findErrorFault(status, value) ?? '', { status });
+  if (!named) {
+    throw new XksFailure('Malformed', findErrorFault(status, value)?.text ?? '', { status });
+  }
   const { errorName, errorMessage } = named;
   throw new XksFailure(
     errorName,
     `the proxy answered ${errorName}${errorMessage ? `: ${errorMessage}` : ''}`,
     { status },
   );
+}
+
+function toMalformed({ kind, path, message }: SchemaError): XksFailure {
+  const fail = (reason: string, detail: FailureDetail | undefined): XksFailure =>
+    new XksFailure('Malformed', `the response is invalid: ${reason}`, { detail });
+  if (kind === 'not-base64') return fail(`${path.join('.')} must be ${STRICT_BASE64}`, { kind });
+  const [field] = path;
+  return fail(message, field === undefined ? undefined : { kind: 'invalid-field', field });
 }
 
 /** Returns `undefined`, which no schema accepts, if the body is not JSON. */

@@ -47,7 +47,7 @@ test.each(LINE_ENDS)('Base64 whose lines end with %j is hidden', (end) => {
 
 test('a long errorName is not cut inside a secret', () => {
   const fault = findErrorFault(401, { errorName: `${'wrong '.repeat(9)}${SECRET}` })!;
-  expect(hideSecrets(fault, plan)).toMatch(/wrong …$/);
+  expect(hideSecrets(fault.text, plan)).toMatch(/wrong …$/);
 });
 
 test('other text stays', () => {

@@ -3,48 +3,27 @@
 import { shortenErrorName, XKS_ERRORS } from '../../xks-api/errors.js';
 import type { XksOperation } from '../../xks-api/operations.js';
 import {
+  ANSWER_FIXES,
   ANSWER_FORMATS,
   CAUSES,
   CLAUSE_ADVICE,
+  CONNECTION_FIXES,
   ERROR_ADVICE,
   FIELD_FIXES,
   OPERATION_NEEDS,
 } from './advice/causes.js';
 import { INVALID_REQUESTS } from './advice/invalid-requests.js';
 import { VALID_REQUESTS } from './advice/valid-requests.js';
-import type { Advice, Observation, Violation } from './outcomes.js';
+import type { Advice, Evidence, Observation } from './outcomes.js';
 
 type Observed<Kind> = Extract<Observation, { kind: Kind }>;
 
 /** These send Decrypt another key's ciphertext, which fails even if the key is not checked. */
 const KEY_CLAUSES = new Set(['unknown-key', 'disabled-key', 'unusable-key']);
 
-/** The first pattern that matches the reason for a failed connection applies. */
-const CONNECTION_FIXES: readonly (readonly [RegExp, string])[] = [
-  [
-    /not trusted/,
-    'Let the proxy send its whole certificate chain. If its CA is private, run the check ' +
-      'with --ca FILE. AWS itself trusts only public CAs.',
-  ],
-  [
-    /not name the host/,
-    "Use a host that the certificate names, or issue a certificate for the URL's host.",
-  ],
-  [
-    /has expired|not valid yet/,
-    "Give the proxy a certificate that is valid today, and check this machine's clock.",
-  ],
-  [/plain HTTP/, 'Serve HTTPS on this port, or put a TLS terminator in front of the proxy.'],
-  [/TLS 1\.2/, 'Enable TLS 1.2 or 1.3 in the proxy.'],
-  [/cipher suites/, 'Enable one of these cipher suites, and do not require a client certificate.'],
-  [/client certificate/, 'Turn off mutual TLS in the proxy and in its load balancer.'],
-  [/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/, "Start the proxy, or correct the URL's host and port."],
-];
-
-function explainConnection(reason: string): Advice {
-  const advice = CAUSES.noConnection;
-  const [, fix = advice.fix] = CONNECTION_FIXES.find(([pattern]) => pattern.test(reason)) ?? [];
-  return { ...advice, fix };
+function explainConnection({ detail }: Evidence): Advice {
+  if (detail?.kind !== 'connection') return CAUSES.noConnection;
+  return { ...CAUSES.noConnection, fix: CONNECTION_FIXES[detail.problem] };
 }
 
 /** Explains the answer to a request that the proxy should have refused with a certain error. */
@@ -109,24 +88,28 @@ function explainPlaintext(id: string): Advice {
   return { title, why: CAUSES.wrongPlaintext.why, fix: own.fix };
 }
 
-function explainMalformed(id: string, operation: XksOperation, reason: string): Advice {
+function findAnswerFix({ detail }: Evidence): string | undefined {
+  if (!detail) return undefined;
+  return detail.kind === 'invalid-field' ? FIELD_FIXES[detail.field] : ANSWER_FIXES[detail.kind];
+}
+
+function explainMalformed(id: string, operation: XksOperation, evidence: Evidence): Advice {
   const own = VALID_REQUESTS[id];
   const title = `The proxy's answer to ${operation} is malformed`;
   const why = `KMS rejects such an answer. ${OPERATION_NEEDS[operation]}`;
-  const [, fix = ANSWER_FORMATS[operation]] =
-    FIELD_FIXES.find(([pattern]) => pattern.test(reason)) ?? [];
+  const fix = findAnswerFix(evidence) ?? ANSWER_FORMATS[operation];
   if (!own) return { title, why, fix };
   return { title: `${title} for ${own.subject}`, why, fix: own.fix };
 }
 
-function explainErrorFormat(reason: string): Advice {
+function explainErrorFormat({ errorFault }: Evidence): Advice {
   const why =
     'KMS may be unable to interpret the error, and its callers would not learn the cause.';
-  if (reason.includes('unknown errorName')) {
+  if (errorFault === 'unknown-name') {
     const fix = `Use one of these names: ${Object.keys(XKS_ERRORS).join(', ')}.`;
     return { title: 'The proxy uses an errorName that is not in the specification', why, fix };
   }
-  if (reason.includes('errorMessage')) {
+  if (errorFault === 'invalid-message') {
     const fix = 'Keep errorMessage to 511 printable ASCII characters on one line, or leave it out.';
     return { title: 'An errorMessage of the proxy is too long or is not plain ASCII', why, fix };
   }
@@ -141,14 +124,14 @@ function findAdvice<T>(table: Readonly<Record<string, T>>, id: string): T {
   return advice;
 }
 
-export function diagnose(id: string, { message, evidence }: Violation): Advice {
-  if (id === 'connection') return explainConnection(message);
+export function diagnose(id: string, evidence: Evidence): Advice {
+  if (id === 'connection') return explainConnection(evidence);
   const { advice, observed, exchange } = evidence;
   if (advice) return advice;
-  if (id === 'error-format') return explainErrorFormat(message);
+  if (id === 'error-format') return explainErrorFormat(evidence);
   if (!observed || !exchange) return findAdvice(CLAUSE_ADVICE, id);
   if (observed.kind === 'not-refused') return explainInvalid(id, exchange.operation, observed);
   if (observed.kind === 'refused') return explainRefusal(id, exchange.operation, observed);
-  if (observed.kind === 'malformed') return explainMalformed(id, exchange.operation, message);
+  if (observed.kind === 'malformed') return explainMalformed(id, exchange.operation, evidence);
   return explainPlaintext(id);
 }

@@ -35,6 +35,8 @@ const cut = (text: string, chars: number): string =>
 const shorten = (text: string): string =>
   text.replaceAll(LONG_VALUE, (value) => cut(value, KEPT_CHARS));
 
+const joinLines = (text: string): string => text.trim().replaceAll(/\r?\n\s*/g, ' ');
+
 const label = (name: string, lines: readonly string[]): string[] =>
   lines.map((line, index) => (index === 0 ? `${name}:` : '').padEnd(LABEL_COLUMNS) + line);
 
@@ -53,10 +55,15 @@ function formatRequest({ request, sent }: ReportedExchange): string[] {
 function formatResponse({ response, answered = 'no readable answer' }: ReportedExchange): string[] {
   if (!response) return [answered];
   const { status, contentType = 'no Content-Type' } = response;
-  const body = shorten(response.body)
-    .trim()
-    .replaceAll(/\r?\n\s*/g, ' ');
+  const body = joinLines(shorten(response.body));
   return [`${status} (${contentType})`, ...wrapJson(cut(body, RESPONSE_CHARS))];
+}
+
+function needsShortening(exchange: ReportedExchange, expected: string): boolean {
+  const { request, changes = [], response } = exchange;
+  const body = response?.body ?? '';
+  const texts = [request?.body ?? '', ...changes, expected, body];
+  return texts.some((text) => shorten(text) !== text) || joinLines(body).length > RESPONSE_CHARS;
 }
 
 function formatEvidence({ reason, exchange, expected }: Failure): string[] {
@@ -68,7 +75,7 @@ function formatEvidence({ reason, exchange, expected }: Failure): string[] {
     ...labelText('Expected', expected),
     ...label('Received', formatResponse(exchange)),
   ];
-  if (lines.some((line) => line.includes(' more characters]')))
+  if (needsShortening(exchange, expected))
     lines.push('Long values are shortened here. --report FILE saves them in full.');
   return lines;
 }

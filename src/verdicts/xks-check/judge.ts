@@ -77,6 +77,7 @@ export class Judge {
       symptom: isGone ? 'no connection' : error.message,
       exchange: this.#probe.exchanges.get(error),
       expected: 'a complete HTTP response',
+      detail: error.detail,
       advice: isGone ? CAUSES.lostConnection : CAUSES.brokenResponse,
     });
   }
@@ -92,7 +93,7 @@ export class Judge {
   #describe({ id, rule }: Clause, violation: Violation): Failure {
     const { plan, last } = this.#probe;
     const { exchange = last, expected = rule } = violation.evidence;
-    const { title, why, fix } = diagnose(id, violation);
+    const { title, why, fix } = diagnose(id, violation.evidence);
     return {
       id,
       rule,

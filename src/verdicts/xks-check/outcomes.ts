@@ -1,5 +1,6 @@
 // The ways in which a clause can end without passing.
-import { XksFailure } from '../../xks-api/failure.js';
+import type { ErrorFault } from '../../xks-api/errors.js';
+import { XksFailure, type FailureDetail } from '../../xks-api/failure.js';
 import type { Exchange } from './exchange.js';
 
 export interface Advice {
@@ -33,6 +34,10 @@ export interface Evidence {
   /** what the proxy should have answered; by default the clause's rule */
   readonly expected?: string;
   readonly observed?: Observation;
+  /** that of the `XksFailure` behind the violation */
+  readonly detail?: FailureDetail | undefined;
+  /** what is wrong with the format of an error */
+  readonly errorFault?: ErrorFault['kind'];
   /** replaces the clause's advice */
   readonly advice?: Advice;
   /** Violations with the same symptom and the same fix are explained once. */
@@ -66,7 +71,8 @@ export function requireAsKms(demand: () => void, evidence: Evidence): void {
   try {
     demand();
   } catch (error) {
-    throw error instanceof XksFailure ? new Violation(error.message, evidence) : error;
+    if (!(error instanceof XksFailure)) throw error;
+    throw new Violation(error.message, { ...evidence, detail: error.detail });
   }
 }
 

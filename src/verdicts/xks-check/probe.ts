@@ -131,6 +131,7 @@ export class Probe implements Disposable {
         symptom,
         exchange,
         expected: `200 with a valid answer to ${operation}`,
+        detail: error.detail,
         observed:
           status === 200
             ? { kind: 'malformed' }
@@ -251,6 +252,6 @@ export class Probe implements Disposable {
 export function requireReadable({ status, body, errorName, exchange }: Answer): void {
   const fault = findErrorFault(status, parseJson(body));
   if (!fault) return;
-  if (errorName) throw new Violation(fault, { exchange });
-  throw new Violation(fault, { exchange, symptom: NAMELESS, advice: CAUSES.namelessError });
+  if (errorName) throw new Violation(fault.text, { exchange, errorFault: fault.kind });
+  throw new Violation(fault.text, { exchange, symptom: NAMELESS, advice: CAUSES.namelessError });
 }

@@ -1,4 +1,6 @@
 // What to say of the faults that do not depend on the kind of request.
+import type { ConnectionProblem } from '../../../xks-api/connection-errors.js';
+import type { FailureDetail } from '../../../xks-api/failure.js';
 import type { XksOperation } from '../../../xks-api/operations.js';
 import type { Advice } from '../outcomes.js';
 
@@ -25,41 +27,51 @@ export const ANSWER_FORMATS: Readonly<Record<XksOperation, string>> = {
   Decrypt: 'Return JSON with plaintext, in standard Base64 with padding.',
 };
 
-/** By the field that the reason of a malformed answer names. The first match applies. */
-export const FIELD_FIXES: readonly (readonly [RegExp, string])[] = [
-  [
-    /Base64 with/,
+/** By the kind of fault in a malformed answer. */
+export const ANSWER_FIXES: Partial<Record<FailureDetail['kind'], string>> = {
+  'not-base64':
     'Encode binary fields in standard Base64 with padding, on one line. Base64url is not allowed.',
-  ],
-  [
-    /The tag belongs/,
+  'appended-tag':
     'If the key manager appends the tag, cut those last 16 bytes off ciphertext, and return ' +
-      'them only in authenticationTag.',
-  ],
-  [
-    /differ in length/,
+    'them only in authenticationTag.',
+  'wrong-length':
     'Encrypt the decoded bytes of plaintext without converting them to a string. Return ' +
-      'only the encrypted bytes in ciphertext, without a tag, an IV or padding.',
-  ],
-  [
-    /authenticationTag/,
+    'only the encrypted bytes in ciphertext, without a tag, an IV or padding.',
+};
+
+/** By the invalid field of a malformed answer. */
+export const FIELD_FIXES: Readonly<Record<string, string>> = {
+  authenticationTag:
     "Set AES-GCM's tag length to 16 bytes (128 bits), and return the tag in " +
-      'authenticationTag, in Base64.',
-  ],
-  [
-    /initializationVector/,
+    'authenticationTag, in Base64.',
+  initializationVector:
     'Encrypt with an IV of 12 or 16 bytes, and return it in initializationVector, in Base64.',
-  ],
-  [
-    /ciphertextMetadata/,
+  ciphertextMetadata:
     'Return at most 20 bytes in ciphertextMetadata, in Base64, or leave the field out.',
-  ],
-  [
-    /ciphertextDataIntegrityValue/,
+  ciphertextDataIntegrityValue:
     'Return the 32 bytes of the SHA-256 hash in Base64, and not in hex.',
-  ],
-  [/xksProxyFleetSize/, 'Return xksProxyFleetSize as a JSON number of at least 1, without quotes.'],
-];
+  xksProxyFleetSize: 'Return xksProxyFleetSize as a JSON number of at least 1, without quotes.',
+};
+
+const CHECK_ADDRESS = "Start the proxy, or correct the URL's host and port.";
+
+export const CONNECTION_FIXES: Readonly<Record<ConnectionProblem, string>> = {
+  'untrusted-certificate':
+    'Let the proxy send its whole certificate chain. If its CA is private, run the check ' +
+    'with --ca FILE. AWS itself trusts only public CAs.',
+  'wrong-host': "Use a host that the certificate names, or issue a certificate for the URL's host.",
+  'certificate-dates':
+    "Give the proxy a certificate that is valid today, and check this machine's clock.",
+  'plain-http': 'Serve HTTPS on this port, or put a TLS terminator in front of the proxy.',
+  'tls-version': 'Enable TLS 1.2 or 1.3 in the proxy.',
+  'cipher-suites': 'Enable one of these cipher suites, and do not require a client certificate.',
+  'client-certificate': 'Turn off mutual TLS in the proxy and in its load balancer.',
+  'not-listening': CHECK_ADDRESS,
+  'unknown-host': CHECK_ADDRESS,
+  other:
+    "Check the URL, any firewall and the proxy's log. The proxy must answer in HTTP/1.1 " +
+    'over TLS 1.2 or later.',
+};
 
 const NO_CALLS =
   'KMS can neither connect a key store nor use its keys without an answer from the proxy.';
@@ -77,9 +89,7 @@ export const CAUSES = {
   noConnection: {
     title: 'The proxy cannot be reached over HTTPS',
     why: NO_CALLS,
-    fix:
-      "Check the URL, any firewall and the proxy's log. The proxy must answer in HTTP/1.1 " +
-      'over TLS 1.2 or later.',
+    fix: CONNECTION_FIXES.other,
   },
   lostConnection: {
     title: 'The proxy dropped the connection or stopped listening during the check',
