@@ -25,23 +25,29 @@ const KEEP_CALLING =
 const DROP_SESSION =
   'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
   'when it returns CKR_SESSION_HANDLE_INVALID.';
-export const LOOK_ELSEWHERE =
+const LOOK_ELSEWHERE =
   "The program made up for the failed call, so look for the cause in the command's output. " +
   'Check that the command can run twice, because the drill does not reset its files.';
 
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
+interface Diagnosis extends Pick<Verdict, 'symptom'> {
+  readonly advice: string;
+}
+
 /** Leaves out what the program already does. */
-export function advise(name: FailureName, verdict: Verdict, runs: Runs): string {
+export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnosis {
   const { run } = runs;
   const { recovery } = verdict;
-  if (recovery?.keepsDeadSession) return DROP_SESSION;
-  if (recovery?.shortfall && !recovery.lastingError) return KEEP_CALLING;
+  if (recovery?.keepsDeadSession) return { advice: DROP_SESSION };
+  if (recovery?.shortfall && !recovery.lastingError) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
-  if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) return LOOK_ELSEWHERE;
-  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run)) return ONLY_REPEAT;
+  if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) {
+    return { symptom: 'fails after recovering', advice: LOOK_ELSEWHERE };
+  }
+  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run)) return { advice: ONLY_REPEAT };
   const { advice, jceAdvice = advice } = FAILURES[name];
-  return run.hasStruckJce ? jceAdvice : advice;
+  return { advice: run.hasStruckJce ? jceAdvice : advice };
 }
 
 function failsAfterRetrying(verdict: Verdict, { run, normal }: Runs): boolean {

@@ -1,3 +1,4 @@
+import { isReleasedServerExit } from '../../core/errors/legacy-baseline-text.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   anything,
@@ -72,7 +73,9 @@ function hasFailedAlike(saved: SavedRow, row: DrillRow): boolean {
   if (!saved.required && !['failed', 'hung'].includes(saved.result)) return false;
   if (saved.result !== row.result) return false;
   if (saved.run?.code !== row.run?.code) return false;
-  return hasServerExited(saved) === hasServerExited(row);
+  return hasServerExited(saved) === (row.symptom === 'server exits');
 }
 
-const hasServerExited = ({ reason }: SavedRow | DrillRow): boolean => reason === SERVER_EXITED;
+/** A saved row has only the words, of an earlier release or of this one. */
+const hasServerExited = ({ reason }: SavedRow): boolean =>
+  isReleasedServerExit(reason) || reason === SERVER_EXITED;

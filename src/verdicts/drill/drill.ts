@@ -20,6 +20,7 @@ import {
   isNewFailure,
   showsNothing,
   summarizeRun,
+  toSavedReport,
   type DrillReport,
   type DrillRow,
 } from './rows.js';
@@ -40,7 +41,7 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   // the files come first, because a signal may have ended the reader of the output too
   try {
     addTextToJobSummary('Drill', formatReport(report));
-    if (plan.report !== undefined) writeReport(plan.report, report);
+    if (plan.report !== undefined) writeReport(plan.report, toSavedReport(report));
     if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(report));
   } finally {
     // scripts search a pipe for the rows that passed

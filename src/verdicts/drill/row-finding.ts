@@ -9,7 +9,6 @@ import { formatLaterCalls } from './later-calls.js';
 import { formatCall, formatResult } from './row-text.js';
 import { describeLastingError, hasFailed, nameCall, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
-import { LOOK_ELSEWHERE } from './advice.js';
 import { hasNotRecovered } from './verdict.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
@@ -54,7 +53,7 @@ function explainRow(row: DrillRow): Explanation {
     const title = `The drill cannot tell whether the program recovers when ${description}`;
     return { title, seen, why: [UNTESTED], fix: reasons };
   }
-  if (row.advice === LOOK_ELSEWHERE) {
+  if (row.symptom === 'fails after recovering') {
     const title = 'The command fails, although the program has recovered from the failure';
     return {
       title,

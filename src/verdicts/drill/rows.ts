@@ -76,6 +76,11 @@ export interface DrillReport extends Pick<RunRecord, 'selection' | 'denials' | '
   readonly notHit: readonly string[];
 }
 
+/** The report in its released format, whose rows have no `symptom`. */
+export function toSavedReport(report: DrillReport): DrillReport {
+  return { ...report, rows: report.rows.map((row) => ({ ...row, symptom: undefined })) };
+}
+
 /** The row of a failure that has had no run. */
 export function describeFailure(failure: FailureName, repeat: string): DrillRow {
   const { description, advice } = FAILURES[failure];
@@ -136,7 +141,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     ...describeFailure(name, repeat),
     ...verdict,
     reason: verdict.reason ?? explainEarlyStop(name, verdict, runs),
-    advice: advise(name, verdict, runs),
+    ...advise(name, verdict, runs),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: summarizeRun(run),
     probes: probes && { sent: probes.sent, failed: probes.failed, lastFailure: probes.lastFailure },

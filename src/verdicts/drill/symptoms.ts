@@ -1,7 +1,7 @@
 // What a program did wrong after a failure, as someone who runs the program sees it.
 import type { FailureName } from '../../protocol/keyspan/drill.js';
 import type { DrillRow } from './rows.js';
-import { hasNotRecovered, SERVER_EXITED } from './verdict.js';
+import { hasNotRecovered } from './verdict.js';
 
 interface Symptom {
   readonly title: string;
@@ -60,9 +60,9 @@ const FIRST_STEPS: Partial<Record<FailureName, string>> = {
   'response-lost': 'Check whether the failed call has left a key or another change.',
 };
 
-function findSymptom({ result, reason, probes, failure, run, recovery }: DrillRow): Symptom {
+function findSymptom({ result, symptom, probes, failure, run, recovery }: DrillRow): Symptom {
   if (result === 'hung') return SYMPTOMS.hangs;
-  if (reason === SERVER_EXITED) return SYMPTOMS.serverExits;
+  if (symptom === 'server exits') return SYMPTOMS.serverExits;
   // these rows are not judged by their exit code
   if (probes) return hasNotRecovered(recovery) ? SYMPTOMS.neverRecovers : SYMPTOMS.losesRequests;
   if (failure === 'kms-away') return SYMPTOMS.neverRecovers;

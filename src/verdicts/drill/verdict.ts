@@ -12,6 +12,8 @@ export interface Verdict {
   readonly recovery?: Recovery | undefined;
   /** what the reader needs to know to understand the result */
   readonly reason?: string | undefined;
+  /** names what `reason` or a row's advice says in words. Saved reports do not have it */
+  readonly symptom?: 'server exits' | 'fails after recovering' | undefined;
 }
 
 interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
@@ -66,7 +68,9 @@ function judgeExit(failure: PlannedFailure, run: ObservedRun, demands: Demands):
 }
 
 function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: Demands): Verdict {
-  if (ending === 'server exited') return { result: 'failed', reason: SERVER_EXITED };
+  if (ending === 'server exited') {
+    return { result: 'failed', symptom: 'server exits', reason: SERVER_EXITED };
+  }
   const isTooLossy = strict && failed > 0;
   if (ending === 'not repeated') {
     return { result: isTooLossy ? 'failed' : 'inconclusive', reason: NOT_REPEATED };

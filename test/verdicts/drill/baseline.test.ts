@@ -28,6 +28,15 @@ test('a baseline does not accept a server that now exits', () => {
   const path = join(temporaryDirectory(), 'baseline.json');
   const failed = row('kms:Sign', 'failed');
   writeFileSync(path, JSON.stringify({ version: 1, rows: [failed], gaps: [] }));
-  const rows = [failed, { ...failed, reason: 'The server exited.' }];
+  const rows = [failed, { ...failed, symptom: 'server exits' }];
   expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([true, false]);
+});
+
+test("a released version's baseline accepts only a server that still exits", () => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const failed = row('kms:Sign', 'failed');
+  const saved = { ...failed, reason: 'The server exited.' };
+  writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
+  const rows = [failed, { ...failed, symptom: 'server exits' }];
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([false, true]);
 });
