@@ -10,6 +10,7 @@ const IV = {
   advice:
     'Pass a buffer of 12 zero bytes as the IV. CloudHSM writes its own IV into the buffer, so ' +
     'store that IV with the ciphertext.',
+  adviceNeeds: ['cloudhsm-feature'],
   source: 'guide',
 } as const;
 
@@ -37,6 +38,7 @@ export const MECHANISM_RULES = {
     problem: 'CloudHSM refuses the standard AES key wrap mechanisms',
     reason: 'CloudHSM lists this mechanism, but refuses it',
     advice: 'Use CKM_CLOUDHSM_AES_KEY_WRAP_NO_PAD or CKM_CLOUDHSM_AES_KEY_WRAP_ZERO_PAD.',
+    adviceNeeds: ['cloudhsm-feature'],
     source: 'probe; inferred for unwrapping',
   },
   parameter: {
@@ -63,6 +65,7 @@ export const MECHANISM_RULES = {
     problem: 'CloudHSM refuses ECDH with a standard KDF constant',
     reason: 'CloudHSM has only its own constants for the KDFs of X9.63',
     advice: "Set kdf to CloudHSM's constant for your hash, such as CKD_CLOUDHSM_X963_SHA256_KDF.",
+    adviceNeeds: ['cloudhsm-feature'],
     source: 'inferred; the guide lists only vendor KDFs',
   },
   'ecdh-without-kdf': {
@@ -74,6 +77,7 @@ export const MECHANISM_RULES = {
     advice:
       'Use a KDF such as CKD_CLOUDHSM_X963_SHA256_KDF, or run configure-pkcs11 ' +
       '--enable-ecdh-without-kdf on each client.',
+    adviceNeeds: ['cloudhsm-feature', 'configure-tool'],
     source: 'guide',
   },
   'kdf-counter': {

@@ -18,7 +18,9 @@ export type RuleId = keyof typeof TABLE;
 export const RULES: Readonly<Record<RuleId, Rule>> = TABLE;
 
 /** What a call did to break a rule, and whatever it has to say more precisely than the rule. */
-export interface Detail extends Partial<Pick<Rule, 'kind' | 'rv' | 'reason' | 'advice'>> {
+export interface Detail extends Partial<
+  Pick<Rule, 'kind' | 'rv' | 'reason' | 'advice' | 'adviceNeeds'>
+> {
   /** by default the rule's title. Baselines match it, so its spelling must not change */
   readonly subject?: string;
   /** the attribute at fault, if the call could succeed without it */
@@ -32,7 +34,9 @@ export interface Breach extends Detail {
 /** Completes a breach with its rule's defaults. */
 export function describeBreach(breach: Breach): Rule & Breach & { readonly subject: string } {
   const rule = RULES[breach.rule];
-  return { ...rule, subject: rule.title, ...breach };
+  // the needs of the rule's advice do not apply to advice that replaces it
+  const adviceNeeds = breach.advice === undefined ? rule.adviceNeeds : undefined;
+  return { ...rule, subject: rule.title, adviceNeeds, ...breach };
 }
 
 /** For each rule, a pure function that says how an input breaks it. `true` needs no detail. */

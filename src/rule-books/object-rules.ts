@@ -127,6 +127,7 @@ export const TEMPLATE_RULES = {
     advice:
       'Keep certificates in files, or run configure-pkcs11 --enable-certificate-storage on each ' +
       'client.',
+    adviceNeeds: ['configure-tool'],
     source: 'probe',
   },
   'default-use': {

@@ -11,6 +11,11 @@ export const ALL_CLIENTS = [...COMPONENTS, 'cli'] as const;
 /** The options of AWS's configure tools that lift a rule. */
 export type LiftingOption = 'certificateStorage' | 'ecdhWithoutKdf' | 'ecdsaWithWeakHash';
 
+/** What following a piece of advice can require, and a run may lack. */
+export type AdviceNeed =
+  /** a mechanism or a behavior that SoftHSM2 does not have */
+  'cloudhsm-feature' | 'configure-tool' | 'ed25519';
+
 /** One way in which CloudHSM is stricter than SoftHSM2, or differs from it. */
 export interface Rule {
   /** what breaks it; a heading in the manual. Baselines and JUnit files contain it */
@@ -33,6 +38,7 @@ export interface Rule {
   readonly liftedBy?: LiftingOption;
   readonly reason: string;
   readonly advice: string;
+  readonly adviceNeeds?: readonly AdviceNeed[];
   /** in Markdown, with the names that docs/reference/cloudhsm-rules.md defines */
   readonly source: string;
 }

@@ -13,6 +13,7 @@ import {
   type KeyCategory,
 } from '../server/cloudhsm/attribute-tables.js';
 import { KEY_TYPES } from '../server/cloudhsm/creation.js';
+import { adviseOnKeySize, adviseOnKeyType } from '../server/cloudhsm/key-advice.js';
 import { countModulusBits } from '../server/key-material.js';
 import { checkRsaBits, checkSecretLength, parseCurve, type Template } from '../server/template.js';
 import { attempt, toBreach } from './attempt.js';
@@ -40,25 +41,29 @@ export function checkObject({ class: of, kind }: ObjectKind, attributes: Templat
   const parsed = curve && attempt(() => parseCurve(curve));
   if (parsed instanceof P11Failure) return [toBreach(parsed)];
   const isGenerated = attributes.flag(CKA.LOCAL) === true;
-  const toSize = (subject: string, limit: string | undefined): Breach[] =>
-    limit === undefined ? [] : [{ rule: 'key-size', subject, reason: `on CloudHSM, ${limit}` }];
+  const toSize = (category: KeyCategory, subject: string, limit: string | undefined): Breach[] => {
+    if (limit === undefined) return [];
+    const reason = `on CloudHSM, ${limit}`;
+    return [{ rule: 'key-size', subject, reason, ...adviseOnKeySize(category) }];
+  };
   const modulus = attributes.bytes(CKA.MODULUS);
   if (modulus) {
     const bits = countModulusBits(modulus);
     const subject = isGenerated ? `CKA_MODULUS_BITS is ${bits}` : `CKA_MODULUS has ${bits} bits`;
-    return toSize(subject, checkRsaBits(bits));
+    return toSize(of === 'public-key' ? 'rsa-pub' : 'rsa-priv', subject, checkRsaBits(bits));
   }
   const length = attributes.number(CKA.VALUE_LEN);
   if (!length || (kind !== 'aes' && kind !== 'generic')) return [];
   const subject = isGenerated ? `CKA_VALUE_LEN is ${length}` : `CKA_VALUE has ${length} bytes`;
-  return toSize(subject, checkSecretLength(kind === 'aes' ? kind : 'generic-secret', length));
+  return toSize(kind, subject, checkSecretLength(kind === 'aes' ? kind : 'generic-secret', length));
 }
 
 export function checkKeyType({ class: of, kind }: ObjectKind, attributes: Template): Breach[] {
   const type = attributes.number(CKA.KEY_TYPE);
   if (kind || type === undefined) return [];
   const subject = `a ${of.replace('-', ' ')} of the type ${nameKeyType(type)}`;
-  return [{ rule: 'key-type', subject, reason: 'CloudHSM does not have this type of key' }];
+  const reason = 'CloudHSM does not have this type of key';
+  return [{ rule: 'key-type', subject, reason, ...adviseOnKeyType(of, type) }];
 }
 
 const SECRET_VALUES: ReadonlySet<number> = new Set([

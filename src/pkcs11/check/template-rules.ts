@@ -1,6 +1,6 @@
 // Applies the `cloudhsm` profile's rules to the templates of new objects, without side effects.
 import { CKA, CKR } from '../../core/pkcs11.js';
-import type { Breach, RuleSet } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach, Detail, RuleSet } from '../../rule-books/cloudhsm-rules.js';
 import {
   hasFlag,
   isKeyClass,
@@ -17,7 +17,7 @@ import { PUBLIC_PARTS, readPairSpec, readSecretSpec } from '../server/calls/gene
 import { readDerivedType, VALUE_LENGTH } from '../server/calls/derivation-calls.js';
 import { findColumn } from '../server/cloudhsm/attribute-tables.js';
 import { listDefaults, listNewObjects, type NewObject } from '../server/cloudhsm/creation.js';
-import { adviseRemoving, TEMPLATE_DETECTORS } from '../server/cloudhsm/template-rules.js';
+import { TEMPLATE_DETECTORS } from '../server/cloudhsm/template-rules.js';
 import { importedObject } from '../server/key-material.js';
 import {
   newObjectAttributes,
@@ -27,6 +27,7 @@ import {
 } from '../server/template.js';
 import { attempt, explainFailure, toBreach } from './attempt.js';
 import { DES3_KEY } from './object-rules.js';
+import { adviseOnClass, adviseOnContent, adviseOnValue } from './template-advice.js';
 
 export interface Creation {
   readonly call: P11CallName;
@@ -51,16 +52,18 @@ export interface CheckedCreation {
  * function continues, so that it can report every problematic attribute.
  */
 export function checkCreation(creation: Creation): CheckedCreation {
-  const { call, args, rules } = creation;
+  const { call, args, info, rules } = creation;
   const breaches: Breach[] = [];
-  const apply = <T>(read: () => T): T | undefined => {
+  const apply = <T>(read: () => T, advise?: (failure: P11Failure) => Detail): T | undefined => {
     const result = attempt(read);
     if (!(result instanceof P11Failure)) return result;
     const isReported = breaches.some(({ rule }) => rule === 'attribute-missing');
-    if (!(isReported && result.rv === CKR.TEMPLATE_INCOMPLETE)) breaches.push(toBreach(result));
+    if (isReported && result.rv === CKR.TEMPLATE_INCOMPLETE) return undefined;
+    breaches.push({ ...toBreach(result), ...advise?.(result) });
     return undefined;
   };
-  const objects = apply(() => listNewObjects(call, args)) ?? [];
+  const listObjects = (): NewObject[] => listNewObjects(call, args);
+  const objects = apply(listObjects, () => adviseOnClass(call, args)) ?? [];
   const found = objects.map((one) => apply(() => rules.find(TEMPLATE_DETECTORS, one)) ?? []);
   breaches.push(...found.flat());
   if (objects[0]?.class === 'certificate') breaches.push({ rule: 'certificate-storage' });
@@ -69,7 +72,9 @@ export function checkCreation(creation: Creation): CheckedCreation {
     (one) => one.class === 'certificate' || findColumn(one.call, one.kind),
   );
   const templates = objects.map(({ template }) => template);
-  const consumed = isKnown ? checkContent(creation, templates, apply) : undefined;
+  const applyToContent = <T>(read: () => T): T | undefined =>
+    apply(read, (failure) => adviseOnContent(failure, objects, info));
+  const consumed = isKnown ? checkContent(creation, templates, applyToContent) : undefined;
   const flagged = objects.map((object, i) => {
     if (!consumed) return { ...object, flags: undefined };
     const attributes = (args[object.at] as P11Attribute[]).filter(
@@ -115,7 +120,7 @@ function checkAttributes(
     const reason = computeFlags([attribute], object.class);
     if (typeof reason === 'number') return true;
     const given = `${nameAttribute(type)}${typeof value === 'boolean' ? `=${value}` : ''}`;
-    const advice = adviseRemoving(type);
+    const advice = adviseOnValue(attribute);
     breaches.push({ rule: 'attribute-value', subject: `${given} on a ${kind}`, reason, advice });
     return false;
   });

@@ -1,8 +1,15 @@
 import { expect, test } from 'vitest';
 import { CKM } from '../../../src/core/pkcs11.js';
-import { adviseOnMechanism, fitAdvice } from '../../../src/pkcs11/check/advice.js';
+import {
+  adviseOnCall,
+  adviseOnMechanism,
+  adviseOnUse,
+  fitAdvice,
+} from '../../../src/pkcs11/check/advice.js';
 import { checkMechanism } from '../../../src/pkcs11/check/mechanism-rules.js';
-import { RuleSet } from '../../../src/rule-books/cloudhsm-rules.js';
+import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
+import { nameMechanism } from '../../../src/protocol/p11/names.js';
+import { RULES, RuleSet, type Detail } from '../../../src/rule-books/cloudhsm-rules.js';
 
 const rules = new RuleSet({ client: 'pkcs11', isFips: false });
 const check = (mechanism: object, use: string) =>
@@ -37,4 +44,32 @@ test.for([
 ] as const)('following "%s" ends the finding', ([words, use, mechanism, change]) => {
   expect(check(mechanism, use)).toMatchObject([{ advice: expect.stringContaining(words) }]);
   expect(check({ ...mechanism, ...change }, use)).toEqual([]);
+});
+
+test('advice declares everything that its words require', () => {
+  const uses = ['ENCRYPT', 'WRAP', 'DERIVE'] as const;
+  const all: Detail[] = [
+    ...Object.values(RULES),
+    ...Object.values(CKM).map((type) => adviseOnMechanism(nameMechanism(type))),
+    ...[...MECHANISMS.values()].flatMap((info) => uses.map((use) => adviseOnUse(info, use))),
+    ...(['C_EncapsulateKey', 'C_WrapKeyAuthenticated', 'C_SetPIN'] as const).map(adviseOnCall),
+  ];
+  for (const { advice = '', adviceNeeds = [] } of all) {
+    const expected = [
+      /CK[MD]_CLOUDHSM_|12 zero bytes|Ed25519/.test(advice) && 'cloudhsm-feature',
+      advice.includes('configure-pkcs11') && 'configure-tool',
+      advice.includes('Ed25519') && 'ed25519',
+    ];
+    expect(adviceNeeds, advice).toEqual(expected.filter(Boolean));
+  }
+});
+
+test.for([
+  ['--pkcs11-profile cloudhsm', { rule: 'gcm-iv' }, { isSoftHsm: true }],
+  ['the option --cloudhsm', { rule: 'certificate-storage' }, { hasClient: false }],
+  ['P-256', { rule: 'mechanism', ...adviseOnMechanism('CKM_EDDSA') }, { isFips: true }],
+] as const)('advice mentions "%s" only in a run that needs it', ([words, breach, change]) => {
+  const run = { isFips: false, isSoftHsm: false, hasClient: true, isJava: false };
+  expect(fitAdvice(breach, run)).toEqual(breach);
+  expect(fitAdvice(breach, { ...run, ...change }).advice).toContain(words);
 });

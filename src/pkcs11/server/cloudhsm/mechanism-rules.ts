@@ -59,7 +59,8 @@ export const MECHANISM_DETECTORS: Detectors<MechanismCall> = {
   'standard-key-wrap': ({ type }) => {
     const equivalent = LISTED_ONLY.get(type);
     if (equivalent === undefined) return false;
-    return { subject: nameMechanism(type), advice: `Use ${nameMechanism(equivalent)}.` };
+    const advice = `Use ${nameMechanism(equivalent)}.`;
+    return { subject: nameMechanism(type), advice, adviceNeeds: ['cloudhsm-feature'] };
   },
   'oaep-mgf': ({ parameter }) => mixesHashes(parameter),
   'java-oaep-mgf': ({ parameter }) => mixesHashes(parameter),

@@ -9,6 +9,7 @@ import { CKD_NULL } from '../operations/parameters.js';
 import { checkRsaBits, type Template } from '../template.js';
 import { findColumn, getCell, type Cell, type KeyCategory } from './attribute-tables.js';
 import type { NewObject } from './creation.js';
+import { adviseOnKeySize, adviseOnKeyType } from './key-advice.js';
 
 const KIND_NAMES: Readonly<Record<KeyCategory, string>> = {
   'ec-priv': 'an EC private key',
@@ -92,7 +93,12 @@ function findRsaImport({ call, kind, template }: NewObject): Detail | undefined 
   const sizes = checkRsaBits(bits);
   if (!sizes) return undefined;
   const subject = `CKA_MODULUS has ${bits} bits`;
-  return { rv: 'FUNCTION_FAILED', subject, reason: `on CloudHSM, ${sizes}` };
+  return {
+    rv: 'FUNCTION_FAILED',
+    subject,
+    reason: `on CloudHSM, ${sizes}`,
+    ...adviseOnKeySize(kind),
+  };
 }
 
 export const LABEL_DETECTORS = {
@@ -108,8 +114,9 @@ export const TEMPLATE_DETECTORS: Detectors<NewObject> = {
     !isKeyClass(object.class) && !isCertificate(object) && { subject: `a ${object.class} object` },
   'key-type': ({ call, class: of, kind, template }) => {
     if (!isKeyClass(of) || findColumn(call, kind)) return false;
-    const type = nameKeyType(template.requireNumber(CKA.KEY_TYPE));
-    return { subject: `a ${of.replace('-', ' ')} of the type ${type} in ${call}` };
+    const type = template.requireNumber(CKA.KEY_TYPE);
+    const subject = `a ${of.replace('-', ' ')} of the type ${nameKeyType(type)} in ${call}`;
+    return { subject, ...adviseOnKeyType(of, type, call) };
   },
   'always-private': (object) => findFalse(object, CKA.PRIVATE),
   'always-sensitive': (object) => findFalse(object, CKA.SENSITIVE),
