@@ -82,17 +82,22 @@ function listFixes(rule: Finding['rule'], findings: readonly Finding[]): string[
   ]);
 }
 
-interface GroupOptions {
+export interface GroupOptions {
   /** the groups that are printed above this one, whose calls need not be repeated */
   readonly earlier?: readonly Group[];
   /** further subjects are only counted */
   readonly subjectsMax?: number;
 }
 
+interface GroupText extends FindingText {
+  /** the index in `seen` of the line with the first PKCS #11 call, if there is one */
+  readonly callAt: number | undefined;
+}
+
 export function describeGroup(
   group: Group,
   { earlier = [], subjectsMax }: GroupOptions = {},
-): FindingText {
+): GroupText {
   const [first] = group;
   const shown = group.slice(0, subjectsMax);
   const subjects = shown.map(countSubject);
@@ -104,5 +109,6 @@ export function describeGroup(
     seen: [...subjects, ...listOrigin(first, earlier)],
     why: [...new Set(shown.map(({ reason }) => `${capitalize(reason)}.`))],
     fix: listFixes(first.rule, shown),
+    callAt: isAboutRequest(first) ? undefined : subjects.length,
   };
 }

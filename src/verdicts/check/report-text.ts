@@ -4,12 +4,18 @@ import { count, formatRemark } from '../../run-analysis/record-text.js';
 import { formatFinding } from '../finding-text.js';
 import { listCoverage } from '../../run-analysis/coverage.js';
 import { nameCurves } from './curve-names.js';
-import { describeGroup, formatMessage } from './group-text.js';
+import { describeGroup, formatMessage, type GroupOptions } from './group-text.js';
 import { listAllRemarks, listSections, type Section } from './sections.js';
-import { findObstacle, groupByRule, type Verdict } from './verdict.js';
+import { findObstacle, groupByRule, type Group, type Verdict } from './verdict.js';
+
+interface Line {
+  readonly text: string;
+  /** set if the line can have any length, because it has a call's arguments or a list of names */
+  readonly unbounded?: 'call' | 'names';
+}
 
 /** Lines that belong together. Blank lines separate blocks. */
-export type Block = readonly string[];
+export type Block = readonly (Line | string)[];
 
 export function formatHeadline({
   target,
@@ -31,13 +37,16 @@ export function formatHeadline({
   return `CloudHSM check${mode}: ${found} in ${ofCalls} and ${ofRequests}.`;
 }
 
-export const toLines = (blocks: readonly Block[]): string[] =>
+export const toLines = (blocks: readonly Block[]): Line[] =>
   blocks
     .filter((block) => block.length > 0)
     .flatMap((block, i) => (i === 0 ? block : ['', ...block]))
-    .map((line) => printable(nameCurves(line)));
+    .map((line) => (typeof line === 'string' ? { text: line } : line))
+    .map((line) => ({ ...line, text: printable(nameCurves(line.text)) }));
 
-export const formatBlock = (block: Block): string => toLines([block]).join('\n');
+const joinLines = (lines: readonly Line[]): string => lines.map(({ text }) => text).join('\n');
+
+export const formatBlock = (block: Block): string => joinLines(toLines([block]));
 
 export function listOpening(verdict: Verdict): Block {
   const headline = formatHeadline(verdict);
@@ -45,12 +54,20 @@ export function listOpening(verdict: Verdict): Block {
   return obstacle ? [headline, obstacle.message] : [headline];
 }
 
+export function formatGroup(group: Group, options?: GroupOptions): Line[] {
+  const finding = describeGroup(group, options);
+  const [heading = '', ...details] = formatFinding(finding);
+  const lines = details.map((text, at): Line => {
+    return at === finding.callAt ? { text, unbounded: 'call' } : { text };
+  });
+  return [{ text: heading }, ...lines];
+}
+
 function explainSection(section: Section): Block {
   if (!section.isDetailed) return formatRemark(section);
-  const lines = groupByRule(section.findings).flatMap((group) =>
-    formatFinding(describeGroup(group)),
-  );
-  return formatRemark({ title: section.title, lines });
+  const lines = groupByRule(section.findings).flatMap((group) => formatGroup(group));
+  const indented = lines.map((line) => ({ ...line, text: `  ${line.text}` }));
+  return [...formatRemark({ title: section.title, lines: [] }), ...indented];
 }
 
 /** Repeats the findings of each rule in one line, for the reader of a long log and for scripts. */
@@ -58,25 +75,31 @@ export function listRecap({ fresh }: Verdict): Block {
   return fresh.length === 0 ? [] : ['In short:', ...groupByRule(fresh).map(formatMessage)];
 }
 
+function formatCoverage(verdict: Verdict): Block {
+  // the lists of programs and mechanisms are the lines that would change without any of either
+  const withoutNames = listCoverage({ ...verdict, programs: {}, mechanisms: {} });
+  return listCoverage(verdict).map((text) =>
+    withoutNames.includes(text) ? text : { text, unbounded: 'names' },
+  );
+}
+
 /** @param ending the lines that explain the exit code */
 export const listClosing = (verdict: Verdict, ending: Block): Block[] => [
-  listCoverage(verdict),
+  formatCoverage(verdict),
   ending,
 ];
 
 /** Everything above the recap and the closing lines. */
 export function listBody(verdict: Verdict, formatSection = explainSection): Block[] {
   const groups = groupByRule(verdict.fresh);
-  const findings = groups.map((group, at) =>
-    describeGroup(group, { earlier: groups.slice(0, at) }),
-  );
+  const findings = groups.map((group, at) => formatGroup(group, { earlier: groups.slice(0, at) }));
   return [
     listOpening(verdict),
-    ...findings.map(formatFinding),
+    ...findings,
     ...listAllRemarks(verdict).map(formatRemark),
     ...listSections(verdict).map(formatSection),
   ];
 }
 
 export const formatReport = (verdict: Verdict, ending: Block): string =>
-  toLines([...listBody(verdict), listRecap(verdict), ...listClosing(verdict, ending)]).join('\n');
+  joinLines(toLines([...listBody(verdict), listRecap(verdict), ...listClosing(verdict, ending)]));

@@ -4,6 +4,7 @@ import { count, formatRemark, type Remark } from '../../run-analysis/record-text
 import { formatFinding } from '../finding-text.js';
 import { describeGroup, joinSubjects } from './group-text.js';
 import {
+  formatGroup,
   listBody,
   listClosing,
   listOpening,
@@ -16,10 +17,6 @@ import { groupByRule, type Group, type Verdict } from './verdict.js';
 
 const REMARK_LINES_SHOWN = 2;
 const SUBJECTS_SHOWN = 4;
-
-/** The arguments of a call, and these lists, can have any length. */
-const CALL_LINE = /^ +First call: /;
-const LIST_LINE = /^(?:Calls by program|Mechanisms): /;
 
 const isTooWide = (line: string): boolean => line.length > LIMITS.p11_check_summary_columns;
 
@@ -52,14 +49,14 @@ function listShort(verdict: Verdict, { detailed, brief }: Sizes): Block[] {
   const findings = groups
     .slice(0, detailed)
     .map((group, at) =>
-      describeGroup(group, { earlier: groups.slice(0, at), subjectsMax: SUBJECTS_SHOWN }),
+      formatGroup(group, { earlier: groups.slice(0, at), subjectsMax: SUBJECTS_SHOWN }),
     );
   const others = groups.slice(detailed, detailed + brief).flatMap(formatBriefly);
   const unlisted = groups.length - detailed - brief;
   if (unlisted > 0) others.push(`… and ${count(unlisted, 'more rule')}`);
   return [
     listOpening(verdict),
-    ...findings.map(formatFinding),
+    ...findings,
     others,
     listAllRemarks(verdict).map(shortenRemark).flatMap(formatRemark),
     listSections(verdict).flatMap((section) => [
@@ -98,9 +95,7 @@ export function formatSummary(
   const whole = listBody(verdict);
   const body = fitsScreen([...whole, ...closing]) ? whole : shorten(verdict, closing);
   const lines = toLines([...body, isPiped ? listRecap(verdict) : [], ...closing]);
-  const narrow = lines.map((line) =>
-    CALL_LINE.test(line) || LIST_LINE.test(line) ? cut(line) : line,
-  );
-  const losesNames = lines.some((line) => LIST_LINE.test(line) && isTooWide(line));
+  const narrow = lines.map(({ text, unbounded }) => (unbounded ? cut(text) : text));
+  const losesNames = lines.some(({ text, unbounded }) => unbounded === 'names' && isTooWide(text));
   return { text: narrow.join('\n'), isWhole: body === whole && !losesNames };
 }
