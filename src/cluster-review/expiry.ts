@@ -3,7 +3,14 @@ import { DAY_MS, findExpiry, formatDate } from './case.js';
 
 const MARGIN_MS = 365 * DAY_MS;
 
+const CLUSTER_CERTIFICATE = {
+  about: "The cluster's certificate",
+  name: "The cluster's certificate",
+};
+const CA_CERTIFICATE = { about: 'Its CA', name: "The certificate of the cluster's CA" };
+
 interface Expiry {
+  /** baselines match it, so it must not change */
   readonly about: string;
   readonly text: string;
   readonly hasExpired: boolean;
@@ -17,14 +24,15 @@ export function listExpiries(
   { signedCert, trustAnchor }: Record<'signedCert' | 'trustAnchor', string | undefined>,
   atMs: number,
 ): Expiry[] {
-  const chains = { "The cluster's certificate": signedCert, 'Its CA': trustAnchor };
-  return Object.entries(chains)
-    .filter(([, pem]) => expiresSoon(pem, atMs))
-    .map(([about, pem]) => {
+  const certificates = [
+    { ...CLUSTER_CERTIFICATE, pem: signedCert },
+    { ...CA_CERTIFICATE, pem: trustAnchor },
+  ];
+  return certificates
+    .filter(({ pem }) => expiresSoon(pem, atMs))
+    .map(({ about, name, pem }) => {
       const endMs = findExpiry(pem) ?? 0;
       const hasExpired = endMs < atMs;
-      // baselines match `about`, which cannot be understood alone
-      const name = about === 'Its CA' ? "The certificate of the cluster's CA" : about;
       return {
         about,
         hasExpired,

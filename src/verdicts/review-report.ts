@@ -80,11 +80,16 @@ function describeUnchecked(review: Review): string[] {
   return [...reasons, ...explainKeyCollection(review)].map((text) => line`${text}`);
 }
 
+const hasLines = ({ lines }: Remark): boolean => lines.length > 0;
+
+const describeProblems = ({ problems }: Review): Remark => ({
+  title: 'Problems with the input',
+  lines: problems.map((problem) => line`${problem}`),
+});
+
 function listRemarks(review: Review): Remark[] {
-  return [
-    { title: 'Problems with the input', lines: review.problems.map((one) => line`${one}`) },
-    { title: UNCHECKED, lines: describeUnchecked(review) },
-  ].filter(({ lines }) => lines.length > 0);
+  const unchecked = { title: UNCHECKED, lines: describeUnchecked(review) };
+  return [describeProblems(review), unchecked].filter(hasLines);
 }
 
 function formatVerdict(review: Review): string {
@@ -115,7 +120,7 @@ function listQuietRules({ rules }: Review): Remark[] {
   return [
     { title: 'Passed', lines: passed.map(({ id, expectation }) => `${expectation} [${id}]`) },
     { title: 'Not applicable', lines: exempt.map(({ id, reason = '' }) => line`${id}: ${reason}`) },
-  ].filter(({ lines }) => lines.length > 0);
+  ].filter(hasLines);
 }
 
 function explainFailure(review: Review): string {
@@ -169,6 +174,7 @@ export function formatJunit(review: Review): string {
   if (failsForInput(review)) {
     inputs.push({ name: 'files', failure: { message: UNUSED_INPUT, text: '' } });
   }
-  const remarks = listRemarks(review).filter(({ title }) => title !== UNCHECKED);
+  // the unchecked rules are test cases already
+  const remarks = [describeProblems(review)].filter(hasLines);
   return formatJunitSuite('cluster review', [...inputs, ...rules, ...remarks.map(toSkippedCase)]);
 }

@@ -25,7 +25,7 @@ export function probeModule(cryptoki: Cryptoki, question: ProbeQuestion): ProbeR
     cryptoki.C_Login(session, CKU.USER, PIN);
     const trial = new Trial(cryptoki, session);
     const missing = missingMechanisms(cryptoki.C_GetMechanismList(slot), question.mechanisms);
-    const failed = CHECKS.flatMap(([need, check]) => trial.run(need, () => check(trial)));
+    const failed = CHECKS.flatMap(([need, check]) => listProblems(need, () => check(trial)));
     return {
       description: libraryDescription.trim(),
       manufacturer: manufacturerID.trim(),
@@ -66,6 +66,23 @@ function createToken(cryptoki: Cryptoki, wanted: number | undefined): Handle {
   return slot;
 }
 
+/** @returns what the call has thrown, or undefined if it has succeeded */
+function catchError(call: () => unknown): unknown {
+  try {
+    call();
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+function listProblems(need: string, check: () => void): string[] {
+  const error = catchError(check);
+  if (error === undefined) return [];
+  const code = extractCkr(error);
+  return [`${need}: ${code === undefined ? (error as Error).message : ckrName(code)}`];
+}
+
 class Trial {
   readonly cryptoki: Cryptoki;
   readonly session: Handle;
@@ -73,17 +90,6 @@ class Trial {
   constructor(cryptoki: Cryptoki, session: Handle) {
     this.cryptoki = cryptoki;
     this.session = session;
-  }
-
-  /** @returns what failed, if anything did */
-  run(need: string, check: () => void): string[] {
-    try {
-      check();
-      return [];
-    } catch (error) {
-      const code = extractCkr(error);
-      return [`${need}: ${code === undefined ? (error as Error).message : ckrName(code)}`];
-    }
   }
 
   aes(more: NativeTemplate = []): Handle {
@@ -103,15 +109,14 @@ class Trial {
   /** What C_Decrypt returns for altered and shortened ciphertexts. */
   gcmFailures(): string[] {
     const codes = new Set<string>();
-    this.run('', () => {
+    catchError(() => {
       const key = this.aes();
       const sealed = this.#gcm('Encrypt', key, Buffer.from('an order of ten'));
       const altered = Buffer.from(sealed);
       altered[0] = (altered[0] ?? 0) ^ 1;
       for (const wrong of [altered, sealed.subarray(0, 20), sealed.subarray(0, 8)]) {
-        for (const failure of this.run('', () => void this.#gcm('Decrypt', key, wrong))) {
-          codes.add(failure.replace(': CKR_', ''));
-        }
+        const code = extractCkr(catchError(() => this.#gcm('Decrypt', key, wrong)));
+        if (code !== undefined) codes.add(ckrName(code).slice('CKR_'.length));
       }
     });
     return [...codes].filter((code) => code in CKR);
@@ -172,7 +177,7 @@ const CHECKS: readonly (readonly [need: string, check: (trial: Trial) => void])[
     'keys must be able to require a trusted wrapping key (CKA_WRAP_WITH_TRUSTED)',
     (trial) => {
       const key = trial.aes([{ type: CKA.WRAP_WITH_TRUSTED, value: true }]);
-      const [refusal] = trial.run('', () =>
+      const refusal = catchError(() =>
         trial.cryptoki.C_WrapKey(
           trial.session,
           { mechanism: CKM.AES_KEY_WRAP_PAD },
