@@ -74,3 +74,6 @@ export const splitAtStatements = (reason: string): string[] =>
 /** Picks the warnings about policies from the answer of a daemon before 0.10.0 to a seed. */
 export const readPolicyWarnings = (warning: string): string[] =>
   warning.split('\n').filter((text) => text.includes(' in a seed'));
+
+/** Whether a row in a drill's baseline says that the server exited. It has no other sign. */
+export const isReleasedServerExit = (reason: unknown): boolean => reason === 'The server exited.';

@@ -1,4 +1,4 @@
-import { isReleasedServerExit } from '../../core/errors/legacy-baseline-text.js';
+import { isReleasedServerExit } from '../../core/errors/released-wording.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   anything,
