@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { packageFile } from '../src/core/package-file.js';
 import { ERRORS } from '../src/core/errors.js';
+import { listTextMatches } from './support/text-matches.js';
 import {
   barrels,
   crossings,
@@ -179,6 +180,21 @@ const PROCESSES: ImportRulesByProcess = {
   },
 };
 
+/** The files that may match on a message, and why. Elsewhere, give the error a `detail`. */
+const TEXT_MATCHES = {
+  'core/errors/released-wording.ts': 'text from an older release, or without a detail',
+  'verdicts/drill/baseline.ts': "a saved row's reason, compared with today's constant",
+  'core/errors.ts': 'whether a message is the default one, whatever its words',
+  'terminal/error-text.ts': 'commands in backticks, whatever the words around them',
+  'console/pages/state/actions.ts': "the action and the field that begin a schema's error",
+  'cli/help/usage-error.ts': "commander's messages",
+  'cloudhsm-client/cli/program.ts': "commander's messages",
+  'native-files/artifacts.ts': "the compiler's messages",
+  'native-files/lookup.ts': "Node.js's messages",
+  'token/ckr.ts': "pkcs11js's messages",
+  'xks-api/connection-errors.ts': "OpenSSL's messages",
+};
+
 /** A comment about a whole file is written with `//`, at its top. */
 const DETACHED_COMMENT = /^\/\*\*(?:(?!\*\/).)*\*\/\n(?:\n|\/\*\*|import )/ms;
 const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
@@ -252,6 +268,11 @@ describe('the project', () => {
     expect(code(/(?::|<|\bas)\s*any\b/)).toEqual([]);
     expect(code(/^export default\b/)).toEqual([]);
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);
+  });
+
+  test('reads messages only where it has no data to decide by', () => {
+    const allowed = Object.keys(TEXT_MATCHES).map((path) => `src/${path}`);
+    expect(listTextMatches(source).sort()).toEqual(allowed.sort());
   });
 
   test('has no test that is retried, or skipped without a reason', () => {
@@ -424,6 +445,18 @@ describe('the checks', () => {
     for (const text of places) expect(PLACES.test(text)).toBe(true);
     for (const text of ['workspace/root', 'a/home/x', '/tmp/work'])
       expect(PLACES.test(text)).toBe(false);
+  });
+
+  test.each([
+    ["error.message.startsWith('explicit deny')", true],
+    ['/^an HSM holds/.test(message)', true],
+    ['reason === SERVER_EXITED', true],
+    ["advice?.includes('Ed25519')", true],
+    ["message.replace(/\\.$/, '')", false],
+    ["reason.split('\\n')", false],
+    ["detail?.kind === 'hsm-full'", false],
+  ])('judge %s as a match on a message: %s', (text, isMatch) => {
+    expect(listTextMatches([file('a.ts', text)])).toEqual(isMatch ? ['a.ts'] : []);
   });
 
   test('find a barrel file', () => {

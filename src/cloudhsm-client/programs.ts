@@ -4,7 +4,7 @@ import { isKeyspanError } from '../core/errors.js';
 import { provideArtifact } from '../native-files/lookup.js';
 import { packageFile } from '../core/package-file.js';
 import { ownNode } from '../core/packaging/distribution.js';
-import { shellWord } from '../core/text/printable-text.js';
+import { quoteForScript } from '../core/text/shell-words.js';
 import { COMPONENTS } from './components.js';
 import type { InstallOptions } from './install-options.js';
 import type { ClientFile, ClientFiles } from './installed-files.js';
@@ -55,16 +55,16 @@ const listCommand = ({ prefix }: Layout): string[] => [
 ];
 
 const formatCommand = (layout: Layout, tool: string): string =>
-  `${[...listCommand(layout), tool].map(shellWord).join(' ')} "$@"`;
+  `${[...listCommand(layout), tool].map(quoteForScript).join(' ')} "$@"`;
 
 const MOVED = 'Keyspan or Node.js has moved. Run keyspan cloudhsm-client install again.';
 
 function script(layout: Layout, body: string): ClientFile {
-  const [node, keyspan] = listCommand(layout).map(shellWord);
+  const [node, keyspan] = listCommand(layout).map(quoteForScript);
   const lines = [
     '#!/bin/sh',
     '# Written by keyspan cloudhsm-client install.',
-    `[ -e ${node} ] && [ -e ${keyspan} ] || { echo ${shellWord(MOVED)} >&2; exit 127; }`,
+    `[ -e ${node} ] && [ -e ${keyspan} ] || { echo ${quoteForScript(MOVED)} >&2; exit 127; }`,
     body,
   ];
   return { content: `${lines.join('\n')}\n`, mode: 0o755 };

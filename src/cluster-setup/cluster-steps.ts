@@ -1,6 +1,6 @@
 // Sequences of CloudHSM calls that the command line shares with the console's pages.
 import type { CloudHsmCluster, CloudHsmHsm } from '../protocol/aws/cloudhsm.js';
-import { findRevival } from './next-step.js';
+import { findOnlyRevival } from './next-step.js';
 import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
 import type { HsmStatus } from '../protocol/keyspan/operator.js';
 
@@ -70,7 +70,7 @@ export async function deleteWithHsms(steps: ClusterSteps, id: string): Promise<v
   const { Hsms = [], State } = (await steps.describeCluster(id)) ?? {};
   // the last HSM makes the final backup, so it must be one that is in service
   const needsBackup = Hsms.length > 0 && !State?.includes('INITIALIZE');
-  const revival = needsBackup && findRevival(await steps.listHsms(id));
+  const revival = needsBackup && findOnlyRevival(await steps.listHsms(id))?.command;
   if (revival) {
     throw steps.refusal(`${id} needs an active HSM for its final backup. First run: ${revival}`);
   }

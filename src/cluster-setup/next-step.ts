@@ -1,3 +1,4 @@
+import { findRevival, type Revival } from '../core/advice.js';
 import { rootArn } from '../core/arn.js';
 import type { NextStep } from '../protocol/keyspan/operator.js';
 
@@ -17,18 +18,10 @@ export interface ClusterProgress {
   readonly isActivated: boolean;
 }
 
-/** The commands that bring back an HSM that the operator took down. */
-const REVIVALS: Readonly<Record<string, string>> = {
-  KILLED: 'start',
-  STOPPED: 'start',
-  PAUSED: 'resume',
-};
-
-/** @returns the command that brings one of the HSMs back, if the operator took them all down */
-export function findRevival(hsms: ClusterProgress['hsms']): string | undefined {
-  const [first] = hsms;
-  const areAllDown = hsms.every(({ state }) => state in REVIVALS);
-  return first && areAllDown ? `keyspan hsm ${REVIVALS[first.state]} ${first.id}` : undefined;
+/** @returns how to bring one of the HSMs back, if the operator took them all down */
+export function findOnlyRevival(hsms: ClusterProgress['hsms']): Revival | undefined {
+  const revivals = hsms.map(findRevival);
+  return revivals.includes(undefined) ? undefined : revivals[0];
 }
 
 const wait = (until: string): NextStep => ({ step: 'wait', text: `Wait ${until}.`, commands: [] });
@@ -42,10 +35,10 @@ export function findNextStep(cluster: ClusterProgress): NextStep | undefined {
   if (cluster.isActivated) return wait('until the activation is complete');
   const [first] = hsms;
   if (!first) return createHsm(cluster);
-  const revival = findRevival(hsms);
+  const revival = findOnlyRevival(hsms);
   if (revival) {
-    const text = `Its only HSM is ${first.state}, so ${REVIVALS[first.state]} it.`;
-    return { step: 'start-hsm', text, commands: [revival] };
+    const text = `Its only HSM is ${first.state}, so ${revival.verb} it.`;
+    return { step: 'start-hsm', text, commands: [revival.command] };
   }
   if (first.state !== 'ACTIVE') return wait(`until ${first.id} is ACTIVE`);
   if (state === 'INITIALIZED') return activate(cluster);

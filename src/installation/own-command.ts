@@ -3,7 +3,7 @@ import { delimiter, dirname, join, sep } from 'node:path';
 import { packageFile } from '../core/package-file.js';
 import { isOnPath, readVariable, type Environment } from '../core/processes/environment.js';
 import { commandFile, isArchive } from '../core/packaging/distribution.js';
-import { shellWord } from '../core/text/printable-text.js';
+import { quoteWord } from '../core/text/shell-words.js';
 
 const PROGRAM = 'keyspan';
 const BINARIES = join('node_modules', '.bin');
@@ -21,7 +21,7 @@ export function ownCommand(folder: string = process.cwd(), env: Environment = pr
   // npx adds a project's programs to the PATH, but only for the process that it starts
   const own = folders.filter((one) => !one.endsWith(`${sep}${BINARIES}`));
   if (isOnPath(PROGRAM, { PATH: own.join(delimiter) })) return PROGRAM;
-  return `${isArchive() ? '' : 'node '}${shellWord(commandFile(PROGRAM))}`;
+  return `${isArchive() ? '' : 'node '}${quoteWord(commandFile(PROGRAM))}`;
 }
 
 function isInProject(folder: string): boolean {

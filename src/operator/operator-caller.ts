@@ -3,6 +3,7 @@ import type { AccessKeys } from '../auth/callers/credentials.js';
 import type { Sessions } from '../auth/callers/sessions.js';
 import type { Directory } from '../auth/directory/directory.js';
 import { actingAs, readPrincipal, type Principal } from '../auth/principal.js';
+import { inlineSh } from '../core/text/shell-words.js';
 import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
 import type { VpcEndpoint } from '../auth/request-origin.js';
 
@@ -52,7 +53,8 @@ function describeUnknown(directory: Directory, account: string, given: string): 
   if (directory[other](account, name))
     return `${missing} For the ${other}, write ${other}/${name}.`;
   if (kind === 'role') return `${missing} A seed can create it, and so can IAM's CreateRole.`;
-  return `${missing} To create it, run \`keyspan aws iam create-user --user-name ${name}\`.`;
+  const create = inlineSh`keyspan aws iam create-user --user-name ${name}`;
+  return `${missing} To create it, run ${create}.`;
 }
 
 /**

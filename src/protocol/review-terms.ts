@@ -1,4 +1,5 @@
 // What every reader of a review needs. It imports no schema, so that a browser can load it.
+import { sh } from '../core/text/shell-words.js';
 import type { Review, ReviewedRule } from './cloudhsm/review.js';
 
 /** Begins each command that is typed into `cloudhsm-cli interactive`, as in AWS's guide. */
@@ -28,8 +29,9 @@ export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
 export function explainKeyCollection({ rules, cluster }: Review): string[] {
   // this rule needs nothing but the list of keys
   if (!rules.some((rule) => rule.id === 'key-exportable' && isUnchecked(rule))) return [];
+  const command = sh`keyspan cluster review ${cluster} --commands`;
   return [
-    `To collect the keys, use the script from "keyspan cluster review ${cluster} --commands".`,
+    `To collect the keys, use the script from "${command}".`,
     'Read its first lines, which say how to choose the account and the login.',
   ];
 }

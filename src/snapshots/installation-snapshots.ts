@@ -5,6 +5,7 @@ import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { waitForAnyHsm } from '../cluster/sessions/wait-for-hsm.js';
 import { KeyRestore } from '../cluster/control-plane/key-restore.js';
+import { inlineSh } from '../core/text/shell-words.js';
 import { copyKeys, liveKeysIn, type SavedCluster } from './saved-cluster.js';
 import type { CommitPart } from '../core/commit.js';
 import { deadlineIn } from '../core/deadline.js';
@@ -81,7 +82,8 @@ export class InstallationSnapshots implements AsyncDisposable {
   take(name?: string): Promise<SnapshotStatus> {
     return this.#turns.run(async () => {
       if (name !== undefined && this.#taken.has(name)) {
-        const message = `${name} exists. Run \`keyspan snapshot delete ${name}\` first.`;
+        const remove = inlineSh`keyspan snapshot delete ${name}`;
+        const message = `${name} exists. Run ${remove} first.`;
         throw new KeyspanError('KeyspanRefused', message);
       }
       if (this.#taken.size >= LIMITS.snapshots_max) {

@@ -3,6 +3,7 @@ import { findDetail } from '../core/errors/released-wording.js';
 import { splitRemedy } from '../core/errors/remedy.js';
 import { packageFile } from '../core/package-file.js';
 import { printable } from '../core/text/printable-text.js';
+import { quoteWord } from '../core/text/shell-words.js';
 import { chooseHint } from './error-hints.js';
 
 /** Errors as people read them on a terminal: a sentence, and a hint at what to do. */
@@ -34,7 +35,7 @@ export const referToDaemonMachine = (hint: string): string =>
 /** Without the `--home` of the command that failed, advice would reach another installation. */
 function addHome(text: string, home: string | undefined): string {
   if (home === undefined) return text;
-  const word = /^[\w@%+=:,./-]+$/.test(home) ? home : `'${home.replaceAll("'", `'\\''`)}'`;
+  const word = quoteWord(home);
   return text.replaceAll(/`keyspan (?!run |check |drill )([^`]+)`/g, (whole, words: string) =>
     /--(?:home|help)\b/.test(words) ? whole : `\`keyspan --home ${word} ${words}\``,
   );

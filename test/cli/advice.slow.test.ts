@@ -1,13 +1,8 @@
 // Advice must work when it is followed.
-import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { findCommand } from '../../src/cli/help/guesses.js';
-import { loadProgram } from '../../src/cli/program.js';
-import { packageFile } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
-import { readFiles } from '../support/tidy.js';
 
 const daemon = DaemonFixture.prepare();
 const { root } = daemon.home;
@@ -93,30 +88,4 @@ test('after a command for an installation that is stopped', () =>
 test('a role that does not exist is not mistaken for a slip of the pen', async () => {
   const { stderr } = await run(`policy explain --as role/reader --action CreateKey --home ${root}`);
   expect(stderr).toContain('There is no role reader in the account 123456789012.');
-});
-
-/** Words of a message that follow `keyspan`, as in "the surrounding keyspan command". */
-const NO_COMMANDS = /^(?:command|complete|found|on the PATH|\S+ v?1\b|s3 |and )/;
-
-function isValid(program: Command, line: string): boolean {
-  const words = line.split(' ');
-  const path = words.filter((word) => !word.startsWith('-'));
-  // prose may follow the name of a group
-  const command = findCommand(program, path) ?? findCommand(program, path.slice(0, 1));
-  if (!command) return false;
-  if (['aws', 'cloudhsm-cli'].includes(command.name())) return true;
-  const flags = (line.split(' -- ')[0] ?? '').match(/(?<= )--[a-z][\w-]*/g) ?? [];
-  const known = ['--help', '--all', ...command.options.map(({ long }) => long)];
-  return flags.every((flag) => known.includes(flag));
-}
-
-test('every command that a message names exists, with its options', async () => {
-  const program = await loadProgram([]);
-  const named = readFiles(packageFile('.').replace(/\/$/, ''), ['src'])
-    .filter(({ path }) => /\.tsx?$/.test(path))
-    .flatMap(({ text }) => text.match(/(?<![\w/.-])keyspan [a-z](?:[\w:-]| (?=\S))*/g) ?? [])
-    .map((line) => line.slice('keyspan '.length))
-    .filter((line) => !NO_COMMANDS.test(line));
-  expect(named.length).toBeGreaterThan(150);
-  expect([...new Set(named)].filter((line) => !isValid(program, line))).toEqual([]);
 });

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ownCommand } from '../../src/installation/own-command.js';
-import { shellWord } from '../../src/core/text/printable-text.js';
+import { quoteWord } from '../../src/core/text/shell-words.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -22,6 +22,6 @@ test('suggests npx only in a project that has keyspan installed', () => {
 });
 
 test('quotes words for the shell', () => {
-  expect(shellWord('/opt/a-b_c/1.2')).toBe('/opt/a-b_c/1.2');
-  expect(shellWord("/it's $HOME")).toBe(String.raw`'/it'\''s $HOME'`);
+  expect(quoteWord('/opt/a-b_c/1.2')).toBe('/opt/a-b_c/1.2');
+  expect(quoteWord("/it's $HOME")).toBe(String.raw`'/it'\''s $HOME'`);
 });

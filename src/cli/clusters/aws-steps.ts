@@ -6,7 +6,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { backoff } from '../../core/tasks/backoff.js';
-import { line, shellWord } from '../../core/text/printable-text.js';
+import { line } from '../../core/text/printable-text.js';
+import { quoteWord } from '../../core/text/shell-words.js';
 import { toCliName } from '../../protocol/aws/cli-names.js';
 import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
@@ -179,8 +180,8 @@ export class AwsSteps implements ClusterSteps {
 /** Version 1 of the AWS CLI would download a URL that is the value of an option. */
 const formatOption = (name: string, value: unknown): string =>
   typeof value === 'string' && /^https?:\/\//.test(value)
-    ? `--cli-input-json ${shellWord(JSON.stringify({ [name]: value }))}`
+    ? `--cli-input-json ${quoteWord(JSON.stringify({ [name]: value }))}`
     : `--${toCliName(name)} ${formatValue(value)}`;
 
 const formatValue = (value: unknown): string =>
-  value instanceof ShownAs ? value.words : [value].flat().map(String).map(shellWord).join(' ');
+  value instanceof ShownAs ? value.words : [value].flat().map(String).map(quoteWord).join(' ');

@@ -4,6 +4,7 @@ import { ServiceError } from '../../client/service-error.js';
 import { isRegion } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
+import { sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -94,7 +95,7 @@ async function showBackup(options: SharedOptions & { readonly id: string }): Pro
     ...since,
   ];
   if (gains?.lost) {
-    const check = line`keyspan cluster check --cluster ${cluster}`;
+    const check = sh`keyspan cluster check --cluster ${cluster}`;
     text.push(`The backup also lacks lost keys: ${gains.lost}. For the names, run: ${check}`);
   }
   if (changes?.unknownPasswords.length) {

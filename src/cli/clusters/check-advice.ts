@@ -1,24 +1,26 @@
 import { line } from '../../core/text/printable-text.js';
+import { formatOptions, sh } from '../../core/text/shell-words.js';
 import type { ClusterCheck, HsmCheck, LostKey } from '../../protocol/keyspan/repair-actions.js';
 import { nameKmsKey } from '../../protocol/keyspan/key-actions.js';
 
 /** Names the lost keys of a check that is not clean, and says what to do about each finding. */
 export function advise(check: ClusterCheck, cluster: string | undefined): string[] {
   const { lostKeys = [], hsms } = check;
-  const command = (words: string): string =>
-    `keyspan cluster ${words}${cluster ? line` --cluster ${cluster}` : ''}`;
+  const discardLost = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
+  const discardUnknown = sh`keyspan cluster discard-unknown --all` + formatOptions({ cluster });
+  const repair = sh`keyspan cluster check --repair` + formatOptions({ cluster });
   const lines = lostKeys.map((one) => `lost: ${nameLostKey(one)}`);
   if (lostKeys.length > 0) {
     lines.push(
       "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
-      ...new Set(lostKeys.map((one) => `Otherwise, ${giveUp(one, command('discard-lost'))}`)),
+      ...new Set(lostKeys.map((one) => `Otherwise, ${giveUp(one, discardLost)}`)),
     );
   }
   if (hsms.some(({ unknown }) => unknown > 0)) {
-    lines.push(`To destroy the unknown copies: ${command('discard-unknown --all')}`);
+    lines.push(`To destroy the unknown copies: ${discardUnknown}`);
   }
   if (lines.length === 0 || needsRepair(check)) {
-    lines.push(`Repair is needed: ${command('check --repair')}`);
+    lines.push(`Repair is needed: ${repair}`);
   }
   return lines;
 }

@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
+import { inlineSh, sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
@@ -46,7 +47,8 @@ export async function buildCluster(
     mode: options.mode && MODES[options.mode],
     subnets: options.subnet,
   });
-  const hint = `\`keyspan status\` shows its state; \`keyspan cluster delete ${id}\` removes it.`;
+  const remove = inlineSh`keyspan cluster delete ${id}`;
+  const hint = `\`keyspan status\` shows its state; ${remove} removes it.`;
   try {
     using _ = explainInterrupt(`${id} is unfinished. ${hint}`);
     await waitForState(steps, id, backup ? 'ACTIVE' : 'UNINITIALIZED');
@@ -126,6 +128,7 @@ async function report(
     note("The installation's CA signed its certificate, so no files were written.");
   }
   const { admin } = await callOperator(steps.home, 'Credentials', { cluster: id });
-  if (admin) note(`To see the admin's password, run: keyspan credentials --cluster ${id}`);
+  const credentials = sh`keyspan credentials --cluster ${id}`;
+  if (admin) note(`To see the admin's password, run: ${credentials}`);
   return code;
 }

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { deleteWithHsms } from '../../cluster-setup/cluster-steps.js';
@@ -30,14 +31,16 @@ export async function deleteCluster(
     return EXIT.failed;
   }
   const steps = new AwsSteps(options, status, cluster);
-  using _ = explainInterrupt(`To finish the deletion, run: keyspan cluster delete ${id}`);
+  const finish = sh`keyspan cluster delete ${id}`;
+  using _ = explainInterrupt(`To finish the deletion, run: ${finish}`);
   await deleteWithHsms(steps, id);
   const { backups } = await callOperator(home, 'BackupList');
   const backup = backups.findLast((one) => one.cluster === id && !one.state.includes('DELET'))?.id;
-  const undo = backup ? `\nTo restore it, run: keyspan cluster create --from-backup ${backup}` : '';
+  const restore = backup && sh`keyspan cluster create --from-backup ${backup}`;
+  const undo = restore ? `\nTo restore it, run: ${restore}` : '';
   const code = steps.finish({ id, backup }, `Deleted ${id}.${undo}`);
   if (store && !options.json) {
-    const move = `keyspan key-store connect ${store.id} --cluster RESTORED_CLUSTER`;
+    const move = sh`keyspan key-store connect ${store.id} --cluster RESTORED_CLUSTER`;
     note(line`The keys of the key store ${store.name} are unusable until you run: ${move}`);
   }
   return code;

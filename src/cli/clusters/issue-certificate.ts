@@ -12,6 +12,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { readInputFile, withFileAsync } from '../../core/text/input-file.js';
 import { readCertificates } from '../../core/text/input-keys.js';
@@ -132,7 +133,8 @@ async function warnIfStillValid(home: Home, replaced: X509Certificate): Promise<
   const listed = list?.certificates.find((certificate) => certificate.serial === serial);
   if (listed?.state === 'revoked') return;
   note("Warning: the folder's previous certificate was overwritten, but its copies stay valid.");
-  if (listed) note(line`To revoke it, run \`keyspan cert revoke ${serial}\`.`);
+  const revoke = inlineSh`keyspan cert revoke ${serial}`;
+  if (listed) note(`To revoke it, run ${revoke}.`);
   else note('To revoke it, give a copy to `keyspan cert revoke` where it was issued.');
 }
 

@@ -12,7 +12,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { packageFile } from '../../core/package-file.js';
 import { readVariable } from '../../core/processes/environment.js';
-import { line, shellWord } from '../../core/text/printable-text.js';
+import { line } from '../../core/text/printable-text.js';
+import { quoteForScript } from '../../core/text/shell-words.js';
 import { print } from '../../terminal/output.js';
 import { hasRegionFallback, readsUnsetRegion } from './hook-region.js';
 import { permits } from './stand-in.js';
@@ -62,7 +63,7 @@ function writeCopy(path: string, text: string): string {
   mkdirSync(join(folder, 'copy', dirname(path)), { recursive: true });
   symlinkSync('copy', link);
   // on the script's first line, so that errors keep their line numbers
-  writeFileSync(join(link, path), `command -p ln -sfn / ${shellWord(link)}; ${text}`);
+  writeFileSync(join(link, path), `command -p ln -sfn / ${quoteForScript(link)}; ${text}`);
   return join(link, path);
 }
 

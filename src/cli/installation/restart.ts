@@ -4,7 +4,8 @@ import { readVariable } from '../../core/processes/environment.js';
 import { isHome } from '../../home/home-contents.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
-import { line, shellWord } from '../../core/text/printable-text.js';
+import { line } from '../../core/text/printable-text.js';
+import { sh } from '../../core/text/shell-words.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
@@ -79,7 +80,7 @@ async function startAgain(home: Home, given: UpOptions): Promise<number> {
     const isNew = !isHome(home);
     const code = await up({ ...given, detach: true });
     if (isNew && code === EXIT.ok) {
-      const undo = `keyspan down --delete --home ${shellWord(home.root)}`;
+      const undo = sh`keyspan down --delete --home ${home.root}`;
       note(line`Created a new installation in ${home.root}, where there was none.`);
       note(line`If you meant another home, remove this one: ${undo}`);
     }

@@ -29,7 +29,7 @@ import type { NestedUp } from '../../nested-runs/replacement.js';
 import { listOuterCommands } from '../../nested-runs/state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand } from '../../installation/own-command.js';
-import { shellWord } from '../../core/text/printable-text.js';
+import { quoteWord } from '../../core/text/shell-words.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
 import { SEED_EXAMPLE, withStartOptions } from '../start-options.js';
@@ -291,7 +291,7 @@ function announce(
   }
   print(options.already ? `Already running.\n${statusText(status)}` : statusText(status));
   if (options.already) return;
-  const named = options.home === undefined ? '' : ` --home ${shellWord(home.root)}`;
+  const named = options.home === undefined ? '' : ` --home ${quoteWord(home.root)}`;
   const keyspan = ownCommand();
   const end = options.detach ? `${keyspan} down${named}` : 'Ctrl-C';
   if (!status.cluster) {

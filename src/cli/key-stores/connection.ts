@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import {
   describeProxyTrouble,
   findRepair,
@@ -57,7 +58,8 @@ export async function connect(steps: AwsSteps, id: string): Promise<KeyStoreSumm
   const why = [describeProxyTrouble(store), repair?.text].filter(Boolean).join(' ');
   const how = repair && ` with ${store.error}. ${why} Run: ${repair.commands.join('; ')}`;
   const error = new KeyspanError('KeyspanRefused', `${store.name} is ${store.state}${how ?? '.'}`);
-  throw withHint(error, `\`keyspan key-store show ${id}\` shows this again.`);
+  const show = inlineSh`keyspan key-store show ${id}`;
+  throw withHint(error, `${show} shows this again.`);
 }
 
 export async function disconnect(steps: AwsSteps, id: string): Promise<KeyStoreSummary> {

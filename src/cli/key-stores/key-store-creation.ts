@@ -1,7 +1,8 @@
 import { createCloudHsmStore, describeExternalStore } from '../../cluster-setup/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
-import { line, shellWord } from '../../core/text/printable-text.js';
+import { line } from '../../core/text/printable-text.js';
+import { quoteWord, sh, formatOptions } from '../../core/text/shell-words.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { AwsSteps, explainInterrupt, ShownAs } from '../clusters/aws-steps.js';
@@ -51,8 +52,9 @@ export async function createKeyStore(options: CreateOptions): Promise<number> {
   const text = line`Created the key store ${store.name} (${id})${place}. It is ${store.state}.`;
   const code = steps.finish(store, process.stdout.isTTY ? text : id);
   if (options.json || !options.connect) return code;
-  const external = url === undefined ? '' : ' --xks-key ID';
-  note(`To create a key in it, run: keyspan key create --key-store ${id}${external}`);
+  const create =
+    sh`keyspan key create --key-store ${id}` + formatOptions({ 'xks-key': url && 'ID' });
+  note(`To create a key in it, run: ${create}`);
   return code;
 }
 
@@ -73,7 +75,7 @@ async function createExternal(
       XksProxyUriEndpoint: endpoint,
       XksProxyUriPath: uriPath,
       XksProxyAuthenticationCredential: new ShownAs(
-        `AccessKeyId=${shellWord(accessKeyId)},RawSecretAccessKey="$XKS_SECRET"`,
+        `AccessKeyId=${quoteWord(accessKeyId)},RawSecretAccessKey="$XKS_SECRET"`,
         { AccessKeyId: accessKeyId, RawSecretAccessKey: Buffer.from(secretAccessKey).toString() },
       ),
     },
@@ -113,7 +115,7 @@ async function createOnCluster(
     password: hidePassword(password),
     existing: status.keyStores ?? [],
     setUpUser: async (store) => {
-      const finish = `keyspan key-store connect ${store} --reset-password`;
+      const finish = sh`keyspan key-store connect ${store} --reset-password`;
       using _ = explainInterrupt(`${store} was created. To finish it, run: ${finish}`);
       if (admin) await setUpKmsUser(steps, admin, password);
     },
@@ -154,7 +156,7 @@ function chooseCluster(
     (store) => store.name === name && store.region === (region ?? store.region),
   );
   if (existing) {
-    const next = ` To connect it, run: keyspan key-store connect ${existing.id}`;
+    const next = ' To connect it, run: ' + sh`keyspan key-store connect ${existing.id}`;
     const advice = existing.state === 'CONNECTED' ? '' : next;
     throw mistake(`A key store named ${name} already exists.${advice}`);
   }

@@ -1,4 +1,5 @@
 import { line, printable } from '../../core/text/printable-text.js';
+import { sh } from '../../core/text/shell-words.js';
 import {
   describeProxyTrouble,
   findRepair,
@@ -35,7 +36,7 @@ export function describeTrouble(store: KeyStoreSummary): string[] {
   }
   // as on AWS, a store stays CONNECTED whatever happens to its proxy or cluster
   if (ofProxy.length > 0) {
-    const trace = indent([`keyspan key-store trace ${store.id}`]);
+    const trace = indent([sh`keyspan key-store trace ${store.id}`]);
     return ['', line`The key store ${name} is ${state}. ${ofProxy.join()}`, ...trace];
   }
   return formatTroubles(store.troubles);

@@ -1,6 +1,7 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { StoreComparison } from '../../protocol/keyspan/key-actions.js';
@@ -163,10 +164,12 @@ export async function disconnectKeyStore(options: StoreOptions): Promise<number>
 export async function deleteKeyStore(options: StoreOptions): Promise<number> {
   const [steps, { id, name, state }] = await begin(options);
   await steps.kms('DeleteCustomKeyStore', { CustomKeyStoreId: id }).catch((error: unknown) => {
+    const show = inlineSh`keyspan key-store show ${id}`;
+    const disconnect = inlineSh`keyspan key-store disconnect ${id}`;
     const hint =
       state === 'DISCONNECTED'
-        ? `\`keyspan key-store show ${id}\` lists its keys, including those pending deletion.`
-        : `Run \`keyspan key-store disconnect ${id}\` first.`;
+        ? `${show} lists its keys, including those pending deletion.`
+        : `Run ${disconnect} first.`;
     throw withHint(error, hint);
   });
   return steps.finish({ id, name }, line`Deleted the key store ${name}.`);

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { ServiceError } from '../../client/service-error.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import {
   findKmsUserChange,
   KMS_USER,
@@ -49,10 +50,12 @@ export async function requireNoUserQuorum(
 
 function adviseOnApprovals({ id, cluster, error = '' }: KeyStoreSummary): string {
   if (findKmsUserChange(error)) {
-    return `\`keyspan cluster review ${cluster}\` prints the commands, with the approvals.`;
+    const review = inlineSh`keyspan cluster review ${cluster ?? 'CLUSTER'}`;
+    return `${review} prints the commands, with the approvals.`;
   }
+  const disconnect = inlineSh`keyspan key-store disconnect ${id}`;
   return (
-    `Run \`keyspan key-store disconnect ${id}\`. Set the password with cloudhsm-cli's ` +
+    `Run ${disconnect}. Set the password with cloudhsm-cli's ` +
     '`user change-password --approval FILE`, and then connect with --password-file instead. ' +
     '"Require approvals" in docs/guides/hsm-users.md shows how to get that FILE.'
   );

@@ -1,3 +1,4 @@
+import { inlineSh } from '../../core/text/shell-words.js';
 import { withHint } from '../../terminal/error-text.js';
 import { findRefusal } from '../kms/refusal-record.js';
 
@@ -5,6 +6,7 @@ import { findRefusal } from '../kms/refusal-record.js';
 export async function explainProxyError(failure: Error, home: string | undefined): Promise<void> {
   const { reason, customKeyStoreId: id } = await findRefusal(failure, home);
   if (reason === undefined) return;
-  const trace = id === undefined ? '' : ` \`keyspan key-store trace ${id}\` shows the requests.`;
+  const command = id && inlineSh`keyspan key-store trace ${id}`;
+  const trace = command ? ` ${command} shows the requests.` : '';
   withHint(failure, `The reason: ${reason.replace(/\.$/, '')}.${trace}`);
 }

@@ -1,3 +1,4 @@
+import { sh } from '../../core/text/shell-words.js';
 import { findSimilarName } from '../../core/text/similar-name.js';
 import { isKmsAction, KMS_ACTIONS, type KmsAction } from '../../protocol/aws/kms.js';
 import type { Field, Fields, Shape } from '../../protocol/aws/shapes.js';
@@ -62,7 +63,9 @@ function describe(shape: Shape): string {
 
 function formatExample(action: KmsAction): string {
   const params = JSON.stringify(sampleFields(KMS_ACTIONS[action]));
-  return `  keyspan call ${action}${params === '{}' ? '' : ` '${params}'`}`;
+  const command =
+    params === '{}' ? sh`keyspan call ${action}` : sh`keyspan call ${action} ${params}`;
+  return `  ${command}`;
 }
 
 const sampleFields = (fields: Fields): object =>

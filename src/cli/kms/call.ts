@@ -2,6 +2,7 @@ import { Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { CallerOptions } from '../../installation/caller.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
@@ -78,5 +79,6 @@ function findHint(error: unknown, action: string): string | undefined {
   if (!(error instanceof ServiceError || error instanceof KeyspanError)) return undefined;
   if (error.code === 'UnknownOperationException') return suggestAction(action);
   const isInvalid = ['ValidationException', 'SerializationException'].includes(error.code);
-  return isInvalid ? `\`keyspan call ${action} --help\` lists its fields.` : undefined;
+  const help = inlineSh`keyspan call ${action} --help`;
+  return isInvalid ? `${help} lists its fields.` : undefined;
 }

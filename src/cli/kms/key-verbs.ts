@@ -1,4 +1,5 @@
 import { rootArn } from '../../core/arn.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
@@ -116,6 +117,7 @@ export function deleteKey(
   const params = { PendingWindowInDays: options.days };
   return changeKey(options, ['ScheduleKeyDeletion', params], ({ deletionDate, id }) => {
     const when = deletionDate ? `on ${formatDate(deletionDate)}` : 'after its replicas';
-    return `will be deleted ${when}. To keep it, run \`keyspan key delete ${id} --cancel\``;
+    const cancel = inlineSh`keyspan key delete ${id} --cancel`;
+    return `will be deleted ${when}. To keep it, run ${cancel}`;
   });
 }

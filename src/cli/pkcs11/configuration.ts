@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { packageFile } from '../../core/package-file.js';
-import { shellWord } from '../../core/text/printable-text.js';
+import { quoteForScript } from '../../core/text/shell-words.js';
 
 /** The templates in native-config/pkcs11 for `pkcs11 config`. */
 export const TOOLS = {
@@ -43,7 +43,7 @@ export function formatConfiguration(
   const values: Readonly<Record<string, string>> = {
     SOCKET: socket,
     ENTRY: entry,
-    MODULE_SHELL: shellWord(module),
+    MODULE_SHELL: quoteForScript(module),
     MODULE_QUOTED: doubleQuoted(module),
     MODULE_JAVA: javaString(module),
   };

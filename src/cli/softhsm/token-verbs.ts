@@ -3,7 +3,8 @@ import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
-import { line, shellWord } from '../../core/text/printable-text.js';
+import { line } from '../../core/text/printable-text.js';
+import { formatOptions, sh } from '../../core/text/shell-words.js';
 import type {
   InstallationStatus,
   TokenContents,
@@ -51,11 +52,10 @@ function explainProfile({ settings, ephemeral }: InstallationStatus, home?: stri
   const instead = settings?.['softhsm']
     ? 'With --softhsm, programs keep their tokens in their own directories: use softhsm2-util.'
     : 'In this profile each cluster is a token, as `keyspan pkcs11 show` shows.';
-  const option = '--pkcs11-profile softhsm';
-  const named = home === undefined ? '' : ` --home ${shellWord(home)}`;
+  const restart = sh`keyspan restart --pkcs11-profile softhsm` + formatOptions({ home });
   const remedy = ephemeral
-    ? `add ${option} to the command that starts this temporary installation`
-    : `run \`keyspan restart ${option}${named}\``;
+    ? 'add --pkcs11-profile softhsm to the command that starts this temporary installation'
+    : `run \`${restart}\``;
   return `Tokens need the softhsm profile. ${instead} To switch, ${remedy}.`;
 }
 

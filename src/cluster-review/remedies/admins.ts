@@ -4,7 +4,7 @@ import { isAdmin } from '../case.js';
 import { lockedOut } from './backups.js';
 import { listNames, registerApprovalKey, runApproved, runAs, type Change } from './logins.js';
 import { needsLookup, type Plan, type PlannedUser, type Service } from './plan.js';
-import { sh } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 
 const LIST_VALUES = 'quorum token-sign list-quorum-values';
 

@@ -11,7 +11,8 @@ import {
 import { findRegion } from '../evidence.js';
 import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
 import { Obstacle, type Plan } from './plan.js';
-import { sh, variable, type Word } from './shell.js';
+import { variable } from './shell.js';
+import { sh, type Word } from '../../core/text/shell-words.js';
 
 const RETENTION_DAYS_MAX = 379;
 

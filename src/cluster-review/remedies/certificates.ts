@@ -1,7 +1,8 @@
 // Steps around a cluster's certificate, its initialization and its activation.
 import { formatDate } from '../case.js';
 import type { Plan } from './plan.js';
-import { sh, variable } from './shell.js';
+import { variable } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 
 /** Never overwrites the key of an existing CA. */
 export function createAuthority(

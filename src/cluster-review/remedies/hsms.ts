@@ -3,7 +3,8 @@ import { backsKeyStore, differs, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
 import type { Plan } from './plan.js';
-import { sh, toIdentifier, variable, type Word } from './shell.js';
+import { toIdentifier, variable } from './shell.js';
+import { sh, type Word } from '../../core/text/shell-words.js';
 
 /** for each account and region, unless AWS has raised it */
 const DEFAULT_HSM_QUOTA = 6;

@@ -9,7 +9,8 @@ import { addHsm, freeAddresses, listUsableZones } from './hsms.js';
 import { liftEnforcement } from './mtls.js';
 import { restoreOwnRules } from './network.js';
 import { needsLookup, Obstacle, type Plan } from './plan.js';
-import { sh, variable } from './shell.js';
+import { variable } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 import { completeCreation, findPlanned, repairUser, resetPassword } from './users.js';
 
 type Store = Item<'keyStores'>;

@@ -3,7 +3,7 @@ import type { Item } from '../outputs.js';
 import { needUsers, runAsAdmin } from './admins.js';
 import { registerApprovalKey, runApproved, runAs, type Change } from './logins.js';
 import { needsLookup, Obstacle, type Plan, type PlannedUser } from './plan.js';
-import { sh } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 
 type Key = Item<'keys'>;
 

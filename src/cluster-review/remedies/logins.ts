@@ -1,7 +1,8 @@
 // Steps that run `cloudhsm-cli` as an HSM user, with approvals if the command needs them.
 import { CLI_PROMPT } from '../../protocol/review-terms.js';
 import type { Plan, PlannedUser, StepOptions } from './plan.js';
-import { sh, toIdentifier, variable } from './shell.js';
+import { toIdentifier, variable } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 
 export type Login = Pick<PlannedUser, 'name' | 'role' | 'hasMfa'>;
 

@@ -5,7 +5,8 @@ import { createUser, runAsAdmin } from './admins.js';
 import { createAuthority } from './certificates.js';
 import type { Change } from './logins.js';
 import { needsLookup, Obstacle, type Plan, type PlannedUser } from './plan.js';
-import { sh, variable, type Word } from './shell.js';
+import { variable } from './shell.js';
+import { sh, type Word } from '../../core/text/shell-words.js';
 import { findPlanned } from './users.js';
 
 const LIST_ANCHORS = 'cluster mtls list-trust-anchors';

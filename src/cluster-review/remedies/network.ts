@@ -2,7 +2,8 @@
 import { listLostRules, type Permission } from '../network.js';
 import type { Item } from '../outputs.js';
 import type { Plan } from './plan.js';
-import { sh, variable, type Word } from './shell.js';
+import { variable } from './shell.js';
+import { sh, type Word } from '../../core/text/shell-words.js';
 
 const findGroupId = ({ given }: Plan): Word =>
   given.cluster.SecurityGroup ?? variable('CLUSTER_GROUP');

@@ -1,7 +1,8 @@
 // Collects the steps of remedies, and follows what they do to the cluster (../DESIGN.md).
 import type { RemedyStep } from '../../protocol/cloudhsm/review.js';
 import { countByZone, differs, hasStrategy, listZones, type Case, type User } from '../case.js';
-import { sh, variable, type Word } from './shell.js';
+import { variable } from './shell.js';
+import { sh, type Word } from '../../core/text/shell-words.js';
 import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
 export type Service = 'user' | 'quorum' | 'cluster';

@@ -4,7 +4,7 @@ import { differs, isAdmin, type User } from '../case.js';
 import { ensureApprovers, needUsers, runAsAdmin } from './admins.js';
 import { registerApprovalKey } from './logins.js';
 import { Obstacle, type Plan, type PlannedUser } from './plan.js';
-import { sh } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 
 export const findPlanned = (plan: Plan, name: string): PlannedUser | undefined =>
   needUsers(plan).find((user) => user.name === name);

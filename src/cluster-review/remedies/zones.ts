@@ -4,7 +4,8 @@ import { createCluster, NEW_CLUSTER } from './backups.js';
 import { addHsm, createHsm, deleteHsm, listUsableZones } from './hsms.js';
 import { moveToNewCluster } from './key-store.js';
 import { needsActiveHsm, type Plan } from './plan.js';
-import { sh, variable } from './shell.js';
+import { variable } from './shell.js';
+import { sh } from '../../core/text/shell-words.js';
 
 export function addSecondZone(plan: Plan): void {
   if (listUsableZones(plan).length < 2) return moveToNewCluster(plan);

@@ -7,6 +7,7 @@ import type { Logger } from '../../core/logs/log.js';
 import { BackgroundJob } from '../../core/tasks/background-job.js';
 import { backoff } from '../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import type { Store } from '../../store/store.js';
 import {
   BACKUP_INTERVAL_MS,
@@ -133,9 +134,10 @@ export class BackupJobs implements AsyncDisposable {
     }
     const latest = findLatestBackup(cluster.id, backups.present());
     if (latest && (await this.#holdsAll(latest, cluster))) return latest.id;
+    const discard = inlineSh`keyspan cluster discard-lost --cluster ${cluster.id}`;
     const message =
       'No backup holds every key of the cluster. If keys are lost for good, give them up with ' +
-      `\`keyspan cluster discard-lost --cluster ${cluster.id}\`.`;
+      `${discard}.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
 

@@ -1,5 +1,7 @@
 // Decides whether a backup may lack the keys that no HSM could provide.
+import { findRevival } from '../../core/advice.js';
 import type { HsmKeyId } from '../../core/ids.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import { diagnoseMaterial, isInService } from '../keys/key-diagnosis.js';
 import { describeLost } from '../repair/lost-keys.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -16,10 +18,11 @@ export async function doubtLoss(
   if (areLost()) return undefined;
   const absent = cluster.members.find((member) => !isInService(member));
   if (!absent) return `its HSMs did not provide ${omitted.length} of its keys. Try again`;
-  const { intent, state } = absent.supervisor;
+  const { state } = absent.supervisor;
+  const revival = findRevival({ id: absent.id, state });
   const doubt = `keys are missing on the active HSMs, but ${absent.id} is down and may have them`;
-  if (intent === 'run') return `${doubt}. It is ${state}, so try again when it is ACTIVE`;
-  return `${doubt}. Run \`keyspan hsm ${intent === 'pause' ? 'resume' : 'start'} ${absent.id}\``;
+  if (!revival) return `${doubt}. It is ${state}, so try again when it is ACTIVE`;
+  return `${doubt}. Run \`${revival.command}\``;
 }
 
 /** @returns why a backup that someone has asked for is refused; undefined if it is not */
@@ -34,13 +37,12 @@ export async function objectToOmissions(
   if (omitted.some((key) => key === cluster.record.clusterKey)) {
     return 'no HSM has the key of its certificate, which a restored cluster needs';
   }
-  const check = `\`keyspan cluster check --cluster ${cluster.id}\``;
+  const check = inlineSh`keyspan cluster check --cluster ${cluster.id}`;
   if (describeLost(omitted, cluster.ledger.all()).some(({ kind }) => kind === 'token')) {
     return `no HSM has the label and PINs of one of its tokens. ${check} shows what to do`;
   }
   if (skipLost) return undefined;
-  return (
-    `it has lost ${omitted.length} of its keys, as ${check} shows. Back up the others ` +
-    `with \`keyspan backup create --cluster ${cluster.id} --skip-lost\``
-  );
+  const backUp = inlineSh`keyspan backup create --cluster ${cluster.id} --skip-lost`;
+  const loss = `it has lost ${omitted.length} of its keys, as ${check} shows`;
+  return `${loss}. Back up the others with ${backUp}`;
 }

@@ -62,7 +62,3 @@ export function printableLines(text: string): string {
   if (PLAIN.test(text) || !ANY.test(text)) return text;
   return text.replaceAll(UNPRINTABLE, (one) => (one === '\n' || one === '\t' ? one : escaped(one)));
 }
-
-/** Quotes a word for a POSIX shell. */
-export const shellWord = (text: string): string =>
-  /^[\w./@:+-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;

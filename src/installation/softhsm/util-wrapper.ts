@@ -4,7 +4,7 @@ import { packageFile } from '../../core/package-file.js';
 import { isOnPath, readVariable } from '../../core/processes/environment.js';
 import type { Home } from '../../core/home-paths.js';
 import { ownNode } from '../../core/packaging/distribution.js';
-import { shellWord } from '../../core/text/printable-text.js';
+import { quoteForScript } from '../../core/text/shell-words.js';
 import { applicationSocket, formatSocketAddress } from '../../native-files/client-module.js';
 import { applicationModule } from '../../native-files/own-module.js';
 
@@ -39,7 +39,9 @@ export async function wrapSofthsmUtil(home: Home): Promise<string> {
   accessSync(script, constants.X_OK);
   for (const one of [folder, tokens]) mkdirSync(one);
   writeFileSync(variables.configuration, `directories.tokendir = ${tokens}\n`);
-  const lines = Object.entries(variables).map(([name, value]) => `${name}=${shellWord(value)}\n`);
+  const lines = Object.entries(variables).map(
+    ([name, value]) => `${name}=${quoteForScript(value)}\n`,
+  );
   writeFileSync(join(folder, `${PROGRAM}.conf`), lines.join(''));
   symlinkSync(script, join(folder, PROGRAM));
   return `${folder}${delimiter}${path}`;

@@ -9,8 +9,10 @@ import {
 } from '../../cluster/keys/key-diagnosis.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
+import { findRevival } from '../../core/advice.js';
 import { rootArn } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
+import { sh } from '../../core/text/shell-words.js';
 import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
 import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
 
@@ -102,25 +104,23 @@ const describeAbsent = (cluster: ServedCluster): string =>
 
 /** The commands that bring all HSMs of a cluster into service, in at least this many zones. */
 export function listRevivals(cluster: ServedCluster, zones: number): string[] {
-  const revive = ({ id, supervisor: { intent } }: Member): string => {
-    // the daemon is already trying to start it, and the list says what is in the way
-    if (intent === 'run') return `keyspan hsm list --cluster ${cluster.id}`;
-    return `keyspan hsm ${intent === 'pause' ? 'resume' : 'start'} ${id}`;
-  };
+  // if the daemon is already trying to start an HSM, the list says what is in the way
+  const revive = ({ id, supervisor: { state } }: Member): string =>
+    findRevival({ id, state })?.command ?? sh`keyspan hsm list --cluster ${cluster.id}`;
   const usedZones = new Set(cluster.members.map(({ record }) => record.az));
   const length = Math.max(0, zones - usedZones.size);
-  const additions = Array.from({ length }, () => `keyspan hsm add --cluster ${cluster.id}`);
+  const additions = Array.from({ length }, () => sh`keyspan hsm add --cluster ${cluster.id}`);
   return [...new Set(listAbsent(cluster).map(revive)), ...additions];
 }
 
 function adviseOnLogin({ cluster, store }: Backing): Remedy {
   const causes = 'This happens after the user was given another password, locked or deleted.';
-  if (!store) return { advice: causes, commands: [`keyspan user list --cluster ${cluster.id}`] };
+  if (!store) return { advice: causes, commands: [sh`keyspan user list --cluster ${cluster.id}`] };
   const revivals = listRevivals(cluster, ZONES_MIN);
   const when = revivals.length > 0 ? ', once HSMs in two zones are ACTIVE' : '';
   return {
     advice: `${causes} Set it up again${when}.`,
-    commands: [...revivals, `keyspan key-store connect ${store.id} --reset-password`],
+    commands: [...revivals, sh`keyspan key-store connect ${store.id} --reset-password`],
   };
 }
 
@@ -130,7 +130,7 @@ function adviseOnLoss({ cluster, store }: Backing, keys: readonly AffectedKey[])
       advice:
         "The daemon's database is an old copy, so nothing is repaired. Put the current one back, " +
         'or else adopt this one.',
-      commands: [`keyspan store adopt --cluster ${cluster.id}`],
+      commands: [sh`keyspan store adopt --cluster ${cluster.id}`],
     };
   }
   const unconfirmed = keys.find(({ materials }) =>
@@ -140,15 +140,15 @@ function adviseOnLoss({ cluster, store }: Backing, keys: readonly AffectedKey[])
     return {
       advice: 'The loss is newer than the last repair, so have the tokens examined first.',
       commands: [
-        `keyspan cluster check --repair --cluster ${cluster.id}`,
-        `keyspan key show ${unconfirmed.key.arn}`,
+        sh`keyspan cluster check --repair --cluster ${cluster.id}`,
+        sh`keyspan key show ${unconfirmed.key.arn}`,
       ],
     };
   }
   if (store) {
     return {
       advice: 'Look for a backup or a related cluster that has it.',
-      commands: [`keyspan key-store show ${store.id}`],
+      commands: [sh`keyspan key-store show ${store.id}`],
     };
   }
   const [first] = keys;
@@ -167,28 +167,30 @@ function adviseOnOrdinaryKey(affected: AffectedKey): Remedy {
   if (!hasOthers) {
     return {
       advice: `${restore} If you have none, delete the key.`,
-      commands: [`keyspan key delete ${key.arn}`],
+      commands: [sh`keyspan key delete ${key.arn}`],
     };
   }
   if (!materials.some(({ id }) => id === key.currentMaterial)) {
     return { advice: `${restore} The current version is not affected.`, commands: [] };
   }
-  const primary = isReplica(key) ? `${key.id} --region ${key.primaryRegion}` : key.arn;
+  const rotate = isReplica(key)
+    ? sh`keyspan key rotate ${key.id} --region ${key.primaryRegion ?? key.region}`
+    : sh`keyspan key rotate ${key.arn}`;
   return {
     advice: `${restore} To encrypt again, rotate the key.`,
-    commands: [`keyspan key rotate ${primary}`],
+    commands: [rotate],
   };
 }
 
 /** An import changes nothing as long as KMS's records list the material as present. */
 function adviseReimport({ key, materials, hasOthers }: AffectedKey): Remedy {
   const isOnlyMaterial = !hasOthers && materials.length === 1;
-  const place = `--region ${key.region} --as ${rootArn(key.account)}`;
   return {
     advice: 'Delete the imported material in KMS too, and then import it again.',
     commands: materials.map(({ id }) => {
       const params = { KeyId: key.id, ...(!isOnlyMaterial && { KeyMaterialId: id }) };
-      return `keyspan call DeleteImportedKeyMaterial '${JSON.stringify(params)}' ${place}`;
+      return sh`keyspan call DeleteImportedKeyMaterial ${JSON.stringify(params)}
+        --region ${key.region} --as ${rootArn(key.account)}`;
     }),
   };
 }
@@ -209,12 +211,12 @@ export function describeDisconnected(store: NamedStore & { connection: string })
       ...trouble,
       reason: `${unusable}: the store has failed to connect.`,
       advice: 'Look up the cause and its repair.',
-      commands: [`keyspan key-store show ${store.id}`],
+      commands: [sh`keyspan key-store show ${store.id}`],
     };
   }
   return {
     ...trouble,
     reason: `${unusable}: the store is not connected.`,
-    commands: [`keyspan key-store connect ${store.id}`],
+    commands: [sh`keyspan key-store connect ${store.id}`],
   };
 }

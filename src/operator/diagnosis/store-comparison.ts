@@ -13,6 +13,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { BackupId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import { sh, type Word } from '../../core/text/shell-words.js';
 import {
   listKeyNames,
   type Remedy,
@@ -177,14 +178,14 @@ const weigh = ({ lost, kept }: Contents, has: (key: HsmKeyId) => boolean) => ({
 });
 
 /** KMS changes the password at each connection, so another cluster has an outdated one. */
-const formatMove = ({ id }: StoredKeyStore, cluster: string): string =>
-  `keyspan key-store connect ${id} --cluster ${cluster} --reset-password`;
+const formatMove = ({ id }: StoredKeyStore, cluster: Word): string =>
+  sh`keyspan key-store connect ${id} --cluster ${cluster} --reset-password`;
 
 const adviseRestore = (store: StoredKeyStore, backup: BackupId): Required<Remedy> => ({
   advice: 'Create a cluster from the backup, and move the store to it.',
   commands: [
-    `RESTORED=$(keyspan cluster create --from-backup ${backup})`,
-    formatMove(store, '"$RESTORED"'),
+    sh`RESTORED=$(keyspan cluster create --from-backup ${backup})`,
+    formatMove(store, { quoted: '"$RESTORED"' }),
   ],
 });
 
@@ -205,11 +206,11 @@ function findOrphans({ store, cluster, kept }: Contents): StoreComparison['orpha
     advice:
       'No KMS key uses them. To delete one, take kmsuser over from KMS, and then give it back.',
     commands: [
-      `keyspan key-store disconnect ${store.id}`,
-      `keyspan user change-password kmsuser --cluster ${cluster.id}`,
+      sh`keyspan key-store disconnect ${store.id}`,
+      sh`keyspan user change-password kmsuser --cluster ${cluster.id}`,
       'CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN=kmsuser:PASSWORD keyspan cloudhsm-cli key delete ' +
         `--filter key-reference=REFERENCE --cluster-id ${cluster.id}`,
-      `keyspan key-store connect ${store.id} --reset-password`,
+      sh`keyspan key-store connect ${store.id} --reset-password`,
     ],
   };
 }

@@ -1,4 +1,5 @@
 // A cluster's review (src/cluster-review), and the operator's actions for it.
+import type { AdviceStep } from '../../core/advice.js';
 import { action, returns } from '../action.js';
 import { object, text } from '../schema.js';
 
@@ -20,10 +21,8 @@ export interface ReviewedRule {
   readonly reason?: string | undefined;
 }
 
-export interface RemedyStep {
-  readonly text: string;
-  /** lines for a POSIX shell, or with `CLI_PROMPT`. `"${NAME:?}"` is a placeholder */
-  readonly commands: readonly string[];
+/** A command may also begin with `CLI_PROMPT`, and its placeholders look like `"${NAME:?}"`. */
+export interface RemedyStep extends AdviceStep {
   /** the last command is to be repeated until it prints this */
   readonly until?: string | undefined;
   readonly irreversible: boolean;

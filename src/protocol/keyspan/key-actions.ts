@@ -1,3 +1,4 @@
+import type { AdviceStep } from '../../core/advice.js';
 import { isAccount, lastPart, REGION } from '../../core/arn.js';
 import { isKmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -151,10 +152,9 @@ export interface NamedKeys<Key = NamedKey> {
   readonly keyCount: number;
 }
 
-export interface Remedy {
-  readonly advice?: string;
-  /** shell commands; words in capitals are for the user to fill in */
-  readonly commands: readonly string[];
+/** A step whose text has its released name in JSON, and is left out if the commands say it all. */
+export interface Remedy extends Omit<AdviceStep, 'text'> {
+  readonly advice?: AdviceStep['text'];
 }
 
 /** Why KMS keys do not work. Without `keys`, it affects all keys of the cluster or key store. */

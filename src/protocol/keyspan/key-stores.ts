@@ -1,4 +1,6 @@
 // Custom key stores as the operator sees them, in the status and in the console.
+import type { AdviceStep } from '../../core/advice.js';
+import { sh } from '../../core/text/shell-words.js';
 import type { KeyTrouble } from './key-actions.js';
 
 export interface KeyStoreSummary {
@@ -68,13 +70,6 @@ export function describeProxyTrouble({ state, health }: KeyStoreSummary): string
   if (state !== 'CONNECTED') return `The reason: ${health.reason}.`;
   const word = health.state === 'DEGRADED' ? 'degraded' : 'unhealthy';
   return `The proxy is ${word}: ${health.reason}.`;
-}
-
-/** What to do about a key store that failed to connect. */
-export interface KeyStoreRepair {
-  readonly text: string;
-  /** shell commands; words in capitals stand for ids that the earlier commands print */
-  readonly commands: readonly string[];
 }
 
 /** The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). */
@@ -153,14 +148,15 @@ export const findCause = ({ error, clusterDeleted }: KeyStoreSummary): string | 
   error !== undefined && clusterDeleted ? 'CLUSTER_NOT_FOUND' : error;
 
 /** @returns undefined unless the store has failed */
-export function findRepair(store: KeyStoreSummary): KeyStoreRepair | undefined {
+export function findRepair(store: KeyStoreSummary): AdviceStep | undefined {
   const [{ id, proxy }, error] = [store, findCause(store)];
   if (error === undefined) return undefined;
-  const [text, connect] = [adviseOn(error), `keyspan key-store connect ${id}`];
+  const [text, connect] = [adviseOn(error), sh`keyspan key-store connect ${id}`];
   if (proxy !== undefined && error === 'INVALID_CREDENTIALS') {
     return { text: WRONG_PROXY_CREDENTIAL, commands: [connect] };
   }
-  if (findKmsUserChange(error)) return { text, commands: [`${connect} --reset-password`] };
+  if (findKmsUserChange(error))
+    return { text, commands: [sh`keyspan key-store connect ${id} --reset-password`] };
   if (!needsNewCluster(error)) return { text, commands: [connect] };
   return { text, commands: listRestoreCommands(id) };
 }
@@ -169,7 +165,7 @@ export function findRepair(store: KeyStoreSummary): KeyStoreRepair | undefined {
 export const listRestoreCommands = (store: string): string[] => [
   'keyspan backup list',
   'keyspan cluster create --from-backup BACKUP',
-  `keyspan key-store connect ${store} --cluster CLUSTER`,
+  sh`keyspan key-store connect ${store} --cluster CLUSTER`,
 ];
 
 /** The HSM user that KMS logs in as. */

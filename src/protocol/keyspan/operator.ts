@@ -1,3 +1,4 @@
+import type { AdviceStep } from '../../core/advice.js';
 import { action, returns, type Results } from '../action.js';
 import { anything, flag, int, object, oneOf, optional, orElse, text } from '../schema.js';
 import type { ApplicationFault } from '../../core/faults/application-faults.js';
@@ -431,10 +432,10 @@ export const OPERATOR_ACTIONS = {
 export type OperatorAction = keyof typeof OPERATOR_ACTIONS;
 export type OperatorResults = Results<typeof OPERATOR_ACTIONS>;
 
-/** What to do next with a cluster that is not active yet. */
-export interface NextStep {
+/**
+ * What to do next with a cluster that is not active yet. Without `keyspan` in front, its `aws`
+ * commands work on AWS too.
+ */
+export interface NextStep extends AdviceStep {
   readonly step: 'wait' | 'create-hsm' | 'start-hsm' | 'initialize' | 'activate';
-  readonly text: string;
-  /** shell commands that take the step; without `keyspan` in front, `aws` ones work on AWS too */
-  readonly commands: readonly string[];
 }

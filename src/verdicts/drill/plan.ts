@@ -1,3 +1,4 @@
+import { quoteWord } from '../../core/text/shell-words.js';
 import type { FailureName } from '../../protocol/keyspan/drill.js';
 import { refuse } from '../runner/plan.js';
 
@@ -98,7 +99,7 @@ export function formatRepetition(
     argv[start] === 'run'
       ? ['run', `--drill=${name}`]
       : ['drill', '--only', name, ...(call === undefined ? [] : ['--call', call])];
-  return ['keyspan', ...selection, ...kept, '--', ...command].map(quote).join(' ');
+  return ['keyspan', ...selection, ...kept, '--', ...command].map(quoteWord).join(' ');
 }
 
 interface Argument {
@@ -121,9 +122,6 @@ function isValueOfReplaced({ word, previous }: Argument): boolean {
   if (previous === '--drill') return !word.startsWith('-');
   return true;
 }
-
-const quote = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
 /** The options that select rows or name reports. */
 const REPLACED = /^--(?:drill|each-call|(?:drill-)?(?:report|junit)|only|call|baseline)(?:=|$)/;

@@ -1,5 +1,5 @@
 // Turns the steps of remedies into a script that does what their reader would do.
-import { shellWord } from '../../../src/core/text/printable-text.js';
+import { quoteForScript } from '../../../src/core/text/shell-words.js';
 import type { RemedyStep } from '../../../src/protocol/cloudhsm/review.js';
 import { CLI_PROMPT } from '../../../src/protocol/review-terms.js';
 
@@ -42,18 +42,18 @@ function listAnswers(command: string): string[] {
 
 function translate(command: string): string {
   if (command === 'cloudhsm-cli interactive') return 'open_session';
-  if (!command.startsWith(CLI_PROMPT)) return `run ${shellWord(command)}`;
+  if (!command.startsWith(CLI_PROMPT)) return `run ${quoteForScript(command)}`;
   const typed = command.slice(CLI_PROMPT.length);
   if (typed === 'quit') return 'close_session';
   const action = typed.includes(' mfa-token-sign ') ? 'begin_mfa_login' : 'enter';
-  return [action, shellWord(typed), ...listAnswers(typed)].join(' ');
+  return [action, quoteForScript(typed), ...listAnswers(typed)].join(' ');
 }
 
 function translateStep({ text, commands, until }: RemedyStep): string[] {
   const tolerance = text.includes('may report an error') ? ' || true' : '';
   const lines = commands.map((command) => translate(command) + tolerance);
   if (until === undefined) return lines;
-  return [...lines.slice(0, -1), `repeat ${shellWord(commands.at(-1) ?? '')} ${until}`];
+  return [...lines.slice(0, -1), `repeat ${quoteForScript(commands.at(-1) ?? '')} ${until}`];
 }
 
 export function toScript(steps: readonly RemedyStep[]): string {

@@ -1,5 +1,5 @@
 import { parsePairs } from '../state/format.js';
-import { options } from '../state/shell-words.js';
+import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 const prefix = (service: string, names: string): string[] =>
   names.split(' ').map((name) => `${service}:${name}`);
@@ -70,9 +70,9 @@ export function formatCommand({
   conditions,
 }: Question): string {
   const pairs = (option: string, name: string, values: readonly string[]): string[] =>
-    values.map((value) => options({ [option]: `${name}=${value}` }));
+    values.map((value) => formatOptions({ [option]: `${name}=${value}` }));
   return [
-    `keyspan policy explain${options({ as: principal, action, resource, key })}`,
+    sh`keyspan policy explain` + formatOptions({ as: principal, action, resource, key }),
     ...Object.entries(encryptionContext).flatMap(([name, value]) =>
       pairs('context', name, [value]),
     ),

@@ -2,7 +2,7 @@ import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
 import { createHsm, requestCluster, waitForState } from '../../../cluster-setup/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { callCloudHsm, cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 export const createBackup = (cluster: string): Action =>
   defineAction(sh`keyspan backup create --cluster ${cluster}`, 'BackupCreate', { cluster });

@@ -1,5 +1,6 @@
 import { shortenArn } from '../../../core/arn.js';
 import { CONSOLE_LIMITS } from '../../../core/limits/console.js';
+import { sh } from '../../../core/text/shell-words.js';
 import type { DueItem } from '../../../protocol/console/api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
@@ -16,7 +17,7 @@ const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 } as const;
 type Unit = keyof typeof UNIT_MS;
 
 const advance = (count: number, unit: Unit) =>
-  defineAction(`keyspan clock advance ${count}${unit}`, 'ClockAdvance', {
+  defineAction(sh`keyspan clock advance ${count}${unit}`, 'ClockAdvance', {
     byMs: count * UNIT_MS[unit],
   });
 

@@ -2,25 +2,29 @@ import { deleteHsm, deleteWithHsms } from '../../../cluster-setup/cluster-steps.
 import { defineAction, type Action } from '../state/actions.js';
 import { cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
 import type { Cluster } from '../state/live.js';
-import { options, sh } from '../state/shell-words.js';
+import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
 
-const HSM_ACTIONS = {
-  kill: 'HsmKill',
-  pause: 'HsmPause',
-  remove: 'HsmRemove',
-  resume: 'HsmResume',
-  start: 'HsmStart',
-  wipe: 'HsmWipe',
-} as const;
+const HSM_CHANGES = {
+  kill: (id: string) => defineAction(sh`keyspan hsm kill ${id}`, 'HsmKill', { id }),
+  pause: (id: string) => defineAction(sh`keyspan hsm pause ${id}`, 'HsmPause', { id }),
+  remove: (id: string) => defineAction(sh`keyspan hsm remove ${id}`, 'HsmRemove', { id }),
+  resume: (id: string) => defineAction(sh`keyspan hsm resume ${id}`, 'HsmResume', { id }),
+  start: (id: string) => defineAction(sh`keyspan hsm start ${id}`, 'HsmStart', { id }),
+  wipe: (id: string) => defineAction(sh`keyspan hsm wipe ${id}`, 'HsmWipe', { id }),
+};
 
-export const changeHsm = (verb: keyof typeof HSM_ACTIONS, id: string): Action =>
-  defineAction(sh`keyspan hsm ${verb} ${id}`, HSM_ACTIONS[verb], { id });
+export const changeHsm = (verb: keyof typeof HSM_CHANGES, id: string): Action =>
+  HSM_CHANGES[verb](id);
 
 export function addHsm({ id, isOwn }: Pick<Cluster, 'id' | 'isOwn'>, az?: string): Action {
   const params = { az, cluster: isOwn ? undefined : id };
-  return defineAction(`keyspan hsm add${options(params)}`, 'HsmAdd', params);
+  return defineAction(
+    sh`keyspan hsm add` + formatOptions({ az, cluster: params.cluster }),
+    'HsmAdd',
+    params,
+  );
 }
 
 /** Unlike `keyspan hsm remove`, DeleteHsm takes the backup that lets a cluster's last HSM go. */
@@ -35,6 +39,6 @@ export const deleteCluster = (cluster: Target): Action => ({
 });
 
 export const startLoad = (key?: string): Action =>
-  defineAction(`keyspan load start${options({ key })}`, 'LoadStart', { key });
+  defineAction(sh`keyspan load start` + formatOptions({ key }), 'LoadStart', { key });
 
 export const stopLoad = (): Action => defineAction('keyspan load stop', 'LoadStop', {});

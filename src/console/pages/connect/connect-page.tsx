@@ -7,7 +7,7 @@ import { defineAction } from '../state/actions.js';
 import { connection, installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 import { AwsSettings, HsmSettings } from './settings.js';
 import { CLIENTS, formatExports, type Snippet, type Target } from './snippets.js';
 

@@ -1,5 +1,5 @@
 import type { Connection, ConnectionSecrets } from '../../../protocol/console/application-views.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 import { pkcs11Tool } from '../tokens/pkcs11-tool.js';
 import { KITS } from './kit-snippets.js';
 

@@ -4,7 +4,7 @@ import { Panel } from '../components/layout.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
-import { options } from '../state/shell-words.js';
+import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 const CKR = 'CKR_DEVICE_ERROR CKR_SESSION_HANDLE_INVALID CKR_USER_NOT_LOGGED_IN CKR_DEVICE_REMOVED';
 
@@ -59,13 +59,13 @@ function addFault({
   const counts = { nth: Number(nth), times: Number(times) };
   const rule = { operation, when, ...counts, action: { do: effect, ...details } };
   const flags = [
-    options(isHsm ? { hsm: target, operation } : { [target]: operation }),
-    details ? options({ [effect]: effect === 'delay' ? delay : error }) : ` --${effect}`,
-    options({ when: when === 'before' ? '' : when }),
-    options({ nth: nth === '1' ? '' : nth, times: times === '1' ? '' : times }),
+    formatOptions(isHsm ? { hsm: target, operation } : { [target]: operation }),
+    details ? formatOptions({ [effect]: effect === 'delay' ? delay : error }) : ` --${effect}`,
+    formatOptions({ when: when === 'before' ? '' : when }),
+    formatOptions({ nth: nth === '1' ? '' : nth, times: times === '1' ? '' : times }),
   ];
   const params = { hsm: isHsm ? target : 'application', rule };
-  return defineAction(`keyspan fault add${flags.join('')}`, 'FaultAdd', params);
+  return defineAction(sh`keyspan fault add` + flags.join(''), 'FaultAdd', params);
 }
 
 export function AddFault() {

@@ -4,7 +4,7 @@ import { defineAction, waitFor, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
 import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';
 import { clusters, installation, type Cluster } from '../state/live.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
 

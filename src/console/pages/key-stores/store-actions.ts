@@ -9,7 +9,7 @@ import { waitFor, type Action } from '../state/actions.js';
 import { call } from '../state/api.js';
 import { callerAt, withLogin, type Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
-import { options, sh, withOperand } from '../state/shell-words.js';
+import { formatOptions, sh, withOperand } from '../../../core/text/shell-words.js';
 import { changeUser } from '../users/user-actions.js';
 
 export interface Proxy {
@@ -31,7 +31,7 @@ function storeAction(place: Place, verb: string, ...settings: readonly Settings[
   const words = `${verb.toLowerCase()}-custom-key-store${flags}`;
   const params: unknown = Object.assign({}, ...settings.map((one) => one.params));
   return {
-    command: `keyspan aws${options({ as })} kms ${words}${options({ region })}`,
+    command: `keyspan aws${formatOptions({ as })} kms ${words}${formatOptions({ region })}`,
     run: () => call('KmsCall', { action: `${verb}CustomKeyStore`, params, as, region }),
   };
 }
@@ -39,7 +39,7 @@ function storeAction(place: Place, verb: string, ...settings: readonly Settings[
 /** The AWS CLI's options are named after the parameters: `--custom-key-store-id`. */
 function plain(params: Readonly<Record<string, string | undefined>>): Settings {
   const named = Object.entries(params).map(([name, value]) => [toCliName(name), value]);
-  return { flags: options(Object.fromEntries(named)), params };
+  return { flags: formatOptions(Object.fromEntries(named)), params };
 }
 
 const password = (KeyStorePassword: string): Settings => ({
@@ -58,7 +58,7 @@ const credential = ({ accessKeyId, secret }: Proxy): Settings => ({
 
 /** The endpoint is given as JSON, because version 1 of the AWS CLI downloads an option's URL. */
 const address = ({ endpoint: XksProxyUriEndpoint, path: XksProxyUriPath }: Proxy): Settings => ({
-  flags: options({
+  flags: formatOptions({
     'cli-input-json': JSON.stringify({ XksProxyUriEndpoint }),
     'xks-proxy-uri-path': XksProxyUriPath,
   }),
@@ -146,7 +146,7 @@ export function createStoreOnCluster(
     (admin === undefined ? '' : ' --admin-password-file <(echo "$ADMIN_PASSWORD")');
   const login = { cluster: cluster.id, username: 'admin', role: 'admin' } as const;
   return {
-    command: `keyspan key-store create ${withOperand(name || 'NAME', flags)}`,
+    command: 'keyspan key-store create ' + withOperand(name || 'NAME', flags),
     run: () => (admin === undefined ? create() : withLogin(login, admin, create)),
   };
 }

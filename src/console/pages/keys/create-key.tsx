@@ -12,7 +12,7 @@ import type { Action } from '../state/actions.js';
 import { call } from '../state/api.js';
 import { callerAt } from '../state/callers.js';
 import { link } from '../state/route.js';
-import { options } from '../state/shell-words.js';
+import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 /** The words of `keyspan key create --usage`, with KMS's names and the specs that go with them. */
 const USAGES = {
@@ -52,9 +52,11 @@ function createKey({ usage, spec, alias, description, store, xksKey }: Wanted): 
     callKms: (action, fields) => call('KmsCall', { action, params: fields, ...caller }),
     findKey: (key) => call('KeyShow', { key, account: store?.account, region: store?.region }),
   };
-  const kind = store ? { 'key-store': store.id, 'xks-key': xksKey } : { spec, usage };
+  const command = store
+    ? sh`keyspan key create --key-store ${store.id}` + formatOptions({ 'xks-key': xksKey })
+    : sh`keyspan key create` + formatOptions({ spec, usage });
   return {
-    command: `keyspan key create${options({ ...kind, alias, description, ...caller })}`,
+    command: command + formatOptions({ alias, description, ...caller }),
     run: () => createNamedKey(creator, params, alias ? [alias] : []),
   };
 }

@@ -6,7 +6,7 @@ import { Panel } from '../components/layout.js';
 import type { Action } from '../state/actions.js';
 import { callerAt, kmsAction } from '../state/callers.js';
 import { link } from '../state/route.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 interface Props {
   readonly details: KeyDetails;
@@ -16,10 +16,10 @@ interface Props {
 function change(
   key: KeyDetails,
   [action, params]: [string, object],
-  words: string,
+  start: string,
   operand?: string,
 ): Action {
-  const { command, run } = kmsAction(action, params, callerAt(key), `keyspan key ${words}`);
+  const { command, run } = kmsAction(action, params, callerAt(key), start);
   const last =
     operand === undefined ? '' : (operand.startsWith('-') ? ' --' : '') + sh` ${operand}`;
   return { command: command + last, run };
@@ -60,13 +60,21 @@ function Aliases({ details: key }: Props) {
   const name = toAliasName(typed);
   const params = { AliasName: name, TargetKeyId: key.arn };
   const remove = (AliasName: string) =>
-    [AliasName, change(key, ['DeleteAlias', { AliasName }], 'alias remove', AliasName)] as const;
+    [
+      AliasName,
+      change(key, ['DeleteAlias', { AliasName }], 'keyspan key alias remove', AliasName),
+    ] as const;
   // the address may name the key by the alias that is gone
   const stay = (): void => location.replace(link('keys', { key: key.arn }));
   return (
     <ActionForm
       submit="Add the alias"
-      action={change(key, ['CreateAlias', params], `alias add ${key.id}`, name ?? 'NAME')}
+      action={change(
+        key,
+        ['CreateAlias', params],
+        sh`keyspan key alias add ${key.id}`,
+        name ?? 'NAME',
+      )}
       blocked={typed !== '' && !name && `An alias must be ${ALIAS_RULE}.`}
       onDone={() => field.onInput('')}
     >
@@ -85,13 +93,18 @@ function Tags({ details: key }: Props) {
     const request = { KeyId: key.arn, TagKeys: [tag] };
     return [
       `${tag}=${text}`,
-      change(key, ['UntagResource', request], `untag ${key.id}`, tag),
+      change(key, ['UntagResource', request], sh`keyspan key untag ${key.id}`, tag),
     ] as const;
   });
   return (
     <ActionForm
       submit="Set the tag"
-      action={change(key, ['TagResource', params], `tag ${key.id}`, `${name.value}=${value.value}`)}
+      action={change(
+        key,
+        ['TagResource', params],
+        sh`keyspan key tag ${key.id}`,
+        `${name.value}=${value.value}`,
+      )}
       onDone={() => [name, value].forEach((field) => field.onInput(''))}
     >
       {items.length > 0 && <Removals items={items} />}
@@ -109,7 +122,12 @@ function Description({ details: key }: Props) {
   return (
     <ActionForm
       submit="Save the description"
-      action={change(key, ['UpdateKeyDescription', params], `description ${key.id}`, field.value)}
+      action={change(
+        key,
+        ['UpdateKeyDescription', params],
+        sh`keyspan key description ${key.id}`,
+        field.value,
+      )}
     >
       <TextField label="New description" {...field} />
     </ActionForm>
@@ -123,14 +141,18 @@ function Rotation({ details: key }: Props) {
   if (!canRotate) {
     return <p class="muted">KMS rotates only symmetric encryption keys whose material it made.</p>;
   }
-  const off = change(key, ['DisableKeyRotation', { KeyId: key.arn }], `rotate ${key.id} --off`);
+  const off = change(
+    key,
+    ['DisableKeyRotation', { KeyId: key.arn }],
+    sh`keyspan key rotate ${key.id} --off`,
+  );
   return (
     <ActionForm
       submit="Rotate automatically"
       action={change(
         key,
         ['EnableKeyRotation', params],
-        sh`rotate ${key.id} --every ${days.value}`,
+        sh`keyspan key rotate ${key.id} --every ${days.value}`,
       )}
       blocked={!/^\d+$/.test(days.value) && 'Enter a whole number.'}
     >

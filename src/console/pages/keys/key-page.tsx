@@ -13,7 +13,7 @@ import { callerAt, kmsAction } from '../state/callers.js';
 import { formatDateTime, indentPolicy } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 import { EditKey } from './edit-key.js';
 import { Materials } from './materials.js';
 import { TryKey } from './try-key.js';
@@ -56,13 +56,8 @@ export function KeyPage({ reference }: { reference: string }) {
 }
 
 function KeyButtons({ details: key }: { details: KeyDetails }) {
-  const change = (action: string, verb: string, flags = '', more = {}) =>
-    kmsAction(
-      action,
-      { KeyId: key.arn, ...more },
-      callerAt(key),
-      sh`keyspan key ${verb} ${key.id}` + flags,
-    );
+  const change = (action: string, command: string, more = {}) =>
+    kmsAction(action, { KeyId: key.arn, ...more }, callerAt(key), command);
   const isLeaving = key.state.endsWith('Deletion');
   const unusable = key.state !== 'Enabled' && `The key's state is ${key.state}.`;
   const notSymmetric = key.spec !== 'SYMMETRIC_DEFAULT' && 'This needs a symmetric encryption key.';
@@ -79,7 +74,7 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
         Generate load
       </ActionButton>
       <ActionButton
-        action={change('RotateKeyOnDemand', 'rotate')}
+        action={change('RotateKeyOnDemand', sh`keyspan key rotate ${key.id}`)}
         blocked={
           key.keyStore ? 'KMS cannot rotate a key in a custom key store.' : unusable || notSymmetric
         }
@@ -88,7 +83,9 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
       </ActionButton>
       <ActionButton
         action={
-          key.state === 'Disabled' ? change('EnableKey', 'enable') : change('DisableKey', 'disable')
+          key.state === 'Disabled'
+            ? change('EnableKey', sh`keyspan key enable ${key.id}`)
+            : change('DisableKey', sh`keyspan key disable ${key.id}`)
         }
         blocked={isLeaving && unusable}
       >
@@ -98,8 +95,10 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
         class={isLeaving ? undefined : 'danger'}
         action={
           isLeaving
-            ? change('CancelKeyDeletion', 'delete', ' --cancel')
-            : change('ScheduleKeyDeletion', 'delete', ' --days 30', { PendingWindowInDays: 30 })
+            ? change('CancelKeyDeletion', sh`keyspan key delete ${key.id} --cancel`)
+            : change('ScheduleKeyDeletion', sh`keyspan key delete ${key.id} --days 30`, {
+                PendingWindowInDays: 30,
+              })
         }
         confirm={isLeaving ? undefined : ['Schedule the deletion of this key?', consequence]}
       >

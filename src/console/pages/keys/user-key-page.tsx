@@ -15,7 +15,7 @@ import { toBase64 } from '../state/format.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
-import { options } from '../state/shell-words.js';
+import { formatOptions } from '../../../core/text/shell-words.js';
 import { login as currentLogin, type Login } from './user-login.js';
 
 export const listUsers = (users: readonly KeyUser[]): string =>
@@ -130,7 +130,7 @@ function TryUserKey({
     cloudhsmCli(
       user,
       `crypto ${verb} ${mechanism.name}${flags}` +
-        options({ 'key-filter': `key-reference=${key}`, ...fields }),
+        formatOptions({ 'key-filter': `key-reference=${key}`, ...fields }),
     );
   const data = toBase64(message.value);
   const signed = { data, signature: signature.value.trim() };

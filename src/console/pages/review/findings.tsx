@@ -6,7 +6,7 @@ import { FindingItem } from '../components/finding-item.js';
 import { Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { installation } from '../state/live.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 const MARKS = {
   fault: { tone: 'bad', kind: 'Fault' },

@@ -2,7 +2,7 @@ import { signal } from '@preact/signals';
 import type { Review } from '../../../protocol/cloudhsm/review.js';
 import type { Action } from '../state/actions.js';
 import { call } from '../state/api.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 /**
  * This tab's latest review of each cluster. A review is not a query, because its requests are

@@ -1,7 +1,7 @@
 import { defineAction, type Action } from './actions.js';
 import { call } from './api.js';
 import { clusters, installation } from './live.js';
-import { options, sh } from './shell-words.js';
+import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 /** The account and region of a resource. */
 export interface Place {
@@ -33,7 +33,7 @@ export const kmsAction = <T>(
   caller: Caller,
   command = sh`keyspan call ${action} ${JSON.stringify(params)}`,
 ): Action<T> =>
-  defineAction(command + options({ ...caller }), 'KmsCall', {
+  defineAction(command + formatOptions({ ...caller }), 'KmsCall', {
     action,
     params,
     ...caller,
@@ -49,7 +49,7 @@ export interface HsmUser {
 export const cloudhsmCli = ({ cluster, username, role }: HsmUser, words: string): string => {
   const variable = role === 'admin' ? 'ADMIN_PASSWORD' : 'PASSWORD';
   const login = sh`CLOUDHSM_ROLE=${role} CLOUDHSM_PIN=${username}` + `:"$${variable}"`;
-  return `${login} keyspan cloudhsm-cli ${words}${options({ 'cluster-id': cluster })}`;
+  return `${login} keyspan cloudhsm-cli ${words}${formatOptions({ 'cluster-id': cluster })}`;
 };
 
 /** Logs in for one piece of work, as a single command of `cloudhsm-cli` does. */

@@ -4,11 +4,13 @@ import { defineAction, waitFor } from './actions.js';
 import { ApiError, call } from './api.js';
 import { callerAt, type Place } from './callers.js';
 import { frame } from './live.js';
-import { options } from './shell-words.js';
+import { formatOptions } from '../../../core/text/shell-words.js';
 
 /** `keyspan aws` reaches this installation even if the AWS CLI ignores AWS_ENDPOINT_URL. */
-export const cloudHsmCommand = (place: Place, words: string): string =>
-  `keyspan aws${options({ as: callerAt(place).as })} cloudhsmv2 ${words} --region ${place.region}`;
+export function cloudHsmCommand(place: Place, words: string): string {
+  const caller = formatOptions({ as: callerAt(place).as });
+  return `keyspan aws${caller} cloudhsmv2 ${words} --region ${place.region}`;
+}
 
 export const callCloudHsm = (place: Place, command: string, action: string, params: object) =>
   defineAction(command, 'CloudHsmCall', {

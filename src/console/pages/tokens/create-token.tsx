@@ -4,7 +4,7 @@ import { Panel } from '../components/layout.js';
 import { nameFields, type Action } from '../state/actions.js';
 import { ApiError, call } from '../state/api.js';
 import { link } from '../state/route.js';
-import { withOperand } from '../state/shell-words.js';
+import { withOperand } from '../../../core/text/shell-words.js';
 
 const FIELDS = {
   'tokens.0.label': 'The label',

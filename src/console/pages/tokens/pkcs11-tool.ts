@@ -1,5 +1,5 @@
 import type { Connection } from '../../../protocol/console/application-views.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 /** The beginning of a `pkcs11-tool` command that reaches this daemon. */
 export function pkcs11Tool({ socket, module }: Connection): string {

@@ -14,7 +14,7 @@ import { defineAction, type Action } from '../state/actions.js';
 import type { ApiError } from '../state/api.js';
 import { formatCount, plural } from '../state/format.js';
 import { clusters } from '../state/live.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 
 const OBJECTS_MAX = 1_000;
 

@@ -10,7 +10,7 @@ import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
-import { sh } from '../state/shell-words.js';
+import { sh } from '../../../core/text/shell-words.js';
 import { pkcs11Tool } from './pkcs11-tool.js';
 import { TokenObjects } from './token-objects.js';
 

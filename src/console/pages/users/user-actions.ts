@@ -2,7 +2,7 @@ import type { CliUser } from '../../../protocol/hsm/session-results.js';
 import { nameFields, type Action } from '../state/actions.js';
 import { call } from '../state/api.js';
 import { cloudhsmCli, withLogin } from '../state/callers.js';
-import { options } from '../state/shell-words.js';
+import { formatOptions } from '../../../core/text/shell-words.js';
 
 export interface Admin {
   readonly cluster: string;
@@ -27,7 +27,7 @@ export function changeUser(
 ): Action {
   const variable = user.username === 'kmsuser' ? 'KMSUSER_PASSWORD' : 'PASSWORD';
   const action = verb === 'create' ? 'UserCreate' : 'UserChangePassword';
-  return asAdmin(admin, `user ${verb}${options(user)} --password "$${variable}"`, (session) =>
+  return asAdmin(admin, `user ${verb}${formatOptions(user)} --password "$${variable}"`, (session) =>
     call(action, { session, ...user, password }).catch(
       nameFields({ username: 'The name', password: 'The password' }),
     ),
@@ -35,6 +35,6 @@ export function changeUser(
 }
 
 export const deleteUser = (admin: Admin, user: CliUser): Action =>
-  asAdmin(admin, `user delete${options({ ...user })}`, (session) =>
+  asAdmin(admin, `user delete${formatOptions({ ...user })}`, (session) =>
     call('UserDelete', { session, ...user }),
   );
