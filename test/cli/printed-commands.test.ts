@@ -102,7 +102,7 @@ test('every command with a value in it is built with sh', () => {
 });
 
 describe('the checks find', () => {
-  const value = '$' + '{id}';
+  const value = `\${id}`;
 
   test.each([
     [`key-store connect ${value} --reset-pasword\``, '--reset-pasword is unknown'],

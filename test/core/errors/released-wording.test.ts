@@ -23,7 +23,12 @@ function refuseState(state, states) {
 describe('a client on the WebSocket, which gets no detail, finds the same one', () => {
   const faults = [
     ...Object.keys(XKS_ERRORS),
-    ...['AddressRefused', 'Unreachable', 'TlsRefused', 'TimedOut', 'Malformed', 'WrongPlaintext'],
+    'AddressRefused',
+    'Unreachable',
+    'TlsRefused',
+    'TimedOut',
+    'Malformed',
+    'WrongPlaintext',
   ];
   const errors = [
     aliasNotFound(arn),

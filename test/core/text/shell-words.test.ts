@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { printable } from '../../../src/core/text/printable-text.js';
 import { quoteForScript, quoteWord, sh } from '../../../src/core/text/shell-words.js';
