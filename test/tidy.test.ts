@@ -117,7 +117,7 @@ const PROCESSES: ImportRulesByProcess = {
     'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
     'hsm-users': rule('core protocol auth audit cluster'),
     operator: rule(
-      'core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks-proxy/tenants',
+      'core protocol store auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks-proxy/tenants',
     ),
     faults: rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
     recorder: rule(
@@ -135,7 +135,7 @@ const PROCESSES: ImportRulesByProcess = {
         'hsm-users operator pkcs11/server pkcs11/trace pkcs11/check console/server',
     ),
     seeds: rule('core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator'),
-    snapshots: rule('core protocol store audit cluster aws/kms aws/s3 operator'),
+    snapshots: rule('core protocol store auth audit cluster aws/kms aws/s3 operator'),
     machines: rule('core protocol store supervision cluster'),
     'machines/forwarding': rule(
       'core protocol store audit cluster aws/endpoint aws/kms aws/logs hsm-users operator ' +

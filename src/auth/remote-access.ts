@@ -7,6 +7,7 @@ import { getPeerAddress, isLoopback, listOwnAddresses } from '../core/network/se
 import type { ListenerName } from '../protocol/keyspan/operator.js';
 import { KNOWN_ACCESS_KEY } from './callers/access-keys.js';
 import type { AccessKeys } from './callers/credentials.js';
+import type { Principal } from './principal.js';
 
 /** The settings that protect an installation. */
 export interface Protection {
@@ -59,6 +60,37 @@ export function objectToPkcs11Port(protection: Protection, bind: string): string
 
 type Peer = Pick<Socket, 'remoteAddress' | 'localAddress'>;
 
+function isLoopbackPeer(peer: Peer): boolean {
+  const address = getPeerAddress(peer);
+  if (!address) return false;
+  return isLoopback(address) || peer.remoteAddress === peer.localAddress;
+}
+
+/** Listing the interfaces is slow, so ask this last. */
+function hasOwnAddress(peer: Peer): boolean {
+  const address = getPeerAddress(peer);
+  return address !== undefined && listOwnAddresses().includes(address);
+}
+
+interface Client {
+  readonly principal: Principal;
+  readonly isIssued?: boolean | undefined;
+  readonly socket: Peer;
+}
+
+/**
+ * Whether a client must stay within its own account where no policy or PIN decides, as in the
+ * activation of a cluster. Those who run the installation need not.
+ */
+export function isGuest(
+  { principal, isIssued, socket }: Client,
+  installation: Pick<Protection, 'auth'> & { readonly account: string },
+): boolean {
+  if (installation.auth === 'any') return false;
+  if (principal.type === 'Account' && principal.account === installation.account) return false;
+  return isIssued === true || !(isLoopbackPeer(socket) || hasOwnAddress(socket));
+}
+
 const KNOWN_SECRET = Buffer.from(KNOWN_ACCESS_KEY.secretAccessKey);
 
 /**
@@ -66,15 +98,12 @@ const KNOWN_SECRET = Buffer.from(KNOWN_ACCESS_KEY.secretAccessKey);
  * well-known secret, unless all credentials are accepted anyway.
  */
 export function restrictKeys(keys: AccessKeys, peer: Peer): AccessKeys {
-  const address = getPeerAddress(peer);
-  if (keys.unknownKey) return keys;
-  if (address && (isLoopback(address) || peer.remoteAddress === peer.localAddress)) return keys;
+  if (keys.unknownKey || isLoopbackPeer(peer)) return keys;
   return {
     find(id, token) {
       const key = keys.find(id, token);
       if (!key || !equalConstantTime(key.secret, KNOWN_SECRET)) return key;
-      // listing the interfaces is slow, so it comes last
-      if (address && listOwnAddresses().includes(address)) return key;
+      if (hasOwnAddress(peer)) return key;
       throw new KeyspanError(
         'UnrecognizedClientException',
         KNOWN_SECRET_REFUSAL,

@@ -1,3 +1,5 @@
+export const DAY_MS = 86_400_000;
+
 /** The two readings of the simulated clock, in milliseconds since 1970. */
 export interface SimulatedTime {
   /**

@@ -31,7 +31,6 @@ import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../recorder/permissions/roles.js';
-import { CertificateRecords } from '../auth/callers/client-certificates.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
 import type { NameLost } from '../operator/diagnosis/key-troubles.js';
 
@@ -69,7 +68,7 @@ export async function openOperatorSocket(
     ...faultHandlers(context.faults, clusters),
     ...recorder.handlers(),
     ...backupHandlers({ ...context, ...hsms, region: config.region, nameLost }),
-    ...certificateHandlers(config.home, secrets, events, new CertificateRecords(context.store)),
+    ...certificateHandlers(config.home, secrets, events, context.store),
     ...csrHandlers(hsms.control, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
@@ -124,14 +123,14 @@ export const daemonHandlers = (
   }) satisfies Partial<OperatorHandlers>;
 
 export async function listenForOperator(
-  { config, events: { metrics }, log, cleanup, endpoints, warnings }: DaemonContext,
+  { config, events: { metrics }, log, cleanup, sockets, endpoints, warnings }: DaemonContext,
   operator: OperatorServer,
   clusters: ServedClusters['clusters'],
 ): Promise<void> {
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  await operator.listen(config.home.operatorSocket);
+  await sockets.keep(() => operator.listen(config.home.operatorSocket));
   cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);
@@ -162,7 +161,14 @@ export function serviceHandlers(
   const { config, store, clock, simulated, steady, events, cleanup } = context;
   const { clusters, control, backups, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
-  const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };
+  const options = {
+    store,
+    sealer: context.sealer,
+    events,
+    kms: kms.memory,
+    s3,
+    clusters: () => control.present(),
+  };
   const roles = new Roles({ callers, account, events, simulated, isEphemeral: config.ephemeral });
   parts.recorder.roles = roles;
   let snapshots: InstallationSnapshots | undefined;
@@ -171,8 +177,9 @@ export function serviceHandlers(
     ...keyHandlers({ kms, callers, clusters, control, backups, steady, account, region }),
     ...credentialHandlers({ callers, account, events }),
     ...revocationHandlers({
-      ...context,
-      records: new CertificateRecords(store),
+      store,
+      events,
+      secrets: context.secrets,
       directory: callers.directory,
     }),
     ...roles.handlers(),

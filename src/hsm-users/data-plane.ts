@@ -42,6 +42,8 @@ export interface EniCaller {
   readonly call: Call;
   /** the certificates of the connection, if it has any */
   readonly chain?: ClientChain | undefined;
+  /** see `isGuest` in src/auth/remote-access.ts */
+  readonly isGuest?: boolean;
 }
 
 /** The actions as the operator calls them, on the default cluster unless they name another. */
@@ -114,6 +116,7 @@ export class ActionRunner<Action extends HsmSessionAction, C extends ServedClust
       const { cluster: own } = caller;
       const read = readParams(action, isUnnamed ? { ...params, cluster: own } : params);
       const { cluster = own } = read as { cluster?: string };
+      if (action === 'ClusterActivate') this.#requireOwner(caller, cluster);
       const owner = toLoginOwner(caller, cluster);
       const result = await this.run({ action, params: read, call }, owner);
       this.#audit({ action, params, caller, begin });
@@ -124,6 +127,13 @@ export class ActionRunner<Action extends HsmSessionAction, C extends ServedClust
       this.#audit({ action, params, caller, begin }, code);
       throw answered;
     }
+  }
+
+  /** An activation needs no PIN, and makes its caller the cluster's admin. */
+  #requireOwner({ principal, isGuest }: EniCaller, cluster: string): void {
+    if (!isGuest || this.#findCluster(cluster).record.account === principal.account) return;
+    const message = `${principal.arn} cannot activate ${cluster}, which is in another account.`;
+    throw new KeyspanError('AccessDeniedException', message);
   }
 
   /** The HSM user of a login, as `cluster/user`; undefined for an unknown login. */

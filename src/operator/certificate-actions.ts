@@ -1,36 +1,39 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Events } from '../audit/events.js';
+import { PrincipalRevocations } from '../auth/callers/revocations.js';
 import { isActivated } from '../cluster/records/cluster-states.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import { newPassword, type Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificates.js';
+import { OWN_CERTIFICATE_DAYS } from '../core/client-certificate-format.js';
 import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { Home } from '../core/home-paths.js';
 import { parsePrincipal } from '../auth/principal.js';
 import { basicConstraints, readSubject } from '../core/x509.js';
+import type { Store } from '../store/store.js';
 import type { OperatorHandlers } from './server.js';
-import {
-  toCertificateRecord,
-  type CertificateRecords,
-} from '../auth/callers/client-certificates.js';
+import { toCertificateRecord, CertificateRecords } from '../auth/callers/client-certificates.js';
 
-/** Its access key never expires, so it lasts as long as the root's certificate. */
-const ROLE_CERTIFICATE_DAYS = 3652;
+interface CertificateRequest {
+  readonly principal: string;
+  readonly days: number;
+  readonly accessKeyId?: string;
+  readonly kmsOnly?: boolean | undefined;
+}
 
 /** Issues client certificates, for any valid principal. */
-export function certificateHandlers(
-  home: Home,
-  secrets: Secrets,
-  events: Events,
-  records: CertificateRecords,
-) {
-  const certify = async (params: { principal: string; days: number; accessKeyId?: string }) => {
-    const { arn } = parsePrincipal(params.principal);
+export function certificateHandlers(home: Home, secrets: Secrets, events: Events, store: Store) {
+  const records = new CertificateRecords(store);
+  const revocations = new PrincipalRevocations(store);
+  const certify = async (params: CertificateRequest) => {
+    const principal = parsePrincipal(params.principal);
+    const { arn } = principal;
+    const issuedAtMs = await revocations.chooseIssueTime(principal);
     const authority = await secrets.authority('clients');
-    const issued = certifyClient({ ...params, authority, principal: arn });
+    const issued = certifyClient({ ...params, authority, principal: arn, issuedAtMs });
     const record = toCertificateRecord(new X509Certificate(issued.certificate));
     // a certificate of `--as` ends with its access key, so the operator need not track it
     if (params.accessKeyId === undefined) await records.add(record);
@@ -41,11 +44,13 @@ export function certificateHandlers(
       serverCa: readFileSync(home.customerCa, 'utf8'),
       serial: record.serial,
       notAfter: new Date(record.notAfterMs).toISOString(),
+      ...(record.kmsOnly && { kmsOnly: true }),
     };
   };
   return {
     IssueCertificate: certify,
-    IssueRoleCertificate: (params) => certify({ ...params, days: ROLE_CERTIFICATE_DAYS }),
+    // its access key never expires, so it lasts as long as the root's certificate
+    IssueRoleCertificate: (params) => certify({ ...params, days: OWN_CERTIFICATE_DAYS }),
   } satisfies Partial<OperatorHandlers>;
 }
 

@@ -3,30 +3,64 @@ import type { Events } from '../audit/events.js';
 import {
   toCertificateRecord,
   type CertificateRecord,
-  type CertificateRecords,
+  CertificateRecords,
 } from '../auth/callers/client-certificates.js';
+import {
+  isOfPrincipal,
+  isSpared,
+  PrincipalRevocations,
+  type PrincipalRevocation,
+} from '../auth/callers/revocations.js';
 import type { Directory } from '../auth/directory/directory.js';
-import { readPrincipal } from '../auth/principal.js';
+import { readPrincipal, parsePrincipal, type Principal } from '../auth/principal.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { isIssuedBy } from '../cluster/trust/client-chain.js';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import type { ClientCertificateStatus } from '../protocol/keyspan/credential-actions.js';
+import type {
+  ClientCertificateStatus,
+  RevokedPrincipal,
+} from '../protocol/keyspan/credential-actions.js';
+import type { Store } from '../store/store.js';
 import type { OperatorHandlers } from './server.js';
 
 interface RevocationParts {
-  readonly records: CertificateRecords;
+  readonly store: Store;
   readonly directory: Directory;
   readonly secrets: Secrets;
   readonly events: Events;
 }
 
 /** The actions of `keyspan cert list` and `keyspan cert revoke`. */
-export function revocationHandlers({ records, directory, secrets, events }: RevocationParts) {
+export function revocationHandlers({ store, directory, secrets, events }: RevocationParts) {
+  const records = new CertificateRecords(store);
+  const principals = new PrincipalRevocations(store);
   return {
     CertificateList: async () => ({
       certificates: (await records.list()).map((record) => describeCertificate(record, directory)),
+      revokedPrincipals: (await principals.list()).map(describeRevocation),
     }),
+    CertificateAdd: async ({ certificate }) => {
+      const record = await readOwnCertificate(certificate, secrets);
+      const listed = await records.find(record.serial);
+      if (listed) return describeCertificate(listed, directory);
+      await records.add(record);
+      // its principal may have been revoked while the certificate was not listed
+      const isRevoked = await principals.covers(record);
+      return describeCertificate(isRevoked ? await records.revoke(record) : record, directory);
+    },
+    PrincipalRevoke: async ({ principal: arn, spared = [] }) => {
+      const principal = parsePrincipal(arn);
+      const revocation = await principals.revoke(principal, spared);
+      const certificates = [];
+      for (const record of await records.list()) {
+        if (record.revokedMs !== null || !isCovered(record, principal, revocation)) continue;
+        certificates.push(describeCertificate(await records.revoke(record), directory));
+      }
+      events.operatorEvent({ action: 'cert revoke', target: principal.arn });
+      const principalExists = directory.findId(principal) !== undefined;
+      return { ...describeRevocation(revocation), principalExists, certificates };
+    },
     CertificateRevoke: async ({ certificate }) => {
       const record = /^[\dA-F]{1,64}$/.test(certificate)
         ? await findBySerial(certificate, records)
@@ -37,6 +71,22 @@ export function revocationHandlers({ records, directory, secrets, events }: Revo
     },
   } satisfies Partial<OperatorHandlers>;
 }
+
+/** A listed certificate goes by its serial number, because its date may be from another clock. */
+function isCovered(
+  record: CertificateRecord,
+  revoked: Principal,
+  { spared }: PrincipalRevocation,
+): boolean {
+  const principal = readPrincipal(record.principal);
+  if (!principal || !isOfPrincipal(principal, revoked)) return false;
+  return !isSpared({ ...record, principal }, spared);
+}
+
+const describeRevocation = ({ principal, untilMs }: PrincipalRevocation): RevokedPrincipal => ({
+  principal,
+  revokedAt: new Date(untilMs).toISOString(),
+});
 
 /** An unknown number is refused, because a typing error must not pass for a revocation. */
 async function findBySerial(
@@ -73,6 +123,7 @@ function describeCertificate(
     state: record.notAfterMs < Date.now() ? 'expired' : 'valid',
     notBefore: new Date(record.notBeforeMs).toISOString(),
     notAfter: new Date(record.notAfterMs).toISOString(),
+    ...(record.kmsOnly && { kmsOnly: true }),
   };
   if (record.revokedMs === null) return status;
   return { ...status, state: 'revoked', revokedAt: new Date(record.revokedMs).toISOString() };

@@ -6,6 +6,8 @@ import type { RunningCluster } from '../cluster/running-cluster.js';
 import { waitForAnyHsm } from '../cluster/sessions/wait-for-hsm.js';
 import { KeyRestore } from '../cluster/control-plane/key-restore.js';
 import { inlineSh } from '../core/text/shell-words.js';
+import type { Sealer } from '../store/sealed.js';
+import { listRevivedKeys } from './revived-keys.js';
 import { copyKeys, liveKeysIn, type SavedCluster } from './saved-cluster.js';
 import type { CommitPart } from '../core/commit.js';
 import { deadlineIn } from '../core/deadline.js';
@@ -14,7 +16,7 @@ import type { ClusterId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { TaskQueue } from '../core/tasks/queue.js';
 import type { KmsMemory } from '../aws/kms/kms.js';
-import type { SnapshotStatus } from '../protocol/keyspan/operator.js';
+import type { SnapshotStatus, RestoredSnapshot } from '../protocol/keyspan/operator.js';
 import type { S3 } from '../aws/s3/s3.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import {
@@ -29,6 +31,7 @@ import { findChanges, restoreRecords } from './restore-records.js';
 
 export interface InstallationSnapshotsOptions {
   readonly store: Store;
+  readonly sealer: Sealer;
   readonly clusters: () => readonly RunningCluster[];
   readonly kms: KmsMemory;
   readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'sweep'>> };
@@ -178,7 +181,7 @@ export class InstallationSnapshots implements AsyncDisposable {
    * Restores what the snapshot contains and removes anything newer.
    * @throws KeyspanError KeyspanUsage for an unknown id; KeyspanRefused, VaultNotDurable
    */
-  restore(id: string): Promise<SnapshotStatus> {
+  restore(id: string): Promise<RestoredSnapshot> {
     return this.#turns.run(async () => {
       const { created, image, clusters } = this.#find(id);
       const serving = await this.#servingClusters(clusters);
@@ -189,12 +192,13 @@ export class InstallationSnapshots implements AsyncDisposable {
       });
       const now = await this.#read();
       requireKeyStores(image, now);
+      const revived = listRevivedKeys({ earlier: image, present: now }, this.#options.sealer);
       this.#options.kms.forget();
       await this.#takeBack(image, saved, clustersOfKeyStores(now));
       // the files of newer objects
       (await this.#options.s3.load()).sweep();
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
-      return { id, created };
+      return { id, created, ...(revived.length > 0 && { revivedAccessKeys: revived }) };
     });
   }
 

@@ -30,6 +30,8 @@ export const KEYSPACE = {
   /** client certificates; a serial number follows the prefix. A restore reverts neither. */
   issuedCertificates: 'certificate/issued/',
   revokedCertificates: 'certificate/revoked/',
+  /** the principals whose certificates were all revoked at some time. A restore leaves them too. */
+  revokedPrincipals: 'certificate/principal/',
 
   /** encrypted: the tenants of the XKS proxy, by path */
   xksTenants: 'xks-tenant/',

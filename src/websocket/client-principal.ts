@@ -1,18 +1,24 @@
 import type { TLSSocket } from 'node:tls';
+import { KMS_ONLY_URI } from '../core/client-certificate-format.js';
 import { KeyspanError } from '../core/errors.js';
 import { INVALID_TOKEN, type AccessKeys } from '../auth/callers/credentials.js';
 import { readPrincipal, type Principal } from '../auth/principal.js';
 import type { AuthenticatedCaller } from './signed-upgrade.js';
-import { uriNames, type Revocations } from '../auth/callers/client-certificates.js';
+import { uriNames, isKmsOnly } from '../auth/callers/client-certificates.js';
+import type { Revocations } from '../auth/callers/revocations.js';
 import { describeExpiry } from './client-certificate.js';
+
+export const KMS_ONLY_REFUSAL =
+  'This certificate reaches only KMS. HSM users, PKCS #11 and events need one that was issued ' +
+  'without --kms-only.';
 
 /**
  * Returns the principal of a connection. The client certificate must be signed by the client CA and
- * have exactly one URI, the principal's ARN.
+ * have exactly one URI besides its limit, the principal's ARN.
  */
 export function readClientPrincipal(socket: TLSSocket): Principal | undefined {
   const certificate = socket.authorized ? socket.getPeerCertificate() : undefined;
-  const names = uriNames(certificate?.subjectaltname ?? '');
+  const names = uriNames(certificate?.subjectaltname ?? '').filter((name) => name !== KMS_ONLY_URI);
   return names.length === 1 ? readPrincipal(names[0] ?? '') : undefined;
 }
 
@@ -29,10 +35,18 @@ export function readCertifiedCaller(
   const principal = readClientPrincipal(socket);
   if (!principal) return undefined;
   const bound = readBoundCaller(socket, keys);
-  const { serialNumber, valid_to: validTo } = socket.getPeerCertificate();
-  const notAfterMs = Date.parse(validTo);
+  const certificate = socket.getPeerCertificate();
+  const { serialNumber } = certificate;
+  const notAfterMs = Date.parse(certificate.valid_to);
+  const isRevoked = revocations.watch({
+    serial: serialNumber,
+    principal,
+    notBeforeMs: Date.parse(certificate.valid_from),
+    notAfterMs,
+    isBound: bound !== undefined,
+  });
   const check = (): void => {
-    if (revocations.has(serialNumber)) {
+    if (isRevoked()) {
       const message = `The client certificate ${serialNumber} has been revoked.`;
       throw new KeyspanError('UnrecognizedClientException', message);
     }
@@ -42,7 +56,8 @@ export function readCertifiedCaller(
     bound?.check();
   };
   check();
-  return { principal: bound?.principal ?? principal, check };
+  if (bound) return { principal: bound.principal, check };
+  return { principal, check, isIssued: true, isKmsOnly: isKmsOnly(certificate.subjectaltname) };
 }
 
 /**

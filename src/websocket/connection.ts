@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { RawData, WebSocket } from 'ws';
 import type { Events } from '../audit/events.js';
+import { isGuest } from '../auth/remote-access.js';
 import {
   DroppedResponse,
   isInjectedBefore,
@@ -25,6 +26,7 @@ import {
   type ClientRequest,
   type ServerMessage,
   type Subprotocol,
+  type ClientEvent,
 } from '../protocol/keyspan/client-frames.js';
 import { accept, list, object, oneOf } from '../protocol/schema.js';
 import {
@@ -41,10 +43,11 @@ import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.j
 import type { RemoteClient } from '../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
+import { KMS_ONLY_REFUSAL } from './client-principal.js';
 import { serializeRequest, type Idempotency } from './idempotency.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/network/server.js';
-import type { Revocations } from '../auth/callers/client-certificates.js';
+import type { Revocations } from '../auth/callers/revocations.js';
 import type { VpcEndpoint } from '../auth/request-origin.js';
 
 export interface WebSocketEndpointOptions {
@@ -55,6 +58,7 @@ export interface WebSocketEndpointOptions {
    */
   readonly callers?: SignatureVerification | undefined;
   readonly revocations: Revocations;
+  readonly installation: Parameters<typeof isGuest>[1];
   readonly vpcEndpoint?: VpcEndpoint | undefined;
   readonly dataPlane: Pick<DataPlane, 'perform' | 'getUser'>;
   /** the cluster that the ENIs belong to */
@@ -114,6 +118,7 @@ export class Connection {
   #inflight = 0;
   #alive = true;
   #leaving = false;
+  #wasFoundGuest: boolean | undefined;
   #mtlsAnswered = Promise.resolve();
 
   constructor(options: ConnectionOptions) {
@@ -124,8 +129,7 @@ export class Connection {
     const marks = (options.isSetUp || options.isFromHook?.(socket)) && { isSetUp: true };
     this.#caller = { principal, region, origin: { ...origin, ...marks } };
     this.#write = createMessageWriter(webSocket, socket);
-    this.#listener = (event) =>
-      event.event === ENDPOINTS_EVENT ? this.#sendEndpoints() : this.#send(event);
+    this.#listener = (event) => this.#sendEvent(event);
     webSocket.on('message', (data) => this.#receive(data));
     webSocket.on('pong', () => {
       this.#alive = true;
@@ -133,7 +137,7 @@ export class Connection {
     // ws itself answers an oversized or malformed frame with a close code
     webSocket.on('error', () => undefined);
     webSocket.once('close', () => options.broadcast.unsubscribe(this.#listener));
-    if (options.isFollowing) this.#subscribeTo(ENDPOINTS_EVENT);
+    if (options.isFollowing && !options.isKmsOnly) this.#subscribeTo(ENDPOINTS_EVENT);
   }
 
   /** Closes the connection if the previous ping was not answered. */
@@ -236,17 +240,36 @@ export class Connection {
     const { action, params } = request;
     this.#options.check();
     if (!isKmsAction(action)) {
+      if (this.#options.isKmsOnly) this.#refuseBeyondKms(action);
       if (action === 'Subscribe') return this.#subscribe(params);
       if (isHsmSessionAction(action)) return this.#performForUser(action, request, call);
-      if (isFaultAction(action)) {
-        const { faults, applicationFaults, principal } = this.#options;
-        return performFault(faults, principal, { action, params }, applicationFaults);
-      }
+      if (isFaultAction(action)) return this.#performFault(request);
     }
     const { applicationFaults: faults } = this.#options;
     return faults?.isArmed
       ? this.#performWithFaults(faults, request, call)
       : this.#performKms(request, call);
+  }
+
+  #refuseBeyondKms(action: string): void {
+    const isKnown = action === 'Subscribe' || isHsmSessionAction(action) || isFaultAction(action);
+    // KMS answers an unknown action
+    if (!isKnown) return;
+    const { events, socket } = this.#options;
+    const code = 'AccessDeniedException';
+    events.refusalEvent({ door: 'websocket', peer: getPeerAddress(socket), code });
+    throw new KeyspanError(code, KMS_ONLY_REFUSAL);
+  }
+
+  get #isGuest(): boolean {
+    return (this.#wasFoundGuest ??= isGuest(this.#options, this.#options.installation));
+  }
+
+  #performFault({ action, params }: ClientRequest): Promise<Result> {
+    const { faults, applicationFaults, principal } = this.#options;
+    // faults affect every account
+    const caller = { ...principal, isGuest: this.#isGuest };
+    return performFault(faults, caller, { action, params }, applicationFaults);
   }
 
   async #performWithFaults(
@@ -290,7 +313,14 @@ export class Connection {
     const { params } = request;
     const { requestId, deadline } = call;
     const userCall: Call = { requestId, deadline };
-    const caller = { principal, cluster, entry: this.hsm, call: userCall, chain: getChain(socket) };
+    const caller = {
+      principal,
+      cluster,
+      entry: this.hsm,
+      call: userCall,
+      chain: getChain(socket),
+      isGuest: this.#isGuest,
+    };
     const work = (): Promise<Result> =>
       dataPlane.perform(action, params, caller) as unknown as Promise<Result>;
     const isMutation = isChange(action) || isApproved(params);
@@ -355,6 +385,23 @@ export class Connection {
   #subscribeTo(topic: Topic): void {
     this.#options.broadcast.subscribe(topic, this.#listener);
     if (topic === ENDPOINTS_EVENT) this.#sendEndpoints();
+  }
+
+  /** A subscriber sends no requests, so its credentials are checked before each event. */
+  #sendEvent(event: ClientEvent): void {
+    if (this.#hasLostAccess()) this.#options.webSocket.terminate();
+    else if (event.event === ENDPOINTS_EVENT) this.#sendEndpoints();
+    else this.#send(event);
+  }
+
+  /** Unlike `#isAuthorized`, this does not count credentials that cannot be checked just now. */
+  #hasLostAccess(): boolean {
+    try {
+      this.#options.check();
+      return false;
+    } catch (error) {
+      return error instanceof KeyspanError && !isInternal(error.code);
+    }
   }
 
   #sendEndpoints(): void {

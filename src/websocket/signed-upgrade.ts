@@ -22,6 +22,10 @@ export interface AuthenticatedCaller {
    * @throws ExpiredTokenException, UnrecognizedClientException
    */
   readonly check: () => void;
+  /** whether it has presented a certificate of `cert issue`, or a home's own */
+  readonly isIssued?: boolean;
+  /** whether its certificate reaches nothing but KMS */
+  readonly isKmsOnly?: boolean;
 }
 
 export const isSigned = ({ headers, url = '' }: IncomingMessage): boolean =>

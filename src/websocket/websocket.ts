@@ -25,7 +25,7 @@ import {
 } from '../protocol/keyspan/cloudhsm-client.js';
 import { ApplicationStreams, pickRelayedHeaders, type FindStream } from './application-streams.js';
 import { getChain } from './client-certificate.js';
-import { readCertifiedCaller } from './client-principal.js';
+import { readCertifiedCaller, KMS_ONLY_REFUSAL } from './client-principal.js';
 import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
 import { isSigned, signedCaller, type AuthenticatedCaller } from './signed-upgrade.js';
 import { badRequest, refuse, unauthorized, unavailable, type Refusal } from './refusal.js';
@@ -43,6 +43,7 @@ const STREAM_LOST: Refusal = {
   code: 'NotFoundException',
   message: 'The stream has ended, and cannot be resumed.',
 };
+const KMS_ONLY = { status: 403, code: 'AccessDeniedException', message: KMS_ONLY_REFUSAL } as const;
 const NO_CREDENTIALS = unauthorized(
   'Present a certificate from keyspan cert issue, or sign the request with an access key.',
 );
@@ -151,6 +152,11 @@ export class WebSocketEndpoint {
     if (!socket.authorized && !header) return refuse(socket, NO_CERTIFICATE);
     const caller = this.#authenticate(request, socket, region);
     if ('status' in caller) return refuse(socket, caller);
+    if (caller.isKmsOnly) {
+      const { code } = KMS_ONLY;
+      this.#options.events.refusalEvent({ door: 'websocket', peer: socket.remoteAddress, code });
+      return refuse(socket, KMS_ONLY);
+    }
     const cloudHsm = header === undefined ? undefined : readCloudHsmSettings(String(header));
     if (header !== undefined && !cloudHsm) {
       return refuse(socket, badRequest(`The header ${P11_CLOUDHSM_HEADER} is invalid.`));

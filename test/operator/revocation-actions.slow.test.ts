@@ -1,4 +1,5 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { KeyspanClient } from '../../src/client/client.js';
@@ -8,6 +9,8 @@ import { issueFolder } from '../support/daemon/client-folder.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { unpackHome } from '../support/daemon/released-home.js';
+import { MANY_STEPS, step } from '../support/step.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 let daemon: DaemonFixture;
 
@@ -128,3 +131,108 @@ test('a certificate of 0.1.0 is revoked by its file, and the home replaces its o
   await expect(old.client(pems)).rejects.toMatchObject(REVOKED);
   expect(await run('call ListKeys', old)).toContain('KeyArn');
 });
+
+const connect = async (clientDir: string) =>
+  await KeyspanClient.connect({ clientDir, tunnel: (await daemon.status()).endpoints.aws });
+const arnOf = (name: string) => `arn:aws:iam::123456789012:${name}`;
+
+test("revoking a principal ends all its certificates so far, and nobody else's", async () => {
+  const issue = (principal: string) => issueFolder(daemon.home.root, { principal });
+  const spellings = ['user/ann', 'user/Ann', 'user/team/ann'];
+  const earlier = await Promise.all(spellings.map(issue));
+  const others = await Promise.all(['user/anna', 'role/ann'].map(issue));
+  await using open = await connect(earlier[0]);
+  await run('snapshot take with-ann');
+
+  const revoked = JSON.parse(await run(`cert revoke --principal ${arnOf('user/ann')} --json`));
+  expect(revoked.certificates).toHaveLength(spellings.length);
+  await expect(open.users()).rejects.toMatchObject(REVOKED);
+  const later = await issue('user/ann');
+  await run('snapshot restore with-ann');
+  for (const folder of earlier) await expect(connect(folder)).rejects.toMatchObject(REVOKED);
+  for (const folder of [later, ...others]) await (await connect(folder)).close();
+
+  await run(`cert revoke --principal ${arnOf('user/ann')}`);
+  await expect(connect(later)).rejects.toMatchObject(REVOKED);
+});
+
+/** Issues certificates and then takes the store back, so that they are unlisted, as in 0.8.0. */
+async function issueUnlisted(...principals: string[]): Promise<string[]> {
+  const { root, store } = daemon.home;
+  const saved = join(temporaryDirectory(), 'store');
+  await daemon.down();
+  cpSync(store, saved, { recursive: true });
+  await daemon.up({ port: 0 });
+  const folders = await Promise.all(
+    principals.map((principal) => issueFolder(root, { principal })),
+  );
+  await daemon.down();
+  rmSync(store, { recursive: true });
+  cpSync(saved, store, { recursive: true });
+  await daemon.up({ port: 0 });
+  await run('store adopt');
+  return folders;
+}
+
+test('unlisted certificates can be withdrawn', MANY_STEPS, async () => {
+  const [bob, root, renewed] = await issueUnlisted('user/bob', 'root', 'user/renewed');
+  expect(await run('cert list')).not.toMatch(/user\/(bob|renewed)/);
+
+  await step('with their principal', async () => {
+    await (await connect(bob)).close();
+    await run(`cert revoke --principal ${arnOf('user/bob')}`);
+    await expect(connect(bob)).rejects.toMatchObject(REVOKED);
+  });
+
+  await step("except for the home's own, when the principal is the root", async () => {
+    const own = daemon.pems();
+    await run(`cert revoke --principal ${arnOf('root')}`);
+    await expect(connect(root)).rejects.toMatchObject(REVOKED);
+    expect(daemon.pems()).toEqual(own);
+    expect(await run('call ListKeys')).toContain('Keys');
+  });
+
+  await step('by their serial number, after their folder has been renewed', async () => {
+    const copy = join(temporaryDirectory(), 'copy');
+    cpSync(renewed, copy, { recursive: true });
+    const { serialNumber } = new X509Certificate(readFileSync(join(copy, 'client.crt')));
+    await run(`cert issue --principal ${arnOf('user/renewed')} --out ${renewed}`);
+    await run(`cert revoke ${serialNumber}`);
+    await expect(connect(copy)).rejects.toMatchObject(REVOKED);
+    await (await connect(renewed)).close();
+  });
+});
+
+test('a certificate with --kms-only is listed as such, and reaches only KMS', async () => {
+  const folder = join(temporaryDirectory(), 'client');
+  await run(`cert issue --principal ${arnOf('root')} --kms-only --out ${folder}`);
+  expect(await run('cert list')).toContain(`${arnOf('root')} (KMS only)`);
+  await using client = await connect(folder);
+  expect(await client.call('ListKeys')).toHaveProperty('result.Keys');
+  await expect(client.users()).rejects.toMatchObject({ code: 'AccessDeniedException' });
+});
+
+test('a restore names the access keys that it brings back', async () => {
+  const user = { UserName: 'revived' };
+  await iam('CreateUser', user);
+  const create = async () => (await iam('CreateAccessKey', user)).one('AccessKeyId');
+  const [deleted, deactivated] = [await create(), await create()];
+  await run('snapshot take with-keys');
+  expect(await run('snapshot restore with-keys --json')).not.toContain('revivedAccessKeys');
+
+  await iam('DeleteAccessKey', { ...user, AccessKeyId: deleted });
+  await iam('UpdateAccessKey', { ...user, AccessKeyId: deactivated, Status: 'Inactive' });
+  const { stderr } = await keyspan(['snapshot', 'restore', 'with-keys'], {
+    home: daemon.home.root,
+  });
+  for (const id of [deleted, deactivated]) {
+    expect(stderr).toContain(`${id} of ${arnOf('user/revived')} works again`);
+  }
+});
+
+test.each(['cert revoke', `cert revoke 4A0F --principal ${arnOf('root')}`])(
+  '%s is refused',
+  async (line) => {
+    await expect(run(line)).rejects.toThrow('either a certificate or --principal');
+  },
+);

@@ -128,6 +128,20 @@ describe.each([
   });
 });
 
+test('a revoked subscriber is cut off instead of getting the next event', async () => {
+  const identity = certify();
+  const client = await eni.open(identity);
+  await ask(client, 'Subscribe', { Events: ['hsm'] });
+  eni.broadcast.publish('hsm', {});
+  await once(client, 'message');
+  const received = vi.fn();
+  client.on('message', received);
+  eni.revocations.add(new X509Certificate(identity.cert).serialNumber);
+  eni.broadcast.publish('hsm', {});
+  await once(client, 'close');
+  expect(received).not.toHaveBeenCalled();
+});
+
 test('a connection is cut off if its responses pile up', async () => {
   Object.assign(LIMITS, { send_buffer_max_bytes: 100 });
   const client = await eni.open();

@@ -1,34 +1,49 @@
 import type { X509Certificate } from 'node:crypto';
+import { KMS_ONLY_URI } from '../../core/client-certificate-format.js';
 import type { Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { int, nullable, object, oneOf, text, type Infer } from '../../protocol/schema.js';
+import {
+  int,
+  nullable,
+  object,
+  oneOf,
+  text,
+  flag,
+  optional,
+  type Infer,
+} from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { readAll } from '../../store/scan.js';
 import type { Entry, Store } from '../../store/store.js';
-import { decodeValue, encodeValue } from '../../store/value.js';
-import { waitForAllCaches, WatchCache } from '../../store/watch-cache.js';
+import { decodeValue, encodeValue, omitUndefined } from '../../store/value.js';
+import { waitForAllCaches } from '../../store/watch-cache.js';
 
-const VERSION = 1;
 const { issuedCertificates: ISSUED, revokedCertificates: REVOKED } = KEYSPACE;
 
 /** Its times are real time, in milliseconds since 1970. */
 const schema = object({
-  v: oneOf(VERSION),
+  v: oneOf(1, 2),
   /** in upper-case hex, as OpenSSL prints it */
   serial: text({ max: 64 }),
   principal: text({ max: 2_048 }),
   notBeforeMs: int({ min: 0 }),
   notAfterMs: int({ min: 0 }),
   revokedMs: nullable(int({ min: 0 })),
+  /** only in version 2, which no other record needs */
+  kmsOnly: optional(flag),
 });
 export type CertificateRecord = Omit<Infer<typeof schema>, 'v'>;
 
-const decode = ({ value }: Entry): CertificateRecord => decodeValue(value, schema);
+export function decodeCertificate({ value }: Entry): CertificateRecord {
+  const { v: _, ...record } = decodeValue(value, schema);
+  return record;
+}
+
 const put = (prefix: string, record: CertificateRecord): Write => ({
   op: 'put',
   key: prefix + record.serial,
-  value: encodeValue(VERSION, record),
+  value: encodeValue(record.kmsOnly ? 2 : 1, omitUndefined(record)),
 });
 const deleteIssued = ({ serial }: CertificateRecord): Write => ({
   op: 'delete',
@@ -48,6 +63,9 @@ export function uriNames(subjectAltName: string): string[] {
   ).flat();
 }
 
+export const isKmsOnly = (subjectAltName = ''): boolean =>
+  uriNames(subjectAltName).includes(KMS_ONLY_URI);
+
 /** @param certificate must be from the installation's client CA */
 export const toCertificateRecord = (certificate: X509Certificate): CertificateRecord => ({
   serial: certificate.serialNumber,
@@ -55,6 +73,7 @@ export const toCertificateRecord = (certificate: X509Certificate): CertificateRe
   notBeforeMs: Date.parse(certificate.validFrom),
   notAfterMs: Date.parse(certificate.validTo),
   revokedMs: null,
+  ...(isKmsOnly(certificate.subjectAltName) && { kmsOnly: true }),
 });
 
 /**
@@ -76,7 +95,9 @@ export class CertificateRecords {
     const writes = [put(ISSUED, record)];
     const issued = await readAll(this.#store, ISSUED);
     if (issued.length >= LIMITS.client_certificates_max) {
-      const expired = issued.map(decode).find(({ notAfterMs }) => notAfterMs < Date.now());
+      const expired = issued
+        .map(decodeCertificate)
+        .find(({ notAfterMs }) => notAfterMs < Date.now());
       const message = `${issued.length} client certificates are valid. Revoke one first.`;
       if (!expired) throw new KeyspanError('KeyspanRefused', message);
       writes.push(deleteIssued(expired));
@@ -90,13 +111,13 @@ export class CertificateRecords {
       ...(await readAll(this.#store, ISSUED)),
       ...(await readAll(this.#store, REVOKED)),
     ];
-    return entries.map(decode).sort((a, b) => a.notBeforeMs - b.notBeforeMs);
+    return entries.map(decodeCertificate).sort((a, b) => a.notBeforeMs - b.notBeforeMs);
   }
 
   async find(serial: string): Promise<CertificateRecord | undefined> {
     const entry =
       (await this.#store.get(ISSUED + serial)) ?? (await this.#store.get(REVOKED + serial));
-    return entry && decode(entry);
+    return entry && decodeCertificate(entry);
   }
 
   /** Resolves once this daemon refuses the certificate. A repetition keeps the first date. */
@@ -107,21 +128,4 @@ export class CertificateRecords {
     await waitForAllCaches(this.#store, await this.#store.commit({ compares: [], writes }));
     return revoked;
   }
-}
-
-/** The serial numbers of revoked certificates, for the check before each request. */
-export interface Revocations extends AsyncDisposable {
-  has(serial: string): boolean;
-}
-
-/** A revocation is never undone, so the set only grows. */
-export async function watchRevocations(store: Store): Promise<Revocations> {
-  const serials = new Set<string>();
-  const cache = await WatchCache.open(store, REVOKED, decode, {
-    onEntry: ({ key }) => serials.add(key.slice(REVOKED.length)),
-  });
-  return {
-    has: (serial) => serials.has(serial),
-    [Symbol.asyncDispose]: () => cache[Symbol.asyncDispose](),
-  };
 }

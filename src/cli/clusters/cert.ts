@@ -25,6 +25,7 @@ export function define(program: Command): void {
       '--endpoint <url>',
       'where the client reaches the AWS endpoint, such as a mapped port: http://HOST:PORT',
     )
+    .option('--kms-only', 'let it reach only KMS: no HSM user, no PKCS #11 and no events')
     .option('--days <n>', 'days of validity (365)', integer(1, 3650))
     .handleLazily(async () => (await import('./issue-certificate.js')).issueCertificate);
   cert
@@ -32,7 +33,8 @@ export function define(program: Command): void {
     .handleLazily(async () => (await import('./client-certificates.js')).listCertificates);
   cert
     .add('revoke', 'revoke a client certificate for good, also on its open connections')
-    .argument('<certificate>', 'its serial number, its file, or its client folder')
+    .argument('[certificate]', 'its serial number, its file, or its client folder')
+    .option('--principal <arn>', 'revoke every certificate that this principal has been issued')
     .handleLazily(async () => (await import('./client-certificates.js')).revokeCertificate);
   cert
     .add('sign', "sign an uninitialized cluster's CSR with the installation's CA")

@@ -10,7 +10,7 @@ import { findHome } from '../../home/find-home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator } from '../../installation/operator-client.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { ClientCertificateStatus } from '../../protocol/keyspan/credential-actions.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult, table } from '../../terminal/output.js';
@@ -20,26 +20,78 @@ const NONE =
   'are revoked.';
 
 export async function listCertificates(options: SharedOptions): Promise<number> {
-  const { certificates } = await callOperator(findHome(options.home), 'CertificateList');
-  const rows = certificates.map(({ serial, state, notAfter, principal, principalExists }) => [
-    serial,
-    state,
-    notAfter.slice(0, 'YYYY-MM-DD'.length),
-    principalExists ? principal : `${principal} (deleted, or never in IAM)`,
+  const listed = await callOperator(findHome(options.home), 'CertificateList');
+  const { certificates, revokedPrincipals = [] } = listed;
+  const rows = certificates.map((certificate) => [
+    certificate.serial,
+    certificate.state,
+    certificate.notAfter.slice(0, 'YYYY-MM-DD'.length),
+    describeOwner(certificate),
   ]);
-  const text = rows.length > 0 ? table(['SERIAL', 'STATE', 'EXPIRES', 'PRINCIPAL'], rows) : NONE;
-  return printResult(options, certificates, text);
+  const lines = [
+    rows.length > 0 ? table(['SERIAL', 'STATE', 'EXPIRES', 'PRINCIPAL'], rows) : NONE,
+    ...revokedPrincipals.map(
+      ({ principal, revokedAt }) =>
+        line`The unlisted certificates of ${principal} from before ${revokedAt} are revoked too.`,
+    ),
+  ];
+  return printResult(options, certificates, lines.join('\n'));
 }
 
-export async function revokeCertificate(
-  options: SharedOptions & { readonly certificate: string },
-): Promise<number> {
+function describeOwner({ principal, principalExists, kmsOnly }: ClientCertificateStatus): string {
+  const limit = kmsOnly ? ' (KMS only)' : '';
+  return principal + limit + (principalExists ? '' : ' (deleted, or never in IAM)');
+}
+
+interface RevokeOptions extends SharedOptions {
+  readonly certificate?: string | undefined;
+  readonly principal?: string;
+}
+
+export async function revokeCertificate(options: RevokeOptions): Promise<number> {
+  const { certificate, principal } = options;
+  if (certificate !== undefined && principal === undefined) {
+    return await revokeOne(options, certificate);
+  }
+  if (principal !== undefined && certificate === undefined) {
+    return await revokePrincipal(options, principal);
+  }
+  throw new KeyspanError('KeyspanUsage', 'Give either a certificate or --principal.');
+}
+
+async function revokeOne(options: SharedOptions, given: string): Promise<number> {
   const home = findHome(options.home);
-  const certificate = readSerialOrFile(options.certificate);
+  const certificate = readSerialOrFile(given);
   const revoked = await callOperator(home, 'CertificateRevoke', { certificate });
   await replaceOwnCopy(home, revoked);
   const text = line`Revoked the certificate ${revoked.serial} of ${revoked.principal}.`;
   return printResult(options, revoked, text);
+}
+
+async function revokePrincipal(options: SharedOptions, given: string): Promise<number> {
+  const home = findHome(options.home);
+  const spared = [readSerial(home.clientCertificate) ?? []].flat();
+  const revoked = await callLongRunning(home, 'PrincipalRevoke', { principal: given, spared });
+  const { principal, certificates, principalExists } = revoked;
+  removeRoleCertificates(home, (path) => mayBelongTo(path, principal));
+  const lines = [
+    ...certificates.map(({ serial }) => line`Revoked the certificate ${serial}.`),
+    line`No certificate that has been issued for ${principal} works any more.`,
+  ];
+  const code = printResult(options, revoked, lines.join('\n'));
+  if (principalExists) {
+    note("This does not affect the principal's access keys, or the passwords of HSM users.");
+  } else if (certificates.length === 0) {
+    note('Warning: IAM has no such principal, and no listed certificate was valid. Check the ARN.');
+  }
+  return code;
+}
+
+/** A match too many only makes `--as` issue a certificate again. */
+function mayBelongTo(path: string, principal: string): boolean {
+  const names = tryOr(() => new X509Certificate(readFileSync(path)).subjectAltName, undefined);
+  const name = principal.split(/[:/]/).at(-1) ?? '';
+  return names?.toLowerCase().includes(name.toLowerCase()) ?? false;
 }
 
 /** OpenSSL prints a serial number as `serial=4A0F…` or as `4a:0f:…`. */
@@ -63,18 +115,25 @@ function readClientCertificate(path: string): X509Certificate {
   throw new KeyspanError('KeyspanUsage', message);
 }
 
+const readSerial = (path: string): string | undefined =>
+  tryOr(() => new X509Certificate(readFileSync(path)).serialNumber, undefined);
+
+/** The next `--as` issues a missing certificate again. */
+function removeRoleCertificates(home: Home, isRevoked: (path: string) => boolean): void {
+  for (const name of readdirSync(home.secrets)) {
+    const folder = join(home.secrets, name);
+    const path = join(folder, 'client.crt');
+    if (existsSync(path) && isRevoked(path)) rmSync(folder, { recursive: true });
+  }
+}
+
 /** The home's own commands, and those with `--as`, must go on working. */
 async function replaceOwnCopy(
   home: Home,
   { serial, principal }: ClientCertificateStatus,
 ): Promise<void> {
-  const isRevoked = (path: string): boolean =>
-    tryOr(() => new X509Certificate(readFileSync(path)).serialNumber === serial, false);
-  // the next `--as` issues a missing certificate again
-  for (const name of readdirSync(home.secrets)) {
-    const folder = join(home.secrets, name);
-    if (isRevoked(join(folder, 'client.crt'))) rmSync(folder, { recursive: true });
-  }
+  const isRevoked = (path: string): boolean => readSerial(path) === serial;
+  removeRoleCertificates(home, isRevoked);
   if (!isRevoked(home.clientCertificate)) return;
   const issued = await callOperator(home, 'IssueCertificate', { principal, days: 3_650 });
   writeFileSync(home.clientKey, issued.privateKey, { mode: 0o600 });

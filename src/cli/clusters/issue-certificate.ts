@@ -1,5 +1,4 @@
 // `keyspan cert issue`.
-import type { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,26 +8,24 @@ import {
   type InstallationFile,
 } from '../../client/remote/client-folder.js';
 import { KeyspanError } from '../../core/errors.js';
-import { tryOr } from '../../core/fallback.js';
-import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
-import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
-import { readInputFile, withFileAsync } from '../../core/text/input-file.js';
-import { readCertificates } from '../../core/text/input-keys.js';
+import { withFileAsync } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { CertificateDocument } from '../../protocol/keyspan/credential-actions.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult } from '../../terminal/output.js';
+import { preserveCertificate, requireReplaceable, warnOfReplaced } from './replaced-folder.js';
 
 interface IssueOptions extends SharedOptions {
   readonly principal: string;
   readonly out?: string;
   readonly endpoint?: string;
   readonly days?: number;
+  readonly kmsOnly?: boolean;
 }
 
 /** Without `out` it prints the key, then the certificate. */
@@ -47,8 +44,12 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
   const status = await callOperator(home, 'Status');
   const tunnel = status.remote?.find(({ listener }) => listener === 'tunnel')?.address;
   const endpoint = given ?? tunnel ?? status.endpoints.aws;
-  await checkExistingFolder(out);
-  const replaced = findCertificate(out);
+  if (existsSync(out)) {
+    // this fails if the path is not a folder
+    await createFolder(out);
+    requireReplaceable(out);
+  }
+  const replaced = await preserveCertificate(home, out);
   const issued = await requestCertificate(options);
   const cluster = status.cluster?.id;
   const files = await writeFolder(out, issued, {
@@ -65,11 +66,11 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
     note(line`${files.installation} sends clients with KEYSPAN_CLIENT_DIR to ${endpoint}.`);
     if (tunnel === undefined) note(describeMissingTunnel(status.remote));
   }
-  if (replaced) await warnIfStillValid(home, replaced);
-  const { serial, notAfter } = issued;
+  if (replaced) warnOfReplaced(replaced, issued);
+  const { serial, notAfter, kmsOnly } = issued;
   return printResult(
     options,
-    { ...files, serial, notAfter, endpoint },
+    { ...files, serial, notAfter, kmsOnly, endpoint },
     [files.certificate, files.privateKey, files.serverCa].join('\n'),
   );
 }
@@ -78,8 +79,13 @@ const requestCertificate = ({
   home,
   principal,
   days,
+  kmsOnly,
 }: IssueOptions): Promise<CertificateDocument> =>
-  callOperator(findHome(home), 'IssueCertificate', { principal, ...(days && { days }) });
+  callOperator(findHome(home), 'IssueCertificate', {
+    principal,
+    ...(days && { days }),
+    ...(kmsOnly && { kmsOnly }),
+  });
 
 /** This goes to standard error, because scripts read the files or their names from the output. */
 function noteExpiry({ serial, notAfter }: CertificateDocument): void {
@@ -109,33 +115,6 @@ export function describeMissingTunnel(remote: InstallationStatus['remote']): str
     `${problem} To use a folder on another machine, restart with --bind and an access key of ` +
     'your own, and issue the folder again.'
   );
-}
-
-/** Fails before anything is issued, and before a working folder is half overwritten. */
-async function checkExistingFolder(folder: string): Promise<void> {
-  if (!existsSync(folder)) return;
-  // this fails if the path is not a folder
-  await createFolder(folder);
-  for (const name of Object.values(CLIENT_FILES)) requireWritableOutput(join(folder, name));
-}
-
-function findCertificate(folder: string): X509Certificate | undefined {
-  const path = join(folder, CLIENT_FILES.certificate);
-  const read = () => readInputFile(path, LIMITS.certificate_file_max_bytes, readCertificates);
-  return tryOr(read, undefined)?.[0];
-}
-
-async function warnIfStillValid(home: Home, replaced: X509Certificate): Promise<void> {
-  if (Date.parse(replaced.validTo) < Date.now()) return;
-  const serial = replaced.serialNumber;
-  // a daemon of 0.8.0 or earlier has no list
-  const list = await callOperator(home, 'CertificateList').catch(() => undefined);
-  const listed = list?.certificates.find((certificate) => certificate.serial === serial);
-  if (listed?.state === 'revoked') return;
-  note("Warning: the folder's previous certificate was overwritten, but its copies stay valid.");
-  const revoke = inlineSh`keyspan cert revoke ${serial}`;
-  if (listed) note(`To revoke it, run ${revoke}.`);
-  else note('To revoke it, give a copy to `keyspan cert revoke` where it was issued.');
 }
 
 /** Revokes a certificate whose folder could not be written. */

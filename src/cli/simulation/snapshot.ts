@@ -3,7 +3,7 @@ import { line } from '../../core/text/printable-text.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
+import { EXIT, print, printJson, printResult, note } from '../../terminal/output.js';
 
 interface OneSnapshot extends SharedOptions {
   readonly id: string;
@@ -49,7 +49,11 @@ async function listSnapshots(options: SharedOptions): Promise<number> {
 
 async function restoreSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
   const restored = await callLongRunning(findHome(options.home), 'SnapshotRestore', { id });
-  return printResult(options, restored, line`Restored ${id}.`);
+  const code = printResult(options, restored, line`Restored ${id}.`);
+  for (const { accessKeyId, principal } of options.json ? [] : (restored.revivedAccessKeys ?? [])) {
+    note(line`Warning: the withdrawn access key ${accessKeyId} of ${principal} works again.`);
+  }
+  return code;
 }
 
 async function deleteSnapshot({ id, ...options }: OneSnapshot): Promise<number> {

@@ -1,11 +1,10 @@
 // Finds out what may keep clients from accepting the certificates that a cluster already has.
 import type { X509Certificate } from 'node:crypto';
+import { DAY_MS } from '../../core/clock.js';
 import { LIMITS } from '../../core/limits.js';
 import { readCertificates } from '../../core/text/input-keys.js';
 import { formatName, KEY_USAGES, readExtensions } from '../../core/x509.js';
 import type { CertificateStatus } from '../../protocol/keyspan/credential-actions.js';
-
-const DAY_MS = 86_400_000;
 
 /**
  * @param pem one certificate, or a chain

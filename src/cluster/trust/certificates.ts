@@ -4,6 +4,8 @@ import {
   X509Certificate,
   type KeyObject,
 } from 'node:crypto';
+import { BACKDATING_MS, KMS_ONLY_URI } from '../../core/client-certificate-format.js';
+import { DAY_MS } from '../../core/clock.js';
 import { Memo } from '../../core/memo.js';
 import { BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
 import {
@@ -22,10 +24,7 @@ import {
  * Issues the certificates of an installation. All names contain "emulated", because neither AWS nor
  * a hardware manufacturer signed them.
  */
-const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3652 * 2;
-/** tolerance for clients whose clocks are behind */
-const SKEW_MS = 300_000;
 
 /** An installation has five authorities. */
 const ISSUERS_MAX = 16;
@@ -57,6 +56,8 @@ export function issue(options: {
   readonly issuer: KeyAndCertificate | KeyObject;
   readonly days: number;
   readonly extensions: readonly Buffer[];
+  /** by default now */
+  readonly issuedAtMs?: number | undefined;
 }): string {
   const { spki, issuer, days, extensions } = options;
   const subject =
@@ -65,12 +66,12 @@ export function issue(options: {
     'certificate' in issuer
       ? { ...authorityNames.get(issuer.certificate), key: parsePrivateKey(issuer.privateKey) }
       : { name: subject, spki, key: issuer };
-  const now = Date.now();
+  const now = options.issuedAtMs ?? Date.now();
   return writeCertificate({
     subject,
     spki,
     issuer: parent,
-    notBeforeMs: now - SKEW_MS,
+    notBeforeMs: now - BACKDATING_MS,
     notAfterMs: now + days * DAY_MS,
     extensions,
   });
@@ -198,20 +199,23 @@ export function certifyClient(options: {
   authority: KeyAndCertificate;
   principal: string;
   days: number;
-  accessKeyId?: string;
+  accessKeyId?: string | undefined;
+  kmsOnly?: boolean | undefined;
+  issuedAtMs?: number;
 }): KeyAndCertificate {
-  const { authority, principal, days, accessKeyId } = options;
+  const { authority, principal, days, accessKeyId, kmsOnly, issuedAtMs } = options;
   const { spki, privateKey } = newPair();
   const certificate = issue({
     subject: { ...emulated('client'), ...(accessKeyId !== undefined && { OU: accessKeyId }) },
     spki,
     issuer: authority,
     days,
+    issuedAtMs,
     extensions: [
       basicConstraints(false),
       keyUsages('digitalSignature'),
       extendedKeyUsage('clientAuth'),
-      alternativeNames('uri', [principal]),
+      alternativeNames('uri', kmsOnly ? [principal, KMS_ONLY_URI] : [principal]),
     ],
   });
   return { certificate, privateKey };

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust/certificates.js';
 import { rootArn } from '../../core/arn.js';
+import { OWN_CERTIFICATE_DAYS } from '../../core/client-certificate-format.js';
 import { joinParts } from '../../core/commit.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
@@ -12,7 +13,6 @@ import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
 
-const YEARS_10_DAYS = 3652;
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
 
 /**
@@ -90,7 +90,11 @@ export async function publishCertificates(
 
   const authority = await secrets.authority('clients');
   if (tryOr(() => hasClientCertificate(home, authority.certificate), false)) return;
-  const root = certifyClient({ authority, principal: rootArn(account), days: YEARS_10_DAYS });
+  const root = certifyClient({
+    authority,
+    principal: rootArn(account),
+    days: OWN_CERTIFICATE_DAYS,
+  });
   writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
   writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
 }

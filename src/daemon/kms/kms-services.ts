@@ -15,7 +15,7 @@ import { readAttestationRoots } from './attestation-roots.js';
 import { Callers } from '../../auth/callers.js';
 import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
-import { watchRevocations, type Revocations } from '../../auth/callers/client-certificates.js';
+import { watchRevocations, type Revocations } from '../../auth/callers/revocations.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
 import { diagnoseRequest } from '../../operator/diagnosis/key-troubles.js';
 
@@ -24,6 +24,7 @@ export interface ClientServices {
   readonly kms: Kms;
   readonly callers: Callers;
   readonly revocations: Revocations;
+  readonly installation: Pick<DaemonContext['config'], 'auth' | 'account'>;
   readonly completions?: CompletedRequests;
   readonly faults?: DaemonContext['faults'];
   /** present in the image that replaces LocalStack */
@@ -98,7 +99,8 @@ export async function openKms(
   if (!context.isUnlisted) context.proxies.follow(() => kms.listKeyStores(), context.simulated);
   const hooks = config.hookState !== undefined && { isFromHook };
   const revocations = cleanup.use(await watchRevocations(store));
-  return { kms, callers, revocations, faults: context.faults, ...hooks };
+  const installation = { auth: config.auth, account };
+  return { kms, callers, revocations, installation, faults: context.faults, ...hooks };
 }
 
 /** Like `openKms`, for the daemon that makes the changes. */

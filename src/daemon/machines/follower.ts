@@ -87,9 +87,8 @@ export async function startFollower(
   const pkcs11 = await serveApplications(context, hsms, operator);
 
   const keyStores = new CloudHsmOpener(() => hsms.control.present());
-  const { kms, callers, revocations } = await openKms(context, hsms, keyStores, {
-    forward: forwardKms(machine, config),
-  });
+  const served = await openKms(context, hsms, keyStores, { forward: forwardKms(machine, config) });
+  const { kms, callers, revocations, installation } = served;
   opened.kms = kms;
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
   // caches that were being opened took no part in the leader's waits
@@ -100,7 +99,7 @@ export async function startFollower(
     forward: (request, response) => forwardHttp(machine, request, response),
   });
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, revocations, faults: context.faults }, pkcs11.endpoint);
+  enis.admit({ kms, callers, revocations, installation, faults: context.faults }, pkcs11.endpoint);
   const tags = new ResourceTags(context.store);
   const shown = { ...context, tags, kms, hsms, pkcs11, operator, status };
   context.endpoints.push(

@@ -1,6 +1,6 @@
 // The operator's actions that show or issue credentials and certificates.
 import { action, returns } from '../action.js';
-import { int, object, optional, orElse, text } from '../schema.js';
+import { int, object, optional, orElse, text, flag, list } from '../schema.js';
 
 export interface CredentialsDocument {
   /** the users whose passwords Keyspan generated: both on the default cluster */
@@ -25,6 +25,7 @@ export interface CertificateDocument {
   readonly serial?: string;
   /** ISO 8601, UTC; absent up to 0.8.0 */
   readonly notAfter?: string;
+  readonly kmsOnly?: boolean;
 }
 
 /** A certificate of `cert issue`. */
@@ -40,6 +41,15 @@ export interface ClientCertificateStatus {
   readonly notBefore: string;
   readonly notAfter: string;
   readonly revokedAt?: string;
+  /** present if the certificate reaches nothing but KMS */
+  readonly kmsOnly?: boolean;
+}
+
+/** A principal whose certificates were all revoked, including those that are not listed. */
+export interface RevokedPrincipal {
+  readonly principal: string;
+  /** ISO 8601, UTC. Certificates that were issued later are valid */
+  readonly revokedAt: string;
 }
 
 export interface CertificateStatus {
@@ -87,12 +97,37 @@ export const CREDENTIAL_ACTIONS = {
       principal: text({ max: 2_048 }),
       /** validity in days */
       days: orElse(int({ min: 1, max: 3_650 }), 365),
+      kmsOnly: optional(flag),
     }),
     returns<CertificateDocument>(),
   ),
   CertificateList: action(
     object({}),
-    returns<{ readonly certificates: readonly ClientCertificateStatus[] }>(),
+    returns<{
+      readonly certificates: readonly ClientCertificateStatus[];
+      /** absent up to 0.9.0 */
+      readonly revokedPrincipals?: readonly RevokedPrincipal[];
+    }>(),
+  ),
+  /** lists a certificate of this installation, so that its serial number is enough to revoke it */
+  CertificateAdd: action(
+    object({ certificate: text({ max: 65_536 }) }),
+    returns<ClientCertificateStatus>(),
+  ),
+  /** revokes every certificate that has been issued for a principal */
+  PrincipalRevoke: action(
+    object({
+      principal: text({ max: 2_048 }),
+      /** the serial number of the home's own certificate */
+      spared: optional(list(text({ max: 64 }), { max: 1 })),
+    }),
+    returns<
+      RevokedPrincipal & {
+        readonly principalExists: boolean;
+        /** the listed ones that were still valid */
+        readonly certificates: readonly ClientCertificateStatus[];
+      }
+    >(),
   ),
   CertificateRevoke: action(
     object({

@@ -103,6 +103,8 @@ export interface StartSettings {
   readonly secretVariables?: readonly string[];
   /** false if a terminal, a container or a service manager waits for it */
   readonly isDetached: boolean;
+  /** the systemd unit that runs it */
+  readonly service?: string | undefined;
 }
 
 /** The token that `keyspan env` names. */
@@ -259,6 +261,16 @@ export interface SnapshotStatus {
   readonly id: string;
   /** ISO 8601, UTC, by the machine's clock */
   readonly created: string;
+}
+
+export interface RevivedAccessKey {
+  readonly accessKeyId: string;
+  readonly principal: string;
+}
+
+export interface RestoredSnapshot extends SnapshotStatus {
+  /** the access keys that were deleted or inactive, and work again; absent if there are none */
+  readonly revivedAccessKeys?: readonly RevivedAccessKey[];
 }
 
 const snapshot = object({ id: text({ max: 64 }) });
@@ -422,7 +434,7 @@ export const OPERATOR_ACTIONS = {
     returns<SnapshotStatus>(),
   ),
   SnapshotList: action(empty, returns<{ readonly snapshots: readonly SnapshotStatus[] }>()),
-  SnapshotRestore: action(snapshot, returns<SnapshotStatus>()),
+  SnapshotRestore: action(snapshot, returns<RestoredSnapshot>()),
   SnapshotDelete: action(snapshot, returns<{ readonly id: string }>()),
   ...CONSOLE_ACTIONS,
   // CloudHSM's CLI

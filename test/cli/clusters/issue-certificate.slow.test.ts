@@ -1,10 +1,12 @@
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { describeMissingTunnel } from '../../../src/cli/clusters/issue-certificate.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { certify } from '../../support/daemon/in-process-eni.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let daemon: DaemonFixture;
@@ -42,6 +44,30 @@ test('overwriting a folder warns of its old certificate, unless that is revoked'
   expect((await issue(folder)).stderr).toContain(`keyspan cert revoke ${serial}`);
   await cert('revoke', folder);
   expect((await issue(folder)).stderr).not.toContain('Warning');
+});
+
+test.each([
+  ["another program's", '{"version": 3, "packages": []}'],
+  ['a list', '[1]'],
+  ['not JSON', 'notes'],
+])('an installation.json that is %s is kept, and nothing is issued', async (_kind, content) => {
+  const folder = temporaryDirectory();
+  const path = join(folder, 'installation.json');
+  writeFileSync(path, content);
+  const before = await listValid();
+  expect((await issue(folder)).stderr).toContain('not a file that Keyspan has written');
+  expect(readFileSync(path, 'utf8')).toBe(content);
+  expect(await listValid()).toEqual(before);
+});
+
+test("another installation's certificate is kept in the folder", async () => {
+  const folder = temporaryDirectory();
+  const { cert: foreign } = certify();
+  writeFileSync(join(folder, 'client.crt'), foreign);
+  const { serialNumber } = new X509Certificate(foreign);
+  const copy = join(folder, `replaced-${serialNumber}.crt`);
+  expect((await issue(folder)).stderr).toContain(copy);
+  expect(new X509Certificate(readFileSync(copy)).serialNumber).toBe(serialNumber);
 });
 
 test.each([

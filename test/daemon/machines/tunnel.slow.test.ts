@@ -72,6 +72,14 @@ test('a client folder works with every machine', MANY_STEPS, async () => {
     for (const open of [atB, atA]) await expect(open.call('ListKeys')).rejects.toThrow(/revoked/);
   });
 
+  await step("so does a principal's, which a follower passes on", async () => {
+    const leaver = await issueFolder(a.home, { principal: 'user/leaver' });
+    await using atA = await KeyspanClient.connect({ clientDir: leaver, tunnel: a.url });
+    await using atB = await KeyspanClient.connect({ clientDir: leaver, tunnel: b.url });
+    await b.operate('PrincipalRevoke', { principal: 'arn:aws:iam::123456789012:user/leaver' });
+    for (const open of [atB, atA]) await expect(open.call('ListKeys')).rejects.toThrow(/revoked/);
+  });
+
   await step('a machine without an ENI answers 503, and clients try again', async () => {
     const { id } = b.started.cluster.hsms.find(({ machine }) => machine === 'b');
     await a.operate('HsmKill', { id });

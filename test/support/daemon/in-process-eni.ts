@@ -50,6 +50,7 @@ export class InProcessEni {
     ['alice', { id: 'alice', secret: Buffer.from('secret'), principal: ALICE }],
   ]);
   readonly revocations = new Set<string>();
+  readonly broadcast = new Broadcast();
   readonly mtls = { isEnforced: false, trusts: () => false };
   /** the server's end of each connection that has reached the endpoint */
   readonly sockets: Socket[] = [];
@@ -63,9 +64,15 @@ export class InProcessEni {
       cluster: this.cluster,
       region: 'us-east-1',
       callers: { keys: { find: (id: string) => this.keys.get(id) }, real: Date.now },
-      revocations: this.revocations,
+      revocations: {
+        watch:
+          ({ serial }) =>
+          () =>
+            this.revocations.has(serial),
+      },
+      installation: { auth: 'verify', account: '123456789012' },
       events: { arrivalEvent: () => undefined, refusalEvent: () => undefined },
-      broadcast: new Broadcast(),
+      broadcast: this.broadcast,
       log: silentLog(),
       pkcs11: () => undefined,
       ...options,
