@@ -10,6 +10,12 @@ changes:
       Closing the source at once made a retry write an empty file. The source is now released after
       30 seconds, or when the process is idle.
 
+  - file: test/cli/installation/up.slow.test.ts
+    test: a running installation > can be stopped after its sockets were deleted
+    failure: sockets are gone
+    reason: corrected
+    why: The daemon creates its sockets again, so `status` and `up` work where they used to fail.
+
   - file: test/verdicts/check/whole-reports.slow.test.ts
     test: a failing check
     failure: 'In short:'

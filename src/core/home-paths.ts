@@ -50,7 +50,7 @@ export interface Home {
   readonly machine: string;
   /**
    * the socket directory (0700); it is outside the home and short, because socket paths are limited
-   * to 107 bytes
+   * to 107 bytes, and to 103 on macOS
    */
   readonly runtime: string;
   readonly operatorSocket: string;
@@ -83,6 +83,14 @@ export function newHome(option?: string): Home {
   const root = resolveRoot(option);
   const name = createHash('sha256').update(root).digest('hex').slice(0, 12);
   return layOut(root, join(runtimeBase(), `keyspan-${ownUserId()}-${name}`));
+}
+
+/**
+ * Moves the socket directory of a running daemon to where a start would put it now. The home is
+ * changed in place, because all parts of the daemon share it.
+ */
+export function relocateRuntime(home: Home): void {
+  Object.assign(home, newHome(home.root));
 }
 
 /** The numeric user id. Users in containers often have no name. */

@@ -13,6 +13,7 @@ import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
+import type { SocketKeeper } from './home/socket-keeper.js';
 import type { CallFaults } from '../faults/call-faults.js';
 import type { ProxyMonitors } from './kms/proxy-monitors.js';
 import type { OperatorClock } from './operator-clock.js';
@@ -86,6 +87,8 @@ export interface DaemonContext extends SimulatedTime {
   readonly seeding: AbortController | undefined;
   /** a service registers here what must be closed when the daemon stops */
   readonly cleanup: Cleanup;
+  /** a service opens its sockets in the runtime directory through this */
+  readonly sockets: SocketKeeper;
   /** a service adds its endpoint here */
   readonly endpoints: Endpoint[];
 

@@ -16,6 +16,7 @@ import type { DaemonContext, DaemonState } from './context.js';
 import { CallFaults } from '../faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import { readAwsPartition } from './home/installation.js';
+import { SocketKeeper } from './home/socket-keeper.js';
 import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
 import { ProxyMonitors } from './kms/proxy-monitors.js';
 import { OperatorClock } from './operator-clock.js';
@@ -115,6 +116,7 @@ export async function startDaemon(
       seeding: seed && seeding,
       ending,
       cleanup,
+      sockets: new SocketKeeper(config.home, log),
       endpoints: [],
     };
     const services = store.isShared ? undefined : await startServices(context, seed);
@@ -124,6 +126,7 @@ export async function startDaemon(
       saveLastStart(config.home, describeStart(await status(), config.startedWith));
     state = 'READY';
     seeding.abort();
+    cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
     const warnings = [...context.warnings, ...(seedWarning ? [seedWarning] : [])];

@@ -21,6 +21,7 @@ import {
   getPartitionDirectory,
   HEARTBEAT_FD,
   launch,
+  reopening,
   type Launch,
   type Launched,
 } from '../protocol/hsm-launch.js';
@@ -59,6 +60,17 @@ async function readLaunch(): Promise<Launch> {
     process.stdin.on('data', take).once('end', resolve).once('error', reject);
   });
   return launch(JSON.parse(bytes.toString('utf8', 0, bytes.indexOf('\n'))));
+}
+
+/** Passes on the lines that follow the launch line. */
+function readLines(take: (line: string) => void): void {
+  let rest = '';
+  const split = (chunk: string): void => {
+    const lines = (rest + chunk).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) take(line);
+  };
+  process.stdin.setEncoding('utf8').on('data', split).resume();
 }
 
 /**
@@ -180,7 +192,7 @@ function createFaultRules(settings: Launch): FaultRules | undefined {
 }
 
 /** Wipes the working directories of partitions, which a killed process leaves behind. */
-function clearPartitions({ socket }: Launch): string {
+function clearPartitions(socket: string): string {
   const directory = getPartitionDirectory(socket);
   rmSync(directory, { recursive: true, force: true });
   return directory;
@@ -217,7 +229,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     faults,
     audit,
     directSocket: getApplicationSocket(settings.socket),
-    partitionDirectory: clearPartitions(settings),
+    partitionDirectory: clearPartitions(settings.socket),
   });
   hsm.clusterKey = clusterKey;
   const lacking = hsm.load(manifest);
@@ -226,7 +238,8 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   }
   const service = new Service({ hsm, log });
   reportRefusedConnections((message) => log.warn({}, message));
-  await service.listen(settings.socket);
+  let { socket } = settings;
+  await service.listen(socket);
   proveInBackground(hsm);
   const stop = (): void => {
     void service
@@ -236,13 +249,17 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
       .catch((error: unknown) => log.warn({ err: error }, 'the manifest could not be written'))
       .finally(() => {
         audit.close();
-        clearPartitions(settings);
+        clearPartitions(socket);
         process.exit(0);
       });
     exitAfter(LIMITS.hsm_stop_timeout_ms, waitedMs());
   };
   if (!process.stdin.readable) return stop();
-  process.stdin.once('end', stop).once('error', stop).resume();
+  process.stdin.once('end', stop).once('error', stop);
+  readLines((line) => {
+    ({ socket } = reopening(JSON.parse(line)));
+    service.reopen(socket).catch((err: unknown) => log.warn({ err }, 'the socket stays closed'));
+  });
   process.once('SIGTERM', stop);
   // Ctrl-C reaches the whole process group, but the daemon decides when HSMs stop
   process.on('SIGINT', () => undefined);

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError, isErrorCode, type ErrorCode } from '../core/errors.js';
@@ -6,6 +7,7 @@ import { LIMITS } from '../core/limits.js';
 import { listenPrivately } from '../core/network/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';
 import { nameForFaults } from '../protocol/fault-names.js';
+import { getApplicationSocket, getPartitionDirectory } from '../protocol/hsm-launch.js';
 import { accept } from '../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../protocol/hsm/frame-codec.js';
 import {
@@ -41,6 +43,17 @@ export class Service {
 
   async listen(path: string): Promise<void> {
     await listenPrivately(this.#server, path);
+  }
+
+  /** Opens the socket again, and makes up for what has vanished with its directory. */
+  async reopen(path: string): Promise<void> {
+    if (path === this.#server.address() && existsSync(path)) return;
+    const hsm = this.#hsm;
+    // a running service shares a deleted permit file with the daemon, so it takes no new clients
+    hsm.directSocket = hsm.directService ? undefined : getApplicationSocket(path);
+    hsm.partitionDirectory = getPartitionDirectory(path);
+    hsm.partitions?.moveTo(hsm.partitionDirectory);
+    await this.listen(path);
   }
 
   /** Stops accepting requests and waits for running ones to finish. */

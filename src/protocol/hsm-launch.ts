@@ -45,6 +45,10 @@ export const launch = object({
 });
 export type Launch = Infer<typeof launch>;
 
+/** A later line on standard input, after the daemon has created the socket directory again. */
+export const reopening = object({ socket: path });
+export type Reopening = Infer<typeof reopening>;
+
 /**
  * Returns the path of the socket for PKCS #11 applications, which is next to the HSM's socket for
  * the daemon.

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import type { Readable, Writable } from 'node:stream';
+import { basename, join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { monotonic } from '../core/clock.js';
 import { pause, type Deadline, hasPassed } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
@@ -15,6 +15,7 @@ import {
   listening,
   type Launch,
   type Launched,
+  type Reopening,
 } from '../protocol/hsm-launch.js';
 import { takeProcess } from './process-pool.js';
 import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
@@ -39,13 +40,20 @@ const KILL_TRIES_MAX = 500;
 /** the heartbeat bytes that an HSM sends */
 const BEATS: Readonly<Record<string, Beat>> = { a: 'turned', b: 'busy', c: 'beginning' };
 
+const running = new Set<HsmProcess>();
+
+/** Has every HSM of this daemon open its socket again, in this directory. */
+export function reopenHsmSockets(directory: string): void {
+  for (const each of running) each.reopenSocket(directory);
+}
+
 /** The daemon's view of an HSM's operating-system process. */
 export class HsmProcess {
   readonly #child: ChildProcess;
-  readonly #directory: string;
   readonly #events: ProcessEvents;
   readonly #environment: Environment;
   readonly #exit: Promise<void>;
+  #launch: Launch;
   #endWatch: (() => void) | undefined;
   #heartbeats = new HeartbeatMonitor(monotonic());
 
@@ -59,7 +67,7 @@ export class HsmProcess {
       },
       processState: () => (this.pid === undefined ? undefined : observer.sample(this.pid)),
     };
-    this.#directory = launch.directory;
+    this.#launch = launch;
     this.#events = events;
     mkdirSync(launch.directory, { recursive: true, mode: 0o700 });
     this.#child = takeProcess();
@@ -74,9 +82,24 @@ export class HsmProcess {
     this.#child.once('error', ({ message }) => this.#ended(message));
     this.#child.once('exit', (code, signal) => this.#ended(describeExit(code, signal)));
     this.#listen();
-    const stdin = this.#child.stdin as Writable;
-    stdin.on('error', () => undefined);
-    stdin.write(`${JSON.stringify(launch)}\n`);
+    this.#child.stdin?.on('error', () => undefined);
+    this.#send(launch);
+    running.add(this);
+  }
+
+  /** The launch line, with the socket's current path. */
+  get launch(): Launch {
+    return this.#launch;
+  }
+
+  reopenSocket(directory: string): void {
+    const socket = join(directory, basename(this.#launch.socket));
+    this.#launch = { ...this.#launch, socket };
+    this.#send({ socket });
+  }
+
+  #send(line: Launch | Reopening): void {
+    this.#child.stdin?.write(`${JSON.stringify(line)}\n`);
   }
 
   get pid(): number | undefined {
@@ -139,7 +162,7 @@ export class HsmProcess {
     const { pid } = this.#child;
     if (pid === undefined) return;
     const line = JSON.stringify(identify(pid));
-    writeFileSync(join(this.#directory, HSM_PID_FILE), line, { mode: 0o600 });
+    writeFileSync(join(this.#launch.directory, HSM_PID_FILE), line, { mode: 0o600 });
   }
 
   /** Whether the process ended on its own, as opposed to being stopped or killed. */
@@ -149,9 +172,10 @@ export class HsmProcess {
   }
 
   #ended(how?: string): void {
+    running.delete(this);
     this.#endWatch?.();
     try {
-      rmSync(join(this.#directory, HSM_PID_FILE), { force: true });
+      rmSync(join(this.#launch.directory, HSM_PID_FILE), { force: true });
     } catch {
       // the directory may be read-only; a stale pid file is recognized by its start time
     }

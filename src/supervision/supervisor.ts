@@ -66,8 +66,6 @@ export class Supervisor {
   #starts = 0;
   /** the number of requests sent over earlier channels */
   #requested = 0;
-  /** the launch line of the current process */
-  #launch: Launch | undefined;
   #timer: NodeJS.Timeout | undefined;
   #shown: HsmState;
   /** identifies the current attempt, so that results of older ones are ignored */
@@ -260,7 +258,6 @@ export class Supervisor {
       const { phase, intent } = this.#life;
       // the operator has changed the intent
       if (phase !== 'starting' || intent !== 'run') return this.#dispatch({ type: 'exited' });
-      this.#launch = launch;
       const child = new HsmProcess({
         launch,
         hasOther: () => this.#options.hasOther(),
@@ -331,8 +328,8 @@ export class Supervisor {
   }
 
   async #connect(): Promise<Channel> {
-    if (!this.#launch) throw new KeyspanError('KeyspanConnection');
-    const { hsm, cluster, socket: path } = this.#launch;
+    if (!this.#process) throw new KeyspanError('KeyspanConnection');
+    const { hsm, cluster, socket: path } = this.#process.launch;
     const deadline = deadlineIn(LIMITS.frame_hello_timeout_ms);
     const traced = this.#log.isLevelEnabled('debug');
     return await Channel.connect({ path, hsm, cluster, deadline, traced });

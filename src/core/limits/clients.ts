@@ -36,6 +36,10 @@ export const CLIENT_LIMITS = {
   operator_probe_interval_ms: 10_000,
   /** how often a waiting command checks whether the daemon is suspended */
   operator_suspension_check_ms: 1_000,
+  /** how often the daemon checks that its sockets still exist */
+  socket_check_interval_ms: 1_000,
+  /** how long a command waits for a running daemon to create its vanished sockets again */
+  socket_return_timeout_ms: 3_000,
   /**
    * for commands whose duration grows with the number of keys, as long as the daemon stays
    * responsive

@@ -59,8 +59,19 @@ export const formatAddress = (host: string, port: number): string =>
 export const originAt = (scheme: 'http' | 'https', host: string, port: number): string =>
   `${scheme}://${formatAddress(host, port)}`;
 
-/** Listens on a unix socket that only this user can open, replacing any stale socket. */
+/** The size of `sun_path` on macOS. */
+const MACOS_SOCKET_PATH_BYTES = 104;
+
+/** The longest path of a unix socket, without its final NUL. */
+export const getSocketPathMaxBytes = (): number =>
+  (process.platform === 'darwin' ? MACOS_SOCKET_PATH_BYTES : LIMITS.socket_path_max_bytes) - 1;
+
+/**
+ * Listens on a unix socket that only this user can open, replacing any stale socket. A server that
+ * is listening already moves there, and keeps its connections.
+ */
 export async function listenPrivately(server: Server, path: string): Promise<void> {
+  if (server.listening) server.close();
   rmSync(path, { force: true });
   await listen(server, { path });
   chmodSync(path, 0o600);

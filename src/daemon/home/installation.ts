@@ -149,7 +149,7 @@ export function recordDaemon(home: Home): void {
  * Creates the socket directory and checks that it is ours and private, because someone else could
  * have created it first.
  */
-function prepareRuntime(home: Home): void {
+export function prepareRuntime(home: Home): void {
   mkdirSync(home.runtime, { recursive: true, mode: 0o700 });
   const { uid, mode } = statSync(home.runtime);
   if (uid !== ownUserId() || (mode & 0o077) !== 0) {

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
@@ -8,8 +10,9 @@ import { selectCluster } from '../../operator/cluster-actions.js';
 import type { Slot } from '../../pkcs11/server/application.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { DefaultToken } from '../../protocol/keyspan/operator.js';
+import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
-import { getPkcs11SocketPath } from './group-socket.js';
+import { getPkcs11SocketPath, openGroupFolder } from './group-socket.js';
 import { SeededTokens } from '../../seeds/seeded-tokens.js';
 import { changeTokenPin, importIntoToken, showToken } from './show-token.js';
 import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
@@ -46,9 +49,7 @@ export async function openPkcs11(
     passwordChanged: ({ cluster }, username, password) =>
       storeShownPassword({ cluster, secrets }, username, password),
   });
-  const { home, pkcs11Group } = config;
-  const link = pkcs11Group && home.pkcs11Socket;
-  if (!context.isUnlisted) await endpoint.listen(getPkcs11SocketPath(config), link);
+  if (!context.isUnlisted) await context.sockets.keep(() => listenLocally(endpoint, config));
   context.cleanup.use(endpoint);
   const watcher = context.isUnlisted ? undefined : await watchSoftHsm(context, watched, tracer);
   const tokens = new SeededTokens(context, clusters);
@@ -69,6 +70,13 @@ export async function openPkcs11(
     tokens,
     handlers: tokenContentHandlers(context, { clusters, tokens }, findDefault),
   };
+}
+
+async function listenLocally(endpoint: P11Endpoint, config: DaemonConfig): Promise<void> {
+  const { home, pkcs11Group } = config;
+  const path = getPkcs11SocketPath(config);
+  if (pkcs11Group !== undefined && !existsSync(dirname(path))) openGroupFolder(config);
+  await endpoint.listen(path, pkcs11Group && home.pkcs11Socket);
 }
 
 function tokenContentHandlers(

@@ -8,6 +8,7 @@ import {
   rmSync,
   symlinkSync,
 } from 'node:fs';
+import { rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { ownUserId, type Home } from '../../core/home-paths.js';
 import {
@@ -36,9 +37,13 @@ export function createWatchFolder(home: Home): string {
     mkdirSync(folder, { recursive: true });
   }
   chmodSync(folder, 0o711);
-  const socket = join(folder, 'sock');
-  symlinkSync(socket, softHsmLink(home));
-  return socket;
+  return join(folder, 'sock');
+}
+
+/** Lets commands find the socket. */
+export async function linkWatchSocket(home: Home, socket: string): Promise<void> {
+  await rm(softHsmLink(home), { force: true });
+  await symlink(socket, softHsmLink(home));
 }
 
 /** Shows the socket to the programs that have lost their variables. */

@@ -8,7 +8,7 @@ import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { Watcher } from '../../pkcs11/watch/watcher.js';
 import { WATCH_SECRET_CHARS } from '../../protocol/p11/watch.js';
 import type { DaemonContext } from '../context.js';
-import { createWatchFolder, register } from './softhsm-folder.js';
+import { createWatchFolder, linkWatchSocket, register } from './softhsm-folder.js';
 
 export interface WatchedClusters {
   readonly clusters: ClusterSet;
@@ -30,6 +30,7 @@ export async function watchSoftHsm(
   const library = examineLibrary(config.module);
   const { Watcher: Loaded } = await import('../../pkcs11/watch/watcher.js');
   const socket = createWatchFolder(config.home);
+  await context.sockets.keep(() => linkWatchSocket(config.home, socket));
   cleanup.defer(() => removeWatchFolder(config.home));
   const findCluster = (): { members: readonly Member[]; faults?: FaultInjector } | undefined =>
     findTokenCluster(clusters.all);

@@ -35,7 +35,7 @@ function mayBeLarge({ values: [value], objects }: CallOutcome): boolean {
 /** The partitions that this HSM serves (src/cluster/partitions/DESIGN.md). */
 export class PartitionHost implements HostedPartitions {
   readonly #hsm: Hsm;
-  readonly #directory: string;
+  #directory: string;
   readonly #pool: LibraryPool;
   readonly #mounts = new Map<number, Mount>();
   readonly #instances = new Map<number, Instance>();
@@ -43,10 +43,21 @@ export class PartitionHost implements HostedPartitions {
 
   constructor(hsm: Hsm, directory: string) {
     this.#hsm = hsm;
-    // a folder for this process alone, because the next one may start before it is removed
-    this.#directory = join(directory, hsm.identity.boot);
-    removeAfterExit(this.#directory);
+    this.#directory = this.#claimFolder(directory);
     this.#pool = new LibraryPool(this.#directory);
+  }
+
+  /** The folder is for this process alone, because the next one may start before it is removed. */
+  #claimFolder(directory: string): string {
+    const folder = join(directory, this.#hsm.identity.boot);
+    removeAfterExit(folder);
+    return folder;
+  }
+
+  moveTo(directory: string): void {
+    this.#directory = this.#claimFolder(directory);
+    this.#pool.moveTo(this.#directory);
+    this.discardDamaged();
   }
 
   describeLibrary(): HsmResults['partition-mechanisms'] {

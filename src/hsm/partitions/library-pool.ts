@@ -18,11 +18,16 @@ export interface OpenLibrary {
 /** The copies of SoftHSM2 in this process. They are reused, and never unloaded. */
 export class LibraryPool {
   readonly #profile = loadModuleProfile();
-  readonly #directory: string;
+  #directory = '';
   readonly #unused: LibraryCopy[] = [];
   #loaded = 0;
 
   constructor(directory: string) {
+    this.moveTo(directory);
+  }
+
+  /** Sets the directory for further copies and for the configuration. */
+  moveTo(directory: string): void {
     this.#directory = directory;
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   }

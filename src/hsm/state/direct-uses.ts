@@ -25,6 +25,8 @@ export interface HostedPartitions {
   findDamage(): string[];
   /** Wipes the damaged working directories, so that their partitions are mounted again. */
   discardDamaged(): void;
+  /** Continues in a new directory, after the old one has vanished. */
+  moveTo(directory: string): void;
 }
 
 /** What an application may do with a key on this HSM without going through the daemon. */

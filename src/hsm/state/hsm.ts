@@ -129,11 +129,11 @@ export class Hsm {
   readonly streams = new Streams();
   readonly directUses = new DirectUses();
   /** the socket for direct connections from applications; undefined if they are disabled */
-  readonly directSocket: string | undefined;
+  directSocket: string | undefined;
   /** started on first use */
   directService: Promise<{ close(): void }> | undefined;
   /** where partitions are unpacked; undefined if this HSM serves none */
-  readonly partitionDirectory: string | undefined;
+  partitionDirectory: string | undefined;
   /** set on first use */
   partitions: HostedPartitions | undefined;
   readonly #sessions = new Map<number, Session>();

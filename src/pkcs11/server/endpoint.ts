@@ -2,6 +2,7 @@ import { chmodSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
+import { listenPrivately } from '../../core/network/server.js';
 import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import type { P11Server, P11ServerOptions, PortClient, RemoteClient } from './server.js';
 
@@ -41,13 +42,9 @@ export class P11Endpoint implements AsyncDisposable {
    * @param link for a group's socket, where to create a symlink to it in the owner's directory
    */
   async listen(path: string, link?: string): Promise<void> {
-    rmSync(path, { force: true });
-    await new Promise<void>((resolve, reject) => {
-      this.#listener.once('error', reject);
-      this.#listener.listen(path, resolve);
-    });
-    chmodSync(path, link === undefined ? 0o600 : 0o660);
+    await listenPrivately(this.#listener, path);
     if (link === undefined) return;
+    chmodSync(path, 0o660);
     rmSync(link, { force: true });
     symlinkSync(path, link);
   }

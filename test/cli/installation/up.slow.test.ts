@@ -137,10 +137,6 @@ describe('a running installation', () => {
     const runtime = inFolder('run');
     const { pid } = statusIn(await run(UP, { XDG_RUNTIME_DIR: runtime }));
     rmSync(runtime, { recursive: true });
-    for (const args of [['status'], UP]) {
-      const { code, stderr } = await run(args);
-      expect([code, stderr]).toEqual([255, expect.stringContaining('sockets are gone')]);
-    }
     expect((await run(['down', '--delete', '--yes'])).stdout.toString()).toMatch(/^Stopped/);
     expect(startTime(pid)).toBeUndefined();
     expect(existsSync(home)).toBe(false);

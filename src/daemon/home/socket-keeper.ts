@@ -1,0 +1,70 @@
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { relocateRuntime, type Home } from '../../core/home-paths.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/logs/log.js';
+import { reopenHsmSockets } from '../../supervision/process.js';
+import { prepareRuntime, recordDaemon } from './installation.js';
+
+/**
+ * Creates the daemon's sockets again when they vanish. A logout removes XDG_RUNTIME_DIR with
+ * everything in it.
+ */
+export class SocketKeeper implements AsyncDisposable {
+  readonly #home: Home;
+  readonly #log: Logger;
+  readonly #openers: (() => Promise<void>)[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #checking: Promise<void> | undefined;
+  #hasFailed = false;
+
+  constructor(home: Home, log: Logger) {
+    this.#home = home;
+    this.#log = log;
+  }
+
+  /** Opens a socket now, and again whenever the sockets have vanished. */
+  async keep(open: () => Promise<void>): Promise<void> {
+    await open();
+    this.#openers.push(open);
+  }
+
+  watch(): this {
+    const check = (): void => {
+      this.#checking = this.#check().then(() => void this.#timer?.refresh());
+    };
+    this.#timer = setTimeout(check, LIMITS.socket_check_interval_ms).unref();
+    return this;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    await this.#checking;
+  }
+
+  async #check(): Promise<void> {
+    const { root, operatorSocket, pkcs11Socket } = this.#home;
+    const isIntact = !this.#hasFailed && existsSync(operatorSocket) && existsSync(pkcs11Socket);
+    // without its home, no command could find the daemon
+    if (isIntact || !existsSync(root)) return;
+    try {
+      await this.#reopen();
+      this.#hasFailed = false;
+      this.#log.warn({ runtime: this.#home.runtime }, 'the sockets had vanished, and are back');
+    } catch (err) {
+      if (!this.#hasFailed) this.#log.error({ err }, 'the vanished sockets cannot be created');
+      this.#hasFailed = true;
+    }
+  }
+
+  async #reopen(): Promise<void> {
+    const home = this.#home;
+    if (this.#hasFailed || !existsSync(dirname(home.runtime))) relocateRuntime(home);
+    prepareRuntime(home);
+    reopenHsmSockets(home.runtime);
+    await Promise.all(this.#openers.map((open) => open()));
+    // this comes last, because commands follow the record
+    recordDaemon(home);
+  }
+}

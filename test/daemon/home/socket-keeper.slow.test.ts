@@ -1,0 +1,84 @@
+// A logout removes XDG_RUNTIME_DIR, and a later login may create it again.
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { findHome } from '../../../src/home/find-home.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { signal } from '../../support/daemon/daemon-fixture.js';
+import { inShell } from '../../support/daemon/shell.js';
+import { MANY_STEPS, step } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const TOOL = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --login';
+
+async function start(options: string) {
+  const folder = temporaryDirectory();
+  const env = { KEYSPAN_HOME: join(folder, 'home'), XDG_RUNTIME_DIR: join(folder, 'run') };
+  mkdirSync(env.XDG_RUNTIME_DIR, { mode: 0o700 });
+  const run = async (script: string): Promise<string> => {
+    const { stdout, stderr } = await inShell(`set -e\n${script}\necho succeeded`, { env });
+    expect(stdout, stderr).toMatch(/succeeded\n$/);
+    return stdout;
+  };
+  onTestFinished(async () => void (await run('keyspan down')));
+  await run(`keyspan up --detach --port 0 --hsms 1 ${options}`);
+  return { run, base: env.XDG_RUNTIME_DIR, findCurrent: () => findHome(env.KEYSPAN_HOME) };
+}
+
+describe.each([
+  ['is empty', true],
+  ['is gone', false],
+])('after XDG_RUNTIME_DIR %s', (_state, isCreatedAgain) => {
+  function logOut(base: string): void {
+    rmSync(base, { recursive: true });
+    if (isCreatedAgain) mkdirSync(base, { mode: 0o700 });
+  }
+
+  test('the installation stays in order', MANY_STEPS, async () => {
+    const { run, base, findCurrent } = await start('');
+    const before = findCurrent();
+    const findHsm = async () => (await callOperator(before, 'Status')).cluster.hsms[0];
+    const { id, pid } = await findHsm();
+    const useToken = () =>
+      run(`eval "$(keyspan env)"; ${TOOL} --pin "$CLOUDHSM_PIN" --list-objects`);
+    logOut(base);
+
+    await step('commands wait for the sockets, also with the old paths', async () => {
+      expect(await run('keyspan up --detach')).toContain('Already running');
+      expect(await findHsm()).toMatchObject({ pid, state: 'ACTIVE' });
+      expect(dirname(findCurrent().runtime) === base).toBe(isCreatedAgain);
+      expect(existsSync(base)).toBe(isCreatedAgain);
+      await useToken();
+    });
+
+    await step('the daemon connects to a running HSM again', async () => {
+      await run(`keyspan hsm pause ${id}; keyspan hsm resume ${id}`);
+      await expect.poll(findHsm).toMatchObject({ pid, state: 'ACTIVE' });
+    });
+
+    await step('a killed HSM comes back', async () => {
+      signal(pid, 'SIGKILL');
+      await expect.poll(async () => (await findHsm()).pid ?? pid).not.toBe(pid);
+      await expect.poll(findHsm).toMatchObject({ state: 'ACTIVE' });
+      await useToken();
+    });
+
+    await step('a stop removes the new sockets', async () => {
+      const { runtime } = findCurrent();
+      await run('keyspan down');
+      expect(existsSync(runtime)).toBe(false);
+    });
+  });
+
+  test("the softhsm profile's tokens keep their keys, and take more", MANY_STEPS, async () => {
+    const { run, base } = await start('--token app:1234');
+    const use = (words: string) =>
+      run(`eval "$(keyspan env)"; ${TOOL} --token-label app --pin 1234 ${words}`);
+    await use('--keygen --key-type AES:32 --label before');
+    logOut(base);
+    await run('keyspan status');
+    await use('--keygen --key-type AES:32 --label after');
+    const labels = (await use('--list-objects')).match(/(?<=label: +)\w+/g);
+    expect(labels.toSorted()).toEqual(['after', 'before']);
+  });
+});
