@@ -47,11 +47,16 @@ package_of() {
     *:pkcsslotd) printf opencryptoki ;;
     *:pkcs11-tool) printf opensc ;;
     apt-get:p11-kit-client.so) printf p11-kit-modules ;;
+    # the file has moved between Fedora's packages, and dnf finds a package by its file
+    dnf:p11-kit-client.so) printf /usr/lib64/pkcs11/p11-kit-client.so ;;
+    brew:p11-kit-client.so) printf p11-kit ;;
     *:p11-kit-client.so) printf p11-kit-server ;;
     apt-get:pkcs11-engine) printf libengine-pkcs11-openssl ;;
+    brew:pkcs11-engine) printf libp11 ;;
     *:pkcs11-engine) printf openssl-pkcs11 ;;
     apt-get:openssl.h) printf libssl-dev ;;
     apk:openssl.h) printf openssl-dev ;;
+    brew:openssl.h | brew:openssl) printf openssl@3 ;;
     *:openssl.h) printf openssl-devel ;;
     apt-get:apache2) printf apache2-bin ;;
     apt-get:pkcs11.h) printf libp11-kit-dev ;;
@@ -59,16 +64,19 @@ package_of() {
     brew:pkcs11.h) printf p11-kit ;;
     *:pkcs11.h) printf p11-kit-devel ;;
     apt-get:p11tool) printf gnutls-bin ;;
+    brew:p11tool) printf gnutls ;;
     *:p11tool) printf gnutls-utils ;;
     apt-get:certutil) printf libnss3-tools ;;
+    brew:certutil) printf nss ;;
     *:certutil) printf nss-tools ;;
     apt-get:ssh) printf openssh-client ;;
+    brew:ssh | brew:sshd) printf openssh ;;
     *:ssh) printf openssh-clients ;;
     *:sshd) printf openssh-server ;;
     apt-get:jdk) printf default-jdk-headless ;;
     apk:jdk) printf openjdk17-jdk ;;
     brew:jdk) printf openjdk ;;
-    *:jdk) printf java-17-openjdk-devel ;;
+    *:jdk) printf java-devel ;;
     dnf:aws) printf awscli2 ;;
     apk:aws) printf aws-cli ;;
     *:aws) printf awscli ;;
@@ -124,9 +132,20 @@ have_aws() {
 # Tests always use the system's Python, even if another one comes first on the PATH.
 have_python() { /usr/bin/python3 -c "import $1" >/dev/null 2>&1; }
 
+uses_brew() { [[ $(package_manager) == brew ]]; }
+
 # Checks whether the system library directories contain a file whose path ends with $1.
 have_library() {
-  [[ -n $(find /usr/lib /usr/lib64 -path "*/$1" -print -quit 2>/dev/null) ]]
+  local -a folders=(/usr/lib /usr/lib64)
+  # Homebrew's folder holds links to its packages
+  if uses_brew; then folders=(-L "$(brew --prefix)/lib"); fi
+  [[ -n $(find "${folders[@]}" -path "*/$1" -print -quit 2>/dev/null) ]]
+}
+
+have_header() {
+  local prefix=/usr
+  if uses_brew; then prefix=$(brew --prefix); fi
+  [[ -f $prefix/include/$1 ]]
 }
 
 # `java` alone may be only a runtime, which can neither generate keys nor compile source files.
@@ -142,8 +161,8 @@ missing_tools() {
     case $tool in
       softhsm2-util) have_softhsm || printf '%s ' "$tool" ;;
       p11-kit-client.so) have_library p11-kit-client.so || printf '%s ' "$tool" ;;
-      openssl.h) [[ -f /usr/include/openssl/evp.h ]] || printf '%s ' "$tool" ;;
-      pkcs11.h) [[ -f /usr/include/p11-kit-1/p11-kit/pkcs11.h ]] || printf '%s ' "$tool" ;;
+      openssl.h) have_header openssl/evp.h || printf '%s ' "$tool" ;;
+      pkcs11.h) have_header p11-kit-1/p11-kit/pkcs11.h || printf '%s ' "$tool" ;;
       ld-linux.so.2) [[ -f /lib32/libc.so.6 ]] || printf '%s ' "$tool" ;;
       pkcs11-provider) have_library 'ossl-modules/pkcs11.so' || printf '%s ' "$tool" ;;
       pkcs11-engine) have_library 'engines*/pkcs11.so' || printf '%s ' "$tool" ;;
@@ -165,6 +184,8 @@ is_used_here() {
   case $1 in
     pkcsslotd) have apt-get ;;
     ld-linux.so.2) have apt-get && [[ $HOSTTYPE == x86_64 ]] ;;
+    # Homebrew has no formula for it
+    pkcs11-provider) ! uses_brew ;;
     musl-gcc) [[ $OSTYPE == linux-gnu* ]] ;;
     bwrap | ip | nft | haproxy | apache2 | valgrind | strace | mkfs.ext4) [[ $OSTYPE == linux* ]] ;;
   esac
@@ -209,7 +230,7 @@ install_test_tools() {
 # install_tools TOOL...: names the packages of the missing tools, and installs them. If it lacks the
 # privileges, it prints one command that installs them all, and exits with 1.
 install_tools() {
-  local manager tool missing step sudo= packages= backport=
+  local manager tool missing step sudo= packages= backport= modules=
   local -a steps=()
   missing=$(missing_tools "$@")
   [[ -z $missing ]] && return 0
@@ -218,6 +239,9 @@ install_tools() {
   for tool in $missing; do
     if [[ $tool == pkcs11-provider && $(read_system) == 'debian bookworm' ]]; then
       backport=" $tool"
+    elif [[ $manager == brew && $tool =~ ^(boto3|pytest|cryptography)$ ]]; then
+      # Homebrew's formulas would not reach the system's Python
+      modules+=" $tool"
     else
       packages+=" $(package_of "$manager" "$tool")"
     fi
@@ -229,11 +253,13 @@ install_tools() {
     brew) steps=("brew install$packages") ;;
   esac
   [[ -z $backport ]] || steps+=("$(printf %q "$PWD/scripts/install-backport")$backport")
+  [[ -z $modules ]] || steps+=("/usr/bin/python3 -m pip install --user$modules")
   if [[ $manager != brew && $(id -u) -ne 0 ]]; then
     have sudo && sudo -n true 2>/dev/null || ask_to_run "${steps[@]}"
     sudo='sudo -n'
   fi
-  say "keyspan: installing these packages with $manager, and what they depend on:$packages$backport"
+  packages+=$backport$modules
+  say "keyspan: installing these packages with $manager, and what they depend on:$packages"
   for step in "${steps[@]}"; do
     quietly '' $sudo env DEBIAN_FRONTEND=noninteractive "$BASH" -c "$step"
   done

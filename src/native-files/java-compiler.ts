@@ -24,6 +24,6 @@ function findTool(name: string, title: string): string {
   if (isOnPath(name)) return name;
   const home = readVariable('JAVA_HOME');
   if (home !== undefined) return join(home, 'bin', name);
-  const advice = 'install default-jdk-headless (or java-17-openjdk-devel), or set JAVA_HOME';
+  const advice = 'install default-jdk-headless (on Fedora, java-devel), or set JAVA_HOME';
   throw new KeyspanError('KeyspanConfig', `Building ${title} needs a JDK: ${advice}.`);
 }

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { listOnPath } from '../../scripts/programs.mjs';
 import { packageFile } from '../../src/core/package-file.js';
@@ -83,6 +83,37 @@ describe('missing packages', () => {
     const ask = (system: string) => run('jq pkcs11-provider', { programs, system }).stderr;
     expect(ask('debian bookworm')).toMatch(/ jq && \S+\/install-backport pkcs11-provider\n/);
     expect(ask('debian trixie')).toContain(' jq pkcs11-provider\n');
+  });
+});
+
+describe('on other systems', () => {
+  const TOOLS = 'openssl.h pkcs11.h p11-kit-client.so pkcs11-engine p11tool certutil ssh jdk';
+
+  test('dnf is asked for names that outlast its releases', () => {
+    const programs = { 'apt-get': undefined, dnf: '', find: '' };
+    const { stderr } = run('p11-kit-client.so jdk', { programs });
+    expect(stderr).toContain(': /usr/lib64/pkcs11/p11-kit-client.so java-devel\n');
+  });
+
+  function askBrew(tools: string, prefix = temporaryDirectory()): string {
+    const find = `exec ${listOnPath('find')[0]} "$@"`;
+    const programs = { 'apt-get': undefined, brew: `echo ${prefix}`, find };
+    return run(tools, { programs }).stderr;
+  }
+
+  test('Homebrew is asked for its own formulas', () => {
+    expect(askBrew(`${TOOLS} pkcs11-provider`)).toContain(
+      ': openssl@3 p11-kit p11-kit libp11 gnutls nss openssh openjdk\n',
+    );
+  });
+
+  test("Homebrew's headers and libraries are found", () => {
+    const prefix = temporaryDirectory();
+    for (const path of ['include/openssl/evp.h', 'lib/pkcs11/p11-kit-client.so']) {
+      mkdirSync(dirname(join(prefix, path)), { recursive: true });
+      writeFileSync(join(prefix, path), '');
+    }
+    expect(askBrew('openssl.h p11-kit-client.so', prefix)).toBe('');
   });
 });
 

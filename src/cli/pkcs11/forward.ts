@@ -8,6 +8,7 @@ import { isFatal } from '../../client/connection.js';
 import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-stream.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { getSocketPathMaxBytes } from '../../core/network/server.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { reportRefusedConnections } from '../../core/network/refused-connections.js';
 import { printError, note } from '../../terminal/output.js';
@@ -90,7 +91,7 @@ async function testConnection(cluster: Pkcs11StreamOptions): Promise<KeyspanErro
 
 /** Node.js would cut a long path short, and report a missing folder as EACCES. */
 function requireUsablePath(path: string): void {
-  const maxBytes = LIMITS.socket_path_max_bytes - 1;
+  const maxBytes = getSocketPathMaxBytes();
   if (Buffer.byteLength(path) > maxBytes) {
     const message = `${path} is too long for a socket. Choose a path of at most ${maxBytes} bytes.`;
     throw new KeyspanError('KeyspanUsage', message);

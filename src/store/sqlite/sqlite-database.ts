@@ -141,6 +141,8 @@ export class SqliteDatabase {
       db.exec('PRAGMA locking_mode = EXCLUSIVE');
       db.exec('PRAGMA journal_mode = WAL');
       db.exec('PRAGMA synchronous = FULL');
+      // on macOS, a plain fsync leaves the data in the drive's cache; others ignore this
+      db.exec('PRAGMA fullfsync = ON');
       db.exec('BEGIN IMMEDIATE');
       migrate(db);
       this.#statements = prepare(db);
