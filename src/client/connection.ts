@@ -199,11 +199,11 @@ export class Connection {
 /** Refused credentials are the service's error. Mutual TLS, for one, belongs to the connection. */
 function findServiceError(error: unknown): ServiceError | undefined {
   if (!(error instanceof UnexpectedResponse)) return undefined;
-  const { status, reason } = error;
+  const { status, reason, advice } = error;
   if (status !== 401 && status !== 403) return undefined;
   if (reason) return reason.code.endsWith('Exception') ? reason : undefined;
   const code = status === 401 ? 'UnrecognizedClientException' : 'AccessDeniedException';
-  return new ServiceError(code, 'the server does not accept this client');
+  return new ServiceError(code, advice ?? 'the server does not accept this client');
 }
 
 function connectionFailed(eni: string, tunnel: string | undefined, cause: unknown): KeyspanError {

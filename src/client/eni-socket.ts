@@ -64,6 +64,11 @@ export async function openEniSocket<T>(
 export const describeEni = (eni: string, tunnel: string | undefined): string =>
   tunnel === undefined ? eni : `${eni} through ${tunnel}`;
 
+/** Keyspan's own refusals always give a reason. */
+const NOT_KEYSPAN =
+  'Something other than Keyspan has refused the CONNECT request. A load balancer or proxy in ' +
+  'front of Keyspan must work at the TCP level, not with HTTP.';
+
 async function openTunnel(tunnel: string, { hostname, port }: URL): Promise<Socket> {
   const path = `${hostname}:${port || WEBSOCKET_PORT}`;
   const sent = request(tunnel, { method: 'CONNECT', path, headers: { host: path }, agent: false });
@@ -75,7 +80,7 @@ async function openTunnel(tunnel: string, { hostname, port }: URL): Promise<Sock
   ];
   socket.on('error', () => socket.destroy());
   socket.unshift(early);
-  if (response.statusCode !== 200) throw await readRefusal(response, socket);
+  if (response.statusCode !== 200) throw await readRefusal(response, socket, NOT_KEYSPAN);
   return socket.setNoDelay();
 }
 
@@ -83,6 +88,7 @@ async function openTunnel(tunnel: string, { hostname, port }: URL): Promise<Sock
 async function readRefusal(
   { statusCode = 0 }: IncomingMessage,
   body: IncomingMessage | Duplex,
+  advice?: string,
 ): Promise<UnexpectedResponse> {
   const timer = setTimeout(() => body.destroy(), LIMITS.close_grace_ms);
   let text = '';
@@ -97,5 +103,5 @@ async function readRefusal(
   clearTimeout(timer);
   body.destroy();
   const error = tryOr(() => (JSON.parse(text) as { error?: unknown }).error, undefined);
-  return new UnexpectedResponse(statusCode, error);
+  return new UnexpectedResponse(statusCode, error, advice);
 }

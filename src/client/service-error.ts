@@ -28,12 +28,16 @@ export class UnexpectedResponse extends Error {
   readonly status: number;
   /** the error in its body, if there is one */
   readonly reason: ServiceError | undefined;
+  /** the likely cause, if the body has no error */
+  readonly advice: string | undefined;
 
-  constructor(status: number, error: unknown) {
+  constructor(status: number, error: unknown, advice?: string) {
     const reason = error === undefined ? undefined : readServiceError(error);
-    super(`responded with status ${status}${reason ? `: ${reason.message}` : ''}`);
+    const why = reason?.message ?? advice;
+    super(`responded with status ${status}${why === undefined ? '' : `: ${why}`}`);
     this.status = status;
     this.reason = reason;
+    this.advice = advice;
   }
 
   /** whether a retry would get the same response */

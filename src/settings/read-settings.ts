@@ -7,7 +7,7 @@ import { expandTilde, type Home } from '../core/home-paths.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';
-import { SchemaError } from '../protocol/schema.js';
+import { accept, SchemaError } from '../protocol/schema.js';
 import { FLAGS } from './flags.js';
 import { ALL_SETTINGS, type SettingName, type Settings } from './settings.js';
 import type { Setting } from './setting.js';
@@ -98,8 +98,24 @@ function parseValue(name: string, { type }: Setting, value: unknown, home: Home)
     return type.kind === 'path' ? resolve(home.root, expandTilde(parsed as string)) : parsed;
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error;
-    throw invalid(`The setting ${error.within(name).message.replace(/(?<!\?)$/, '.')}`);
+    const problem = `The setting ${error.within(name).message.replace(/(?<!\?)$/, '.')}`;
+    throw invalid(needsQuotes(type, value) ? `${problem} ${ADD_QUOTES}` : problem);
   }
+}
+
+const ADD_QUOTES = 'YAML does not read this value as text, so add quotes around it.';
+
+/** YAML reads `0123` as a number, and `true` as a Boolean. */
+function needsQuotes({ schema }: Setting['type'], value: unknown): boolean {
+  const quote = (item: unknown): unknown =>
+    typeof item === 'number' || typeof item === 'boolean' ? String(item) : item;
+  return accept(schema, Array.isArray(value) ? value.map(quote) : quote(value)) !== undefined;
+}
+
+/** @returns the names of the secret settings that a settings file has */
+export async function listSecretsInFile(path: string): Promise<string[]> {
+  const file = await readSettingsFile(path);
+  return ALL_SETTINGS.filter(({ name, secret }) => secret && name in file).map(({ name }) => name);
 }
 
 /** The YAML parser is only loaded if the file exists. */

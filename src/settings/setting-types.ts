@@ -82,8 +82,9 @@ export const group: SettingType<string> = {
   values: groupName.values,
 };
 
+/** Underscores are allowed, because Docker's DNS serves names such as `my_service`. */
 const isHostname = (name: string): boolean =>
-  name.length <= 253 && /^[a-z\d](?:[a-z\d-]*[a-z\d])?(?:\.[a-z\d-]+)*$/i.test(name);
+  name.length <= 253 && /^\w(?:[\w-]*\w)?(?:\.[\w-]+)*$/.test(name);
 
 export const hostname = matching(isHostname, 'a DNS name');
 export const serverName = matching(

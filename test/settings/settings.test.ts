@@ -32,3 +32,33 @@ test('the example is a file that the daemon reads', async () => {
     kms: { consistencyDelayMs: 2_000, requestQuotas: { Decrypt: 3 } },
   });
 });
+
+function readFile(content: string) {
+  const home = newHome(temporaryDirectory());
+  writeFileSync(home.config, content);
+  return readSettings(home, {});
+}
+
+test.each([
+  ['bind', '::', ''],
+  ['bind', 'fd00::', ''],
+  ['secretAccessKey', '0123456789', 'accessKeyId: AKIDTEAM'],
+  ['secretAccessKey', '@secret', 'accessKeyId: AKIDTEAM'],
+  ['pkcs11Secret', 'true', ''],
+])('%s: %s needs quotes, and the error says so', async (name, value, other) => {
+  const error = await readFile(`${name}: ${value}\n${other}`).catch(String);
+  expect(error).toContain('add quotes');
+  expect(error.replace(/\/\S+/, '')).not.toContain(value);
+  expect((await readFile(`${name}: "${value}"\n${other}`)).settings[name]).toBe(value);
+});
+
+test.each(['hsms: many', 'auth: 1', 'names: [a, b'])(
+  'quotes would not help in %s',
+  async (line) => {
+    await expect(readFile(line)).rejects.not.toThrow('quotes');
+  },
+);
+
+test('the name of a service in Compose may have an underscore', async () => {
+  expect((await readFile('names: [my_service]')).settings.names).toEqual(['my_service']);
+});

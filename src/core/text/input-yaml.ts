@@ -35,6 +35,15 @@ export function findNoBreakSpace(given: string): string | undefined {
 const lineAt = (text: string, at: number): string =>
   text.slice(text.lastIndexOf('\n', at - 1) + 1).split('\n', 1)[0] ?? '';
 
+/** A plain value that YAML cannot read: it ends with a colon, or starts with a reserved sign. */
+const UNQUOTED_VALUE = /^[\s-]*[\w.-]+: +(?:[^\s'"#].*:(?: .*)?|[@`%].*)$/;
+
+function guessFault(line: string): string {
+  if (line.includes('\u00a0')) return SPACE;
+  const general = 'it is neither JSON nor YAML';
+  return UNQUOTED_VALUE.test(line) ? `${general}; add quotes around the value` : general;
+}
+
 /**
  * Parses JSON or YAML from a user. JSON is tried first, because the YAML parser is slow. The
  * parsers' messages are not shown, because they quote the input, which may be secret.
@@ -94,8 +103,7 @@ async function parseYaml(
   const wrong = document?.errors[0];
   if (wrong) {
     const [at] = wrong.pos;
-    const unknown = lineAt(text, at).includes('\u00a0') ? SPACE : 'it is neither JSON nor YAML';
-    const what = YAML_ERRORS[wrong.code] ?? `${unknown} (${wrong.code})`;
+    const what = YAML_ERRORS[wrong.code] ?? `${guessFault(lineAt(text, at))} (${wrong.code})`;
     throw new InputError(`${positionIn(text, at)}: ${what}`);
   }
   if (second) {
