@@ -6,6 +6,7 @@ import { newHome, type Home } from '../core/home-paths.js';
 import { readPasswordCost } from '../core/cryptography/password-cost.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
 import { areValidQuotas } from '../aws/kms/requests/request-quotas.js';
+import { findOwnService } from '../home/service.js';
 import { requireWatchSupport } from '../native-files/watch-support.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
@@ -64,7 +65,11 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const hsmsGiven = sources.hsms !== 'default';
   const bindGiven = sources.bind !== 'default';
   const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
-  const startedWith = { ...listOrigins(settings, sources), isDetached: 'detached' in values };
+  const startedWith = {
+    ...listOrigins(settings, sources),
+    isDetached: 'detached' in values,
+    service: findOwnService(),
+  };
   const softhsm = settings.softhsm || settings.module !== undefined;
   if (softhsm) requireWatchSupport(settings.module);
   const fromVariables = Object.entries(sources).flatMap(([name, source]) =>

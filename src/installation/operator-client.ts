@@ -6,7 +6,8 @@ import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
 import { errorWithRemedy } from '../core/errors/remedy.js';
 import { timedOut } from '../core/errors/timeout.js';
-import type { Home } from '../core/home-paths.js';
+import { findOriginalHome, type Home } from '../core/home-paths.js';
+import { suggestStart } from '../home/service.js';
 import {
   listOuterCommands,
   register,
@@ -78,11 +79,26 @@ export async function callOperator(
   timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<unknown> {
   await awaitReplacement(home);
-  await recordForOuterCommands(home);
-  return await send(home, action, params, timeoutMs);
+  const current = await awaitSockets(home);
+  await recordForOuterCommands(current);
+  return await send(current, action, params, timeoutMs);
 }
 
 const POLL_MS = 50;
+
+/**
+ * Gives a running daemon a moment to create its sockets again if they have vanished.
+ * @returns the home with the sockets' current paths
+ */
+export async function awaitSockets(given: Home): Promise<Home> {
+  const deadline = deadlineIn(LIMITS.socket_return_timeout_ms);
+  let home = given;
+  while (!existsSync(home.runtime) && findRunning(home.daemonRecord) && !hasPassed(deadline)) {
+    await pause(POLL_MS);
+    home = findOriginalHome(home.root);
+  }
+  return home;
+}
 
 /**
  * A script that runs `keyspan up &` inside a check may take the check's installation for its own,
@@ -188,7 +204,8 @@ export const isDaemonGone = (error: unknown): boolean =>
  * Fetches the daemon's metrics in Prometheus's text format.
  * @throws the same errors as `callOperator`
  */
-export async function fetchMetrics(home: Home): Promise<string> {
+export async function fetchMetrics(given: Home): Promise<string> {
+  const home = await awaitSockets(given);
   const timeoutMs = LIMITS.operator_timeout_ms;
   const signal = AbortSignal.timeout(timeoutMs);
   try {
@@ -203,7 +220,7 @@ export async function fetchMetrics(home: Home): Promise<string> {
 
 /**
  * Explains why a daemon that may be running cannot be reached: the home belongs to another user, or
- * the sockets were deleted, for example when a logout removed XDG_RUNTIME_DIR.
+ * the sockets were deleted and have not come back, as with a daemon of 0.9.0 or earlier.
  */
 export function whyUnreachable(home: Home): string | undefined {
   if (isInaccessible(home.root)) return `This user has no access to ${home.root}.`;
@@ -270,7 +287,7 @@ function explain(
     const obstacle = whyUnreachable(home);
     if (obstacle) return new KeyspanError('KeyspanConnection', obstacle, { cause });
     const problem = `no daemon is running for ${home.root};`;
-    const remedy = 'start it with: keyspan up --detach';
+    const remedy = `start it with: ${suggestStart(home)}`;
     return errorWithRemedy('KeyspanNotRunning', { problem, remedy, cause });
   }
   return new KeyspanError(

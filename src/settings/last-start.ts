@@ -14,6 +14,7 @@ export interface LastStart {
   readonly options: DaemonOptions;
   readonly variables: StartSettings['variables'];
   readonly secretVariables?: StartSettings['secretVariables'];
+  readonly service?: StartSettings['service'];
 }
 
 const toPort = (url: string | undefined): number | null =>
@@ -28,7 +29,7 @@ export const findPorts = ({ endpoints }: InstallationStatus): Record<string, num
 
 export function describeStart(
   status: InstallationStatus,
-  { flags, file, variables, secretVariables }: StartSettings,
+  { flags, file, variables, secretVariables, service }: StartSettings,
 ): LastStart {
   const ports = findPorts(status);
   // an account that is not in AWS's form belongs to the seed
@@ -44,7 +45,8 @@ export function describeStart(
   const pinned = PORT_FLAGS.filter(
     ({ name, variable = '' }) => variable in variables && ports[name],
   ).map(({ name, variable }) => [variable, String(ports[name])]);
-  return { options, variables: { ...variables, ...Object.fromEntries(pinned) }, secretVariables };
+  const repeated = { ...variables, ...Object.fromEntries(pinned) };
+  return { options, variables: repeated, secretVariables, service };
 }
 
 /** The ports that a flag or a variable gave the last start. */

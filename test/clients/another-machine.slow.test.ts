@@ -21,7 +21,7 @@ test("the guide and the reference's Python client work from another host", MANY_
   await follow(open);
   await follow(issue);
   const { CLOUDHSM_PIN } = JSON.parse(await server.run('keyspan env --json'));
-  await client.run(`cp -r ../server/orders .; export PIN='${CLOUDHSM_PIN}'`);
+  await client.run(`cp -r ../server/orders ../server/invoices .; export PIN='${CLOUDHSM_PIN}'`);
 
   const [program = ''] = blocks('docs/reference/websocket.md', 'python');
   writeFileSync(join(client.folder, 'hello.py'), program);

@@ -1,6 +1,10 @@
-// What `cluster show` and `doctor` say about a cluster's certificates.
+// What `cluster show`, `status` and `doctor` say about a cluster's certificates.
+import type { Home } from '../../core/home-paths.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
+import { listClusters } from '../../installation/cluster-selection.js';
+import { callOperator } from '../../installation/operator-client.js';
 import type { CertificateStatus } from '../../protocol/keyspan/credential-actions.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { warning, wrong, type Finding } from '../finding.js';
 
 export const CERTIFICATE_TITLES = {
@@ -8,6 +12,23 @@ export const CERTIFICATE_TITLES = {
   ca: 'CA',
   'mtls-ca': 'CA for mutual TLS',
 } as const;
+
+export async function judgeClusterCertificates(
+  home: Home,
+  status: InstallationStatus,
+  judge = judgeCertificate,
+): Promise<Finding[]> {
+  const findings = listClusters(status).map(async ({ id }) => {
+    // the daemon may be of an older release, or the cluster may be gone by now
+    const found = await callOperator(home, 'ClusterCertificates', { cluster: id }).catch(() => {});
+    return found?.certificates.flatMap((certificate) => judge(id, certificate)) ?? [];
+  });
+  return (await Promise.all(findings)).flat();
+}
+
+/** Like `judgeCertificate`, but only by the dates. */
+export const judgeValidity = (cluster: string, certificate: CertificateStatus): Finding[] =>
+  judgeCertificate(cluster, { ...certificate, strictProblems: [] });
 
 export function judgeCertificate(cluster: string, certificate: CertificateStatus): Finding[] {
   const { role, subject, notBefore, notAfter, validity, strictProblems } = certificate;

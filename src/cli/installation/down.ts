@@ -6,8 +6,10 @@ import { LIMITS } from '../../core/limits.js';
 import { listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
 import { homeDirectory, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
+import { findService } from '../../home/service.js';
 import { findRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
+import { sh } from '../../core/text/shell-words.js';
 import {
   callOperator,
   findStatus,
@@ -67,6 +69,7 @@ async function down(options: DownOptions): Promise<number> {
       return EXIT.failed;
     }
   }
+  const service = findService(home);
   await waitForRestart(home, deadlineIn(stopTimeoutMs(options)));
   // a restart may have moved the sockets
   const stopped = await stop(findHome(options.home), options);
@@ -76,8 +79,14 @@ async function down(options: DownOptions): Promise<number> {
   else if (isDeleted) {
     print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, with all its keys.`);
   } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
+  if (service !== undefined) note(describeService(service));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;
+}
+
+function describeService(service: string): string {
+  const disable = sh`systemctl disable ${service}`;
+  return line`${service} stays stopped until the next boot. To keep it off, run: ${disable}`;
 }
 
 const stopTimeoutMs = ({ timeout }: DownOptions): number =>

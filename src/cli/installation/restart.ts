@@ -4,6 +4,7 @@ import { readVariable } from '../../core/processes/environment.js';
 import { isHome } from '../../home/home-contents.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
+import { findService } from '../../home/service.js';
 import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
@@ -42,12 +43,22 @@ export function define(program: Command): void {
 async function restart(flags: UpOptions): Promise<number> {
   const given = addSeedAndMode(flags);
   const before = findHome(given.home);
+  refuseService(before);
   requireOwnHome(before);
   using _ = isHome(before) ? await lockRestart(before, startTimeoutMs(given)) : undefined;
   // another restart may have moved the sockets
   const home = findHome(given.home);
   const status = await findStatus(home);
   return await (status ? replaceDaemon(home, status, given) : startAgain(home, given));
+}
+
+/** A daemon that this command started would run outside the service, and block it. */
+function refuseService(home: Home): void {
+  const service = findService(home);
+  if (service === undefined) return;
+  const command = sh`systemctl restart ${service}`;
+  const message = line`systemd runs this installation. Put settings into ${home.config}, and run: `;
+  throw new KeyspanError('KeyspanRefused', message + command);
 }
 
 /** Adds the earlier options to those that are given, and the earlier variables to this process. */

@@ -1,6 +1,10 @@
+import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
+import { suggestStart } from '../../home/service.js';
 import { findStatus } from '../../installation/operator-client.js';
+import { judgeClusterCertificates, judgeValidity } from '../clusters/certificate-findings.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
@@ -8,6 +12,7 @@ import { refreshHealth } from '../key-stores/connection.js';
 import { statusText } from '../status-text.js';
 import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
+import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
 
 export function define(program: Command): void {
   program.add('status', 'show what is running; exit code 3 if nothing is').handle(status);
@@ -17,15 +22,27 @@ export function define(program: Command): void {
   });
 }
 
+async function addWarnings(home: Home, found: InstallationStatus): Promise<InstallationStatus> {
+  // a daemon that is starting, or has lost its leader, would keep the status waiting
+  const certificates =
+    found.state === 'READY'
+      ? [judgeClusterCertificates(home, found, judgeValidity), warnOfExpiringClients(home)]
+      : [];
+  const findings = (await Promise.all([...certificates, warnOfReadableSecret(home)])).flat();
+  if (findings.length === 0) return found;
+  const added = findings.map(({ what, advice }) => line`Warning: ${what}. ${advice ?? ''}`);
+  return { ...found, warnings: [...(found.warnings ?? []), ...added] };
+}
+
 async function status(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
   const last = await findStatus(home);
   if (!last) {
     if (options.json) printJson({ state: 'STOPPED' });
-    else print(line`Nothing is running on ${home.root}. Start it with: keyspan up --detach`);
+    else print(line`Nothing is running on ${home.root}. Start it with: ${suggestStart(home)}`);
     return EXIT.notRunning;
   }
-  const found = await refreshHealth(home, last);
+  const found = await addWarnings(home, await refreshHealth(home, last));
   if (options.json) printJson(found);
   else {
     print(statusText(found));

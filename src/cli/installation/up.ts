@@ -4,6 +4,7 @@ import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
+import { findOwnService } from '../../home/service.js';
 import { findRunning } from '../../core/processes/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
@@ -47,6 +48,7 @@ import {
   describeIgnoredSettings,
   describeIgnoredVariables,
 } from './ignored-options.js';
+import { notifySystemd, refuseSecondDaemon, warnOfService } from './service-start.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 
@@ -94,6 +96,7 @@ export async function up(flags: UpOptions): Promise<number> {
     const home = findHome(options.home);
     const running = await awaitRunning(home, deadline);
     if (running) {
+      refuseSecondDaemon(home, running.pid);
       requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);
       for (const warning of await describeIgnoredSettings(home, options, running))
@@ -103,6 +106,7 @@ export async function up(flags: UpOptions): Promise<number> {
     }
     if (options.ephemeral) await checkEphemeral(home);
     await checkRequirements(home);
+    if (tries === 1) warnOfService(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
     const code = await start(home, options, { timeoutMs, mayWait, seed, tokens, ...nested });
     if (code !== undefined) return code;
@@ -162,13 +166,15 @@ async function addTokens(
  * @throws KeyspanError KeyspanConnection if its sockets are gone
  */
 async function awaitRunning(
-  home: Home,
+  given: Home,
   deadline: Deadline,
 ): Promise<InstallationStatus | undefined> {
+  let home = given;
   while (!existsSync(home.operatorSocket)) {
     // the operator client is loaded lazily, because it is not needed when no daemon is running
     if (!findRunning(home.daemonRecord) || hasPassed(deadline)) return undefined;
-    const { whyUnreachable } = await import('../../installation/operator-client.js');
+    const { awaitSockets, whyUnreachable } = await import('../../installation/operator-client.js');
+    home = await awaitSockets(home);
     const obstacle = whyUnreachable(home);
     if (obstacle !== undefined) throw new KeyspanError('KeyspanConnection', obstacle);
     await pause(POLL_MS);
@@ -218,6 +224,7 @@ async function start(
     const whole = await addTokens(tokens, started, status);
     if (options.stages) await options.stages.whenReady(whole);
     else announce(home, whole, options);
+    await notifySystemd();
   } catch (error) {
     await stopDaemon(child);
     release();
@@ -290,7 +297,7 @@ function announce(
     return;
   }
   print(options.already ? `Already running.\n${statusText(status)}` : statusText(status));
-  if (options.already) return;
+  if (options.already || findOwnService() !== undefined) return;
   const named = options.home === undefined ? '' : ` --home ${quoteWord(home.root)}`;
   const keyspan = ownCommand();
   const end = options.detach ? `${keyspan} down${named}` : 'Ctrl-C';

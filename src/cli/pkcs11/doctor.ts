@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { existsSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { splitRemedy } from '../../core/errors/remedy.js';
+import { getSocketPathMaxBytes } from '../../core/network/server.js';
 import { loadAllAlgorithms } from '../../core/packaging/algorithm-packages.js';
 import { isArchive } from '../../core/packaging/distribution.js';
 import { listArchiveDamage, REPAIR_ADVICE } from '../../core/packaging/archive-check.js';
@@ -10,14 +11,16 @@ import { isOnPath, readVariable, type Environment } from '../../core/processes/e
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { findCacheInUse, findModuleLibrary } from '../../core/pkcs11-libraries/module-profile.js';
+import { suggestStart } from '../../home/service.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
+import { warnOfExpiringClients, warnOfReadableSecret } from '../installation/upkeep.js';
 import { describeVersion } from '../version-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import { describeFaults } from '../status-text.js';
 import { diagnoseAwsClients } from './aws-clients.js';
 import { diagnoseClientFolder } from './folder-diagnosis.js';
-import { judgeCertificate } from '../clusters/certificate-findings.js';
+import { judgeClusterCertificates } from '../clusters/certificate-findings.js';
 import { fine, wrong, type Finding, warning } from '../finding.js';
 import {
   applicationSocket,
@@ -48,8 +51,10 @@ export async function diagnose(
   return [
     // problems with the machine cause all the other problems, so list them first
     ...needed.filter(({ isFine }) => !isFine),
-    ...daemon(status),
-    ...(status ? await certificates(home, status) : []),
+    ...daemon(home, status),
+    ...(status ? await judgeClusterCertificates(home, status) : []),
+    ...(status ? await warnOfExpiringClients(home) : []),
+    ...(await warnOfReadableSecret(home)),
     ...faults(status?.activeFaults),
     ...(await socket(home)),
     ...address(home, env),
@@ -135,9 +140,9 @@ async function fetchStatus(home: Home): Promise<InstallationStatus | undefined> 
   }
 }
 
-function daemon(status: InstallationStatus | undefined): Finding[] {
+function daemon(home: Home, status: InstallationStatus | undefined): Finding[] {
   if (!status) {
-    const advice = 'Start it: keyspan up --detach. Without it applications see no slots.';
+    const advice = `Start it: ${suggestStart(home)}. Without it applications see no slots.`;
     return [wrong('no daemon is running', advice)];
   }
   const active = listClusters(status).filter(({ state }) => isUsable(state));
@@ -151,15 +156,6 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
     return serving > 0 ? fine(what) : wrong(what, 'Start one: keyspan hsm start ID');
   });
   return [...findings, ...(status.tokens ? tokens(status.tokens) : [])];
-}
-
-async function certificates(home: Home, status: InstallationStatus): Promise<Finding[]> {
-  const findings = listClusters(status).map(async ({ id }) => {
-    // the daemon may be of an older release, or the cluster may be gone by now
-    const found = await callOperator(home, 'ClusterCertificates', { cluster: id }).catch(() => {});
-    return found?.certificates.flatMap((one) => judgeCertificate(id, one)) ?? [];
-  });
-  return (await Promise.all(findings)).flat();
 }
 
 function faults(count: number | undefined): Finding[] {
@@ -198,11 +194,11 @@ async function socket(home: Home): Promise<Finding[]> {
   const path = applicationSocket(home);
   const isGroups = path !== home.pkcs11Socket;
   const found: Finding[] = [];
-  if (Buffer.byteLength(path) >= LIMITS.socket_path_max_bytes) {
+  if (Buffer.byteLength(path) > getSocketPathMaxBytes()) {
     const advice = 'Set XDG_RUNTIME_DIR to a shorter directory, and start the daemon again.';
     found.push(wrong(`${path} is too long for a socket`, advice));
   }
-  if (!existsSync(path)) return [...found, wrong(`${path} does not exist`, 'keyspan up --detach')];
+  if (!existsSync(path)) return [...found, wrong(`${path} does not exist`, suggestStart(home))];
   const { mode, uid, gid } = statSync(path);
   const own = process.getuid?.() ?? uid;
   if (uid !== own && own !== 0) {

@@ -1,6 +1,8 @@
 // What `doctor` checks in place of a local daemon while KEYSPAN_CLIENT_DIR is set.
+import { X509Certificate } from 'node:crypto';
 import { readClientFolder, type ClientFolder } from '../../client/remote/client-folder.js';
 import { downloadAddresses } from '../../client/remote/public-files.js';
+import { isExpiring } from '../../core/client-certificate-format.js';
 import { CLIENT_DIR } from '../../core/home-paths.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
 import { findHint, referToDaemonMachine } from '../../terminal/error-text.js';
@@ -19,7 +21,16 @@ export async function diagnoseClientFolder(path: string): Promise<Finding[]> {
   return [
     fine(`${CLIENT_DIR} names the client folder ${folder.path}`, LOCAL_ADVICE),
     await checkConnection(folder).catch(describeFailure),
+    ...checkExpiry(folder),
   ];
+}
+
+function checkExpiry({ certificate }: ClientFolder): Finding[] {
+  const { validFrom, validTo } = new X509Certificate(certificate);
+  const validity = { notBeforeMs: Date.parse(validFrom), notAfterMs: Date.parse(validTo) };
+  if (!isExpiring(validity)) return [];
+  const what = `the client certificate expires at ${new Date(validTo).toISOString()}`;
+  return [warning(what, "Get a new folder from keyspan cert issue on the daemon's machine.")];
 }
 
 async function checkConnection({ cluster, tunnel }: ClientFolder): Promise<Finding> {
