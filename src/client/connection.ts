@@ -203,7 +203,9 @@ function findServiceError(error: unknown): ServiceError | undefined {
   if (status !== 401 && status !== 403) return undefined;
   if (reason) return reason.code.endsWith('Exception') ? reason : undefined;
   const code = status === 401 ? 'UnrecognizedClientException' : 'AccessDeniedException';
-  return new ServiceError(code, advice ?? 'the server does not accept this client');
+  const refusal = new ServiceError(code, advice ?? 'the server does not accept this client');
+  if (advice !== undefined) attachDetail(refusal, { kind: 'not-keyspan' });
+  return refusal;
 }
 
 function connectionFailed(eni: string, tunnel: string | undefined, cause: unknown): KeyspanError {

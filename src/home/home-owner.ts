@@ -6,6 +6,7 @@ import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/processes/environment.js';
 import { homeDirectory, ownUserId, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
+import { findService, suggestStart } from './service.js';
 
 const readOwner = (path: string): number | undefined => tryOr(() => statSync(path).uid, undefined);
 
@@ -28,9 +29,13 @@ function findOwner({ root, secrets }: Home): number | undefined {
 export function requireOwnHome(home: Home): void {
   const owner = ownUserId() === 0 ? findOwner(home) : undefined;
   if (owner === undefined || owner === 0) return;
+  const advice =
+    findService(home) === undefined
+      ? `Run this command as that user (sudo -u '#${owner}' …)`
+      : `To start its service, run ${suggestStart(home)}. Otherwise become that user`;
   const message =
     line`${home.root} belongs to user ${String(owner)}, who could not use it after root. ` +
-    `Run this command as that user (sudo -u '#${owner}' …), or choose another home with --home.`;
+    `${advice}, or choose another home with --home.`;
   throw new KeyspanError('KeyspanRefused', message);
 }
 

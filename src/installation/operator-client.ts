@@ -7,7 +7,7 @@ import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
 import { errorWithRemedy } from '../core/errors/remedy.js';
 import { timedOut } from '../core/errors/timeout.js';
 import { findOriginalHome, type Home } from '../core/home-paths.js';
-import { suggestStart } from '../home/service.js';
+import { findService, suggestStart } from '../home/service.js';
 import {
   listOuterCommands,
   register,
@@ -288,7 +288,11 @@ function explain(
     if (obstacle) return new KeyspanError('KeyspanConnection', obstacle, { cause });
     const problem = `no daemon is running for ${home.root};`;
     const remedy = `start it with: ${suggestStart(home)}`;
-    return errorWithRemedy('KeyspanNotRunning', { problem, remedy, cause });
+    if (findService(home) === undefined) {
+      return errorWithRemedy('KeyspanNotRunning', { problem, remedy, cause });
+    }
+    const options = { cause, ...withKind('stopped-service') };
+    return new KeyspanError('KeyspanNotRunning', `${problem} ${remedy}`, options);
   }
   return new KeyspanError(
     'KeyspanConnection',

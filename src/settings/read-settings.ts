@@ -92,21 +92,24 @@ function describeUnknown(key: string): string {
   return `${unknown} ${meant.flag} applies to one start, so give it on the command line.`;
 }
 
-function parseValue(name: string, { type }: Setting, value: unknown, home: Home): unknown {
+function parseValue(name: string, setting: Setting, value: unknown, home: Home): unknown {
+  const { type } = setting;
   try {
     const parsed = type.schema(value);
     return type.kind === 'path' ? resolve(home.root, expandTilde(parsed as string)) : parsed;
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error;
     const problem = `The setting ${error.within(name).message.replace(/(?<!\?)$/, '.')}`;
-    throw invalid(needsQuotes(type, value) ? `${problem} ${ADD_QUOTES}` : problem);
+    throw invalid(needsQuotes(setting, value) ? `${problem} ${ADD_QUOTES}` : problem);
   }
 }
 
 const ADD_QUOTES = 'YAML does not read this value as text, so add quotes around it.';
 
 /** YAML reads `0123` as a number, and `true` as a Boolean. */
-function needsQuotes({ schema }: Setting['type'], value: unknown): boolean {
+function needsQuotes({ type: { schema }, secret }: Setting, value: unknown): boolean {
+  // a secret may begin with any sign, and YAML gives many of those a meaning
+  if (secret && (typeof value !== 'string' || value === '')) return true;
   const quote = (item: unknown): unknown =>
     typeof item === 'number' || typeof item === 'boolean' ? String(item) : item;
   return accept(schema, Array.isArray(value) ? value.map(quote) : quote(value)) !== undefined;

@@ -20,6 +20,9 @@ const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'seed-needs-cluster': 'Remove the keys from the seed, or start without --no-cluster.',
   'no-default-cluster': 'Name a cluster with --cluster; `keyspan cluster list` shows them.',
   'cluster-state': SEE_NEXT_STEP,
+  'stopped-service': 'Start its service with systemctl, or select another home with --home.',
+  'not-keyspan':
+    "Check the address in the client folder's installation.json, and what listens there.",
   timeout: `${SEE_STATUS} ${referToTroubleshooting('A slow start')}`,
 };
 

@@ -44,7 +44,7 @@ test.each([
   ['bind', 'fd00::', ''],
   ['secretAccessKey', '0123456789', 'accessKeyId: AKIDTEAM'],
   ['secretAccessKey', '@secret', 'accessKeyId: AKIDTEAM'],
-  ['pkcs11Secret', 'true', ''],
+  ...['true', '*abc', '!abc', '&abc', '#abc', '{abc}'].map((value) => ['pkcs11Secret', value, '']),
 ])('%s: %s needs quotes, and the error says so', async (name, value, other) => {
   const error = await readFile(`${name}: ${value}\n${other}`).catch(String);
   expect(error).toContain('add quotes');

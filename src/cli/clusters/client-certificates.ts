@@ -79,9 +79,8 @@ async function revokePrincipal(options: SharedOptions, given: string): Promise<n
     line`No certificate that has been issued for ${principal} works any more.`,
   ];
   const code = printResult(options, revoked, lines.join('\n'));
-  if (principalExists) {
-    note("This does not affect the principal's access keys, or the passwords of HSM users.");
-  } else if (certificates.length === 0) {
+  note("This does not affect the principal's access keys, or the passwords of HSM users.");
+  if (!principalExists && certificates.length === 0) {
     note('Warning: IAM has no such principal, and no listed certificate was valid. Check the ARN.');
   }
   return code;

@@ -18,7 +18,12 @@ import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult } from '../../terminal/output.js';
-import { preserveCertificate, requireReplaceable, warnOfReplaced } from './replaced-folder.js';
+import {
+  preserveCertificate,
+  readEndpoint,
+  requireReplaceable,
+  warnOfReplaced,
+} from './replaced-folder.js';
 
 interface IssueOptions extends SharedOptions {
   readonly principal: string;
@@ -49,6 +54,7 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
     await createFolder(out);
     requireReplaceable(out);
   }
+  const earlier = readEndpoint(out) ?? endpoint;
   const replaced = await preserveCertificate(home, out);
   const issued = await requestCertificate(options);
   const cluster = status.cluster?.id;
@@ -65,6 +71,9 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
     noteExpiry(issued);
     note(line`${files.installation} sends clients with KEYSPAN_CLIENT_DIR to ${endpoint}.`);
     if (tunnel === undefined) note(describeMissingTunnel(status.remote));
+  }
+  if (given === undefined && earlier !== endpoint) {
+    note(line`Warning: the folder named ${earlier} before. To keep that, give it as --endpoint.`);
   }
   if (replaced) warnOfReplaced(replaced, issued);
   const { serial, notAfter, kmsOnly } = issued;

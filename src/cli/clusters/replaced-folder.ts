@@ -48,6 +48,13 @@ function isOwnInstallationFile(bytes: Buffer): boolean {
   return !hasOthers && fields.includes('version') && fields.includes('endpoint');
 }
 
+/** The address that a folder has now, which its owner may have edited. */
+export function readEndpoint(folder: string): string | undefined {
+  const saved = read(join(folder, CLIENT_FILES.installation), decodeJson);
+  const { endpoint } = (saved ?? {}) as { endpoint?: unknown };
+  return typeof endpoint === 'string' ? endpoint : undefined;
+}
+
 /** Makes sure that the folder's certificate can still be revoked after it has been overwritten. */
 export async function preserveCertificate(
   home: Home,

@@ -79,12 +79,15 @@ async function down(options: DownOptions): Promise<number> {
   else if (isDeleted) {
     print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, with all its keys.`);
   } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
-  if (service !== undefined) note(describeService(service));
+  if (service !== undefined) note(describeService(service, stopped));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;
 }
 
-function describeService(service: string): string {
+function describeService(service: string, hasStopped: boolean): string {
+  // systemd may be waiting to start it again after a failure
+  if (!hasStopped)
+    return line`To keep systemd from starting it, run: ${sh`systemctl stop ${service}`}`;
   const disable = sh`systemctl disable ${service}`;
   return line`${service} stays stopped until the next boot. To keep it off, run: ${disable}`;
 }

@@ -1,7 +1,8 @@
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import { suggestStart } from '../../home/service.js';
+import { findService, suggestStart } from '../../home/service.js';
+import { sh } from '../../core/text/shell-words.js';
 import { findStatus } from '../../installation/operator-client.js';
 import { judgeClusterCertificates, judgeValidity } from '../clusters/certificate-findings.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -22,6 +23,13 @@ export function define(program: Command): void {
   });
 }
 
+function describeStopped(home: Home): string {
+  const stopped = line`Nothing is running on ${home.root}. Start it with: ${suggestStart(home)}`;
+  const service = findService(home);
+  if (service === undefined) return stopped;
+  return `${stopped}\nIf that fails, see why with: ${sh`journalctl --unit ${service}`}`;
+}
+
 async function addWarnings(home: Home, found: InstallationStatus): Promise<InstallationStatus> {
   // a daemon that is starting, or has lost its leader, would keep the status waiting
   const certificates =
@@ -39,7 +47,7 @@ async function status(options: SharedOptions): Promise<number> {
   const last = await findStatus(home);
   if (!last) {
     if (options.json) printJson({ state: 'STOPPED' });
-    else print(line`Nothing is running on ${home.root}. Start it with: ${suggestStart(home)}`);
+    else print(describeStopped(home));
     return EXIT.notRunning;
   }
   const found = await addWarnings(home, await refreshHealth(home, last));

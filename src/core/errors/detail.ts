@@ -24,6 +24,10 @@ type PlainKind =
   /** the cluster's state does not allow the request, and the status has its next step */
   | 'cluster-state'
   | 'no-hsm-started'
+  /** systemd runs the installation, and it is not running */
+  | 'stopped-service'
+  /** a proxy has refused the tunnel */
+  | 'not-keyspan'
   | 'unsupported-hsm-type'
   /** the HSM has reached a capacity. Unlike a full queue, that does not pass by itself */
   | 'hsm-full'

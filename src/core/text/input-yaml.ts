@@ -112,6 +112,7 @@ async function parseYaml(
   try {
     return document?.toJS({ maxAliasCount: LIMITS.seed_keys_max }) as unknown;
   } catch {
-    throw new InputError('too many YAML aliases, or an undefined one');
+    const advice = /^\w+: \*\S+$/m.test(text) ? '. If * is part of a value, add quotes' : '';
+    throw new InputError(`too many YAML aliases, or an undefined one${advice}`);
   }
 }

@@ -3,12 +3,13 @@ import { dirname } from 'node:path';
 import { relocateRuntime, type Home } from '../../core/home-paths.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
+import { findRunning } from '../../core/processes/process-identity.js';
 import { reopenHsmSockets } from '../../supervision/process.js';
 import { prepareRuntime, recordDaemon } from './installation.js';
 
 /**
- * Creates the daemon's sockets again when they vanish. A logout removes XDG_RUNTIME_DIR with
- * everything in it.
+ * Creates the daemon's sockets, and the record that leads to them, again when they vanish. A logout
+ * removes XDG_RUNTIME_DIR with everything in it.
  */
 export class SocketKeeper implements AsyncDisposable {
   readonly #home: Home;
@@ -44,11 +45,14 @@ export class SocketKeeper implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
-    const { root, operatorSocket, pkcs11Socket } = this.#home;
-    const isIntact = !this.#hasFailed && existsSync(operatorSocket) && existsSync(pkcs11Socket);
-    // without its home, no command could find the daemon
-    if (isIntact || !existsSync(root)) return;
+    const { installationKey, daemonRecord, operatorSocket, pkcs11Socket } = this.#home;
+    const recorded = findRunning(daemonRecord)?.pid;
+    // the home has been deleted, and may have another daemon by now
+    if (!existsSync(installationKey) || (recorded ?? process.pid) !== process.pid) return;
+    const areIntact = !this.#hasFailed && existsSync(operatorSocket) && existsSync(pkcs11Socket);
     try {
+      if (areIntact && recorded === undefined) recordDaemon(this.#home);
+      if (areIntact) return;
       await this.#reopen();
       this.#hasFailed = false;
       this.#log.warn({ runtime: this.#home.runtime }, 'the sockets had vanished, and are back');

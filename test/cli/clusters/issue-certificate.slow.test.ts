@@ -60,6 +60,13 @@ test.each([
   expect(await listValid()).toEqual(before);
 });
 
+test("a renewal warns if it changes the folder's address", async () => {
+  const folder = temporaryDirectory();
+  await issue(folder, '--endpoint', 'http://keys.internal:8000');
+  expect((await issue(folder)).stderr).toContain('named http://keys.internal:8000 before');
+  expect((await issue(folder)).stderr).not.toContain('--endpoint');
+});
+
 test("another installation's certificate is kept in the folder", async () => {
   const folder = temporaryDirectory();
   const { cert: foreign } = certify();

@@ -47,8 +47,11 @@ test('the commands leave a service to systemd', MANY_STEPS, async () => {
 
   await step('the commands name systemctl while it is stopped', async () => {
     expect(await run('restart')).toEqual(REFUSED);
+    expect((await run('down')).said).toContain('systemctl stop keyspan.service');
     for (const words of [['status'], ['key', 'list'], ['doctor']]) {
-      expect((await run(...words)).said).toContain('systemctl start keyspan.service');
+      const { said } = await run(...words);
+      expect(said).toContain('systemctl start keyspan.service');
+      expect(said).not.toContain('keyspan up');
     }
   });
 

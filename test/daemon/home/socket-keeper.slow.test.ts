@@ -1,5 +1,5 @@
 // A logout removes XDG_RUNTIME_DIR, and a later login may create it again.
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
@@ -61,6 +61,12 @@ describe.each([
       await expect.poll(async () => (await findHsm()).pid ?? pid).not.toBe(pid);
       await expect.poll(findHsm).toMatchObject({ state: 'ACTIVE' });
       await useToken();
+    });
+
+    await step('a damaged record is written again', async () => {
+      const { daemonRecord, runtime } = findCurrent();
+      writeFileSync(daemonRecord, '{damaged');
+      await expect.poll(() => findCurrent().runtime).toBe(runtime);
     });
 
     await step('a stop removes the new sockets', async () => {
