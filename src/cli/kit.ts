@@ -1,5 +1,5 @@
 import type { Command } from './command.js';
-import { FLAGS } from '../settings/flags.js';
+import { FLAGS_WITHOUT_RECOVERY } from '../settings/flags.js';
 import { withRouting } from './shared-options.js';
 import { MACHINE_OPTIONS, withStartOptions } from './start-options.js';
 
@@ -12,7 +12,7 @@ export function define(program: Command): void {
     .option('--share <run>', 'share the installation with the other workers of this run')
     .option('--separate', 'start an installation even if there is one to join or share');
   const refused = ['ephemeral', ...MACHINE_OPTIONS.split(' ')];
-  const flags = FLAGS.filter(({ long }) => !refused.includes(long));
+  const flags = FLAGS_WITHOUT_RECOVERY.filter(({ long }) => !refused.includes(long));
   withStartOptions(withRouting(command), flags).handle(async () => {
     const { serveKit } = await import('../testing/kit/server.js');
     return await serveKit(command.opts());

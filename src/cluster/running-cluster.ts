@@ -82,6 +82,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   readonly vault: ClusterVault;
   readonly clusterRecords: ClusterRecords;
   readonly replicator: Replicator;
+  readonly copier: KeyCopier;
   readonly membership: Membership;
   readonly records: RecordChanges;
   readonly unknown: UnknownCopies;
@@ -137,7 +138,8 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     const changed = (now: ClusterRecord): void => void (this.stored = now);
     const source = new RestoreSource(() => this.record.restoreFrom, options.openBackup);
     const backup = (): Promise<OpenedBackup | undefined> => source.open();
-    const shared = { ...repairing, tokens, copier: new KeyCopier({ ...repairing, backup }) };
+    this.copier = new KeyCopier({ ...repairing, backup });
+    const shared = { ...repairing, tokens, copier: this.copier };
     this.#startup = new MemberStartup({ ...shared, changed, backup });
     this.records = new RecordChanges({ ...shared, settled: (id) => this.objects.settled([id]) });
     this.objects = new LeaderObjects({ ...shared, records: this.records });
@@ -262,6 +264,17 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     return this.#upkeep.check(repair);
   }
 
+  /** Runs a round of repairs now. */
+  repair(): Promise<void> {
+    return this.#upkeep.round();
+  }
+
+  /** @throws KeyspanError KeyspanRefused if a token shows that the store is an old copy */
+  async requireCurrentStore(): Promise<void> {
+    await this.#age.settled();
+    this.#age.requireCurrent();
+  }
+
   override get isStoreBehind(): boolean {
     return this.#age.isBehind;
   }
@@ -270,11 +283,12 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
    * Adopts an old copy of the store. Keys missing from it stay on the tokens as unknown copies. Its
    * intents may have been committed after the copy was made, so they are dropped without destroying
    * any copies.
+   * @param inBackups the highest watermark of a backup
    */
-  async adoptStore(): Promise<void> {
+  async adoptStore(inBackups = 0): Promise<void> {
     for (const id of this.#leftIntents) await this.ledger.dropIntent(id);
     this.#leftIntents = [];
-    const adoption = this.#age.nextAdoption();
+    const adoption = this.#age.nextAdoption(inBackups);
     await this.changeRecord((record) => ({ ...record, adoption }));
     this.#age.adopted();
     await this.#upkeep.round();

@@ -27,7 +27,9 @@ const WARM_MAX = 16;
 /** Guesses the number of HSMs in this home. A wrong guess only costs time. */
 function guessHsms(): number {
   try {
-    return readdirSync(findHome(getOption('--home')).hsms).length;
+    // the name of a token that was set aside has a dot
+    const names = readdirSync(findHome(getOption('--home')).hsms);
+    return names.filter((name) => !name.includes('.')).length;
   } catch {
     return argv.includes('--no-cluster')
       ? 0

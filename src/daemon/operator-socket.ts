@@ -1,6 +1,7 @@
 import type { ServedClusters } from '../cluster/clusters.js';
 import { KeyspanError } from '../core/errors.js';
 import type { DataPlane } from '../hsm-users/data-plane.js';
+import { repairHandlers } from '../operator/repair-actions.js';
 import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
 import { tokenHandlers } from '../operator/token-actions.js';
 import { backupHandlers } from '../operator/backup-actions.js';
@@ -64,7 +65,8 @@ export async function openOperatorSocket(
   const handlers: Omit<OperatorHandlers, ServiceAction | LaterAction> = {
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),
-    ...clusterHandlers(clusters, events, status, nameLost, context.locateEni),
+    ...clusterHandlers(clusters, context.locateEni),
+    ...repairHandlers({ ...hsms, events, status, nameLost }),
     ...faultHandlers(context.faults, clusters),
     ...recorder.handlers(),
     ...backupHandlers({ ...context, ...hsms, region: config.region, nameLost }),
@@ -158,8 +160,8 @@ export function serviceHandlers(
   context: DaemonContext,
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget; recorder: Recorder },
 ) {
-  const { config, store, clock, simulated, steady, events, cleanup } = context;
-  const { clusters, control, backups, account, region } = parts.hsms;
+  const { config, store, clock, simulated, events, cleanup } = context;
+  const { clusters, control, search, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = {
     store,
@@ -174,7 +176,7 @@ export function serviceHandlers(
   let snapshots: InstallationSnapshots | undefined;
   return {
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
-    ...keyHandlers({ kms, callers, clusters, control, backups, steady, account, region }),
+    ...keyHandlers({ kms, callers, clusters, control, search, account, region }),
     ...credentialHandlers({ callers, account, events }),
     ...revocationHandlers({
       store,

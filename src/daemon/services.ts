@@ -89,8 +89,8 @@ export async function startServices(
   };
   // with a seed, clients are accepted only after it has been applied
   if (!seed) acceptClients();
-  const others = waitForOtherClusters(context, clusters);
-  if (clusters.own) await waitForCluster(context, clusters.own);
+  const others = waitForOtherClusters(context, hsms);
+  if (clusters.own) await waitForCluster(context, clusters.own, hsms.recovery);
   let seedWarning: string | undefined;
   if (seed) {
     // the seed's keys may belong in a region's cluster

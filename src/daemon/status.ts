@@ -11,7 +11,11 @@ import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 import { listRemoteListeners } from './remote-listeners.js';
 import { tryOr } from '../core/fallback.js';
-import { listKeyTroubles, type DiagnosedKms } from '../operator/diagnosis/key-troubles.js';
+import {
+  listKeyTroubles,
+  type DiagnosedKms,
+  type DiagnosisParts,
+} from '../operator/diagnosis/key-troubles.js';
 import type { KeyTrouble } from '../protocol/keyspan/key-actions.js';
 
 export type KeyStoreSource = DiagnosedKms;
@@ -22,7 +26,7 @@ export type KeyStoreSource = DiagnosedKms;
  */
 export async function collectStatus(
   context: DaemonContext,
-  hsms: ServedClusters,
+  hsms: ServedClusters & Pick<DiagnosisParts, 'search'>,
   kms: KeyStoreSource | undefined,
 ): Promise<InstallationStatus> {
   const { config, version } = context;
@@ -104,8 +108,8 @@ async function clusterStatus(
 /** The status must also work on a machine that is cut off, or with a record that is unreadable. */
 const findKeyTroubles = (
   kms: KeyStoreSource,
-  { control }: Pick<ServedClusters, 'control'>,
-): KeyTrouble[] => tryOr(() => listKeyTroubles({ kms, control }), []);
+  { control, search }: Omit<DiagnosisParts, 'kms'>,
+): KeyTrouble[] => tryOr(() => listKeyTroubles({ kms, control, search }), []);
 
 export function summarizeKeyStores(
   kms: KeyStoreSource,

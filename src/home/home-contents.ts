@@ -35,7 +35,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['public', (name) => [CERTIFICATE, ADDRESSES, CLIENT].some((names) => names.test(name))],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
-  ['hsms', isHsmId],
+  ['hsms', (name) => isHsmId(name.replace(/\.damaged-\d+$/, ''))],
   ['objects', matching(/^[0-9a-f]{32}$/)],
   ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],

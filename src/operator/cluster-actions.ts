@@ -1,4 +1,3 @@
-import type { Events } from '../audit/events.js';
 import type { Clusters, ClusterSet } from '../cluster/clusters.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { describeCertificates } from '../cluster/trust/certificate-status.js';
@@ -6,9 +5,8 @@ import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import { formatAddress, toLocalHost } from '../core/network/server.js';
 import type { CertificateStatus } from '../protocol/keyspan/credential-actions.js';
-import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { ClusterEndpoints } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
-import type { NameLost } from './diagnosis/key-troubles.js';
 
 /**
  * The cluster that backs KMS.
@@ -70,46 +68,13 @@ function listCertificates({ record, mtls }: ServedCluster): CertificateStatus[] 
   ];
 }
 
-/** The actions of `keyspan cluster` and `keyspan store`. */
-export function clusterHandlers(
-  clusters: Clusters,
-  events: Events,
-  status: () => Promise<InstallationStatus>,
-  nameLost: NameLost,
-  locate?: Locate,
-) {
+/** The actions that describe a cluster. */
+export function clusterHandlers(clusters: Clusters, locate?: Locate) {
   return {
     ClusterCertificates: async ({ cluster }) => ({
       certificates: listCertificates(selectCluster(clusters, cluster)),
     }),
-    ClusterCheck: async ({ cluster, repair }) => {
-      const check = await selectCluster(clusters, cluster).check(repair);
-      return check.lostKeys ? { ...check, lostKeys: nameLost(check.lostKeys) } : check;
-    },
     ClusterEndpoints: async ({ cluster }) =>
       describeEndpoints(selectCluster(clusters, cluster), locate),
-    ClusterDiscardUnknown: async ({ cluster: id, keys }) => {
-      const cluster = selectCluster(clusters, id);
-      const outcome = await cluster.unknown.discard(keys);
-      for (const { hsm, key } of outcome.discarded) {
-        events.keyEvent({ cluster: cluster.id, key, hsm, step: 'discarded' });
-      }
-      const target = keys?.length === 1 ? keys[0] : undefined;
-      events.operatorEvent({ action: 'cluster discard-unknown', target });
-      return outcome;
-    },
-    ClusterDiscardLost: async ({ cluster }) => {
-      const selected = selectCluster(clusters, cluster);
-      const discarded = nameLost(await selected.membership.discardLost(selected));
-      for (const { key } of discarded) {
-        events.operatorEvent({ action: 'cluster discard-lost', target: key });
-      }
-      return { discarded };
-    },
-    StoreAdopt: async ({ cluster }) => {
-      await selectCluster(clusters, cluster).adoptStore();
-      events.operatorEvent({ action: 'store adopt', target: cluster });
-      return await status();
-    },
   } satisfies Partial<OperatorHandlers>;
 }

@@ -36,7 +36,8 @@ export function keyHandlers(parts: KeyParts) {
       const details = kms.inventory.describe(found, (vault, id) =>
         listHolders(clusters, vault, id as HsmKeyId),
       );
-      return { ...details, trouble: diagnoseKmsKey(parts, found) };
+      const trouble = await parts.search.diagnose(() => diagnoseKmsKey(parts, found));
+      return { ...details, trouble };
     },
     KeyStoreCompare: ({ id }) => comparer.compare(id),
     KeyStoreCheck: async ({ id, cluster }) => {

@@ -21,6 +21,11 @@ export const FLAGS = ALL_SETTINGS.flatMap(({ flag, ...setting }) => {
   return [{ ...setting, flag, long, option: option as keyof DaemonOptions }];
 });
 
+/** Only `keyspan up` itself recovers an installation. */
+export const FLAGS_WITHOUT_RECOVERY = FLAGS.filter(
+  ({ name }) => name !== 'recover' && name !== 'adoptStore',
+);
+
 export const PORT_FLAGS = FLAGS.filter(({ type }) => type === port);
 
 type Flag = (typeof FLAGS)[number];

@@ -7,7 +7,7 @@ import { FLAGS, PORT_FLAGS, type DaemonOptions } from './flags.js';
 
 const VERSION = 1;
 /** These flags create something once, and are not settings of the running daemon. */
-const USED_ONCE: ReadonlySet<string> = new Set(['seed', 'join', 'hsms']);
+const USED_ONCE: ReadonlySet<string> = new Set(['seed', 'join', 'hsms', 'recover', 'adoptStore']);
 
 /** What `keyspan restart` repeats of a start. It holds no secrets. */
 export interface LastStart {

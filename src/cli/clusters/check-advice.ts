@@ -1,29 +1,70 @@
+import { findRevival } from '../../core/advice.js';
 import { line } from '../../core/text/printable-text.js';
 import { formatOptions, sh } from '../../core/text/shell-words.js';
-import type { ClusterCheck, HsmCheck, LostKey } from '../../protocol/keyspan/repair-actions.js';
+import {
+  nameBackup,
+  type ClusterCheck,
+  type HsmCheck,
+  type LostKey,
+} from '../../protocol/keyspan/repair-actions.js';
 import { nameKmsKey } from '../../protocol/keyspan/key-actions.js';
 
+export interface CheckOptions {
+  readonly cluster?: string | undefined;
+  /** whether the check has followed a repair */
+  readonly repair?: boolean;
+}
+
 /** Names the lost keys of a check that is not clean, and says what to do about each finding. */
-export function advise(check: ClusterCheck, cluster: string | undefined): string[] {
+export function advise(
+  check: ClusterCheck,
+  { cluster, repair: isRepaired }: CheckOptions,
+): string[] {
   const { lostKeys = [], hsms } = check;
-  const discardLost = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
   const discardUnknown = sh`keyspan cluster discard-unknown --all` + formatOptions({ cluster });
   const repair = sh`keyspan cluster check --repair` + formatOptions({ cluster });
-  const lines = lostKeys.map((one) => `lost: ${nameLostKey(one)}`);
-  if (lostKeys.length > 0) {
-    lines.push(
-      "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
-      ...new Set(lostKeys.map((one) => `Otherwise, ${giveUp(one, discardLost)}`)),
-    );
-  }
+  const lines = [
+    ...lostKeys.map((key) => `lost: ${nameWithBackup(key)}`),
+    ...adviseOnLost(lostKeys, cluster),
+  ];
   if (hsms.some(({ unknown }) => unknown > 0)) {
     lines.push(`To destroy the unknown copies: ${discardUnknown}`);
   }
-  if (lines.length === 0 || needsRepair(check)) {
-    lines.push(`Repair is needed: ${repair}`);
-  }
-  return lines;
+  if (lines.length > 0 && !needsRepair(check)) return lines;
+  const revivals = hsms
+    .filter(({ answered }) => !answered)
+    .map((hsm) => adviseRevival(hsm, cluster));
+  // no repair reaches an HSM that is down
+  if (revivals.length > 0 && !hsms.some((hsm) => differs(hsm, check)))
+    return [...lines, ...revivals];
+  return [...lines, ...revivals, isRepaired ? NOT_REPAIRED : `Repair is needed: ${repair}`];
 }
+
+const NOT_REPAIRED = 'The repair could not settle everything. `keyspan logs` says why.';
+
+function adviseRevival(hsm: HsmCheck, cluster: string | undefined): string {
+  const command = findRevival(hsm)?.command;
+  const problem = line`${hsm.id} is ${hsm.state}, and the repair needs it`;
+  if (command) return `${problem}: ${command}`;
+  return `${problem}. See why: ${sh`keyspan hsm list`}${formatOptions({ cluster })}`;
+}
+
+/** Says how to get lost keys back, and only if no backup has any, how to give them up. */
+export function adviseOnLost(lost: readonly LostKey[], cluster: string | undefined): string[] {
+  if (lost.length === 0) return [];
+  if (lost.some(({ backup }) => backup)) {
+    const recover = sh`keyspan cluster recover-lost` + formatOptions({ cluster });
+    return [`Bring back what the backups have: ${recover}`];
+  }
+  const discardLost = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
+  return [
+    "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
+    ...new Set(lost.map((key) => `Otherwise, ${giveUp(key, discardLost)}`)),
+  ];
+}
+
+export const nameWithBackup = (key: LostKey): string =>
+  nameLostKey(key) + (key.backup ? line`; ${nameBackup(key.backup)} has it` : '');
 
 export function nameLostKey({ key, kind, token, kmsKeys = [] }: LostKey): string {
   if (kmsKeys.length > 0) {
@@ -40,10 +81,10 @@ function giveUp({ kind, token }: LostKey, discard: string): string {
   return line`delete the token ${token?.label ?? ''} with all its objects: ` + discard;
 }
 
-function needsRepair({ scarce, buried, lost, lostKeys, hsms }: ClusterCheck): boolean {
-  const differs = (hsm: HsmCheck): boolean =>
-    hsm.missing > (lostKeys ? lost : 0) ||
-    hsm.damaged + hsm.superseded + hsm.ahead + hsm.conflicting + hsm.toDiscard > 0 ||
-    hsm.tokenDamage !== undefined;
-  return scarce + buried > 0 || hsms.some(differs);
-}
+const differs = (hsm: HsmCheck, { lost, lostKeys }: ClusterCheck): boolean =>
+  hsm.missing > (lostKeys ? lost : 0) ||
+  hsm.damaged + hsm.superseded + hsm.ahead + hsm.conflicting + hsm.toDiscard > 0 ||
+  hsm.tokenDamage !== undefined;
+
+const needsRepair = (check: ClusterCheck): boolean =>
+  check.scarce + check.buried > 0 || check.hsms.some((hsm) => differs(hsm, check));

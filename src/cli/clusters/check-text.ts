@@ -2,7 +2,7 @@
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/repair-actions.js';
 import { table } from '../../terminal/output.js';
-import { advise } from './check-advice.js';
+import { advise, type CheckOptions } from './check-advice.js';
 
 /** Each text follows a number of keys. */
 const PROBLEMS = [
@@ -22,7 +22,7 @@ function describeProblems(hsm: HsmCheck): string {
   return [...texts, ...(hsm.tokenDamage ? ['a damaged token'] : [])].join(', ') || 'none';
 }
 
-export function formatCheck(check: ClusterCheck, cluster: string | undefined): string {
+export function formatCheck(check: ClusterCheck, options: CheckOptions): string {
   const rows = check.hsms.map((hsm) => [
     hsm.id,
     hsm.state,
@@ -42,6 +42,6 @@ export function formatCheck(check: ClusterCheck, cluster: string | undefined): s
     ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
       tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
     ),
-    ...(clean ? [`${checked} match the ledger.`] : advise(check, cluster)),
+    ...(clean ? [`${checked} match the ledger.`] : advise(check, options)),
   ].join('\n');
 }

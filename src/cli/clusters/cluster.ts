@@ -10,8 +10,7 @@ import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { checked, each, integer } from '../../terminal/option-values.js';
-import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
-import { nameLostKey } from './check-advice.js';
+import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { formatCheck } from './check-text.js';
 import { printClusters } from './cluster-list.js';
 
@@ -44,9 +43,17 @@ export function define(program: Command): void {
     .addOption(clusterOption())
     .handle(discardUnknown);
   cluster
+    .add(
+      'recover-lost',
+      'copy what no HSM has back from the backups; exit code 1 if some is not there',
+    )
+    .option('--backup <id>', 'use only this backup')
+    .addOption(clusterOption())
+    .handleLazily(async () => (await import('./lost-keys.js')).recoverLost);
+  cluster
     .add('discard-lost', 'give up the keys, objects and tokens that no HSM has')
     .addOption(clusterOption())
-    .handle(discardLost);
+    .handleLazily(async () => (await import('./lost-keys.js')).discardLost);
 }
 
 function defineReview(cluster: Command): void {
@@ -119,7 +126,7 @@ async function checkCluster(
   const check = await callLongRunning(findHome(options.home), 'ClusterCheck', params);
   // `buried` and `scarce` are the older names, which scripts may still read
   if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
-  else print(formatCheck(check, options.cluster));
+  else print(formatCheck(check, options));
   return check.clean ? EXIT.ok : EXIT.failed;
 }
 
@@ -135,23 +142,6 @@ async function discardUnknown(
   const home = findHome(options.home);
   const outcome = await callLongRunning(home, 'ClusterDiscardUnknown', params);
   return printResult(options, outcome, discardedText(outcome));
-}
-
-async function discardLost(options: ClusterOptions): Promise<number> {
-  const params = { cluster: options.cluster };
-  const home = findHome(options.home);
-  const outcome = await callLongRunning(home, 'ClusterDiscardLost', params);
-  const lines = outcome.discarded.map((one) => `discarded ${nameLostKey(one)}`);
-  if (!options.json) await noteKeptMaterial(options);
-  return printResult(options, outcome, lines.join('\n') || 'Nothing was discarded.');
-}
-
-async function noteKeptMaterial({ home, cluster }: ClusterOptions): Promise<void> {
-  const check = await callLongRunning(findHome(home), 'ClusterCheck', { cluster, repair: false });
-  const kept = check.lostKeys?.filter(({ kind }) => kind === 'kms-material') ?? [];
-  if (kept.length === 0) return;
-  for (const key of kept) note(`kept ${nameLostKey(key)}`);
-  note('Lost material stays listed until its KMS key is deleted. Back up with --skip-lost.');
 }
 
 function discardedText({ discarded, unasked }: DiscardedCopies): string {

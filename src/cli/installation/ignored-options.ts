@@ -31,9 +31,9 @@ function findRunningValues(status: InstallationStatus): Running {
 /** One warning for each flag of `up` that differs from what the installation uses. */
 export function describeIgnoredFlags(given: DaemonOptions, status: InstallationStatus): string[] {
   const running = findRunningValues(status);
-  // a seed is applied to a running installation too, and a member needs no invitation
+  // a running installation takes a seed and a recovery too, and a member needs no invitation
   const isUsed = (name: string): boolean =>
-    name === 'seed' || (name === 'join' && !!status.machine);
+    name === 'seed' || name === 'recover' || (name === 'join' && !!status.machine);
   return FLAGS.filter(({ name }) => !isUsed(name)).flatMap((flag) => {
     const format = (value: unknown): string => formatFlag(flag, value).join(' ');
     const actual = running[flag.name];

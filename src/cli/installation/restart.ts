@@ -9,7 +9,7 @@ import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import { FLAGS_WITHOUT_RECOVERY, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
 import { describeStart, readLastStart, type LastStart } from '../../settings/last-start.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
 import type { Command } from '../command.js';
@@ -36,7 +36,9 @@ export function define(program: Command): void {
   const command = program
     .add('restart', 'stop it and start it again, with the same options and any that you add')
     .option('-d, --detach', 'leave it running in the background, as it always does');
-  const flags = FLAGS.filter(({ name }) => name !== 'ephemeral' && name !== 'join');
+  const flags = FLAGS_WITHOUT_RECOVERY.filter(
+    ({ name }) => name !== 'ephemeral' && name !== 'join',
+  );
   withStartOptions(command, flags).handle(restart);
 }
 

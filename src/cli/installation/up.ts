@@ -102,7 +102,7 @@ export async function up(flags: UpOptions): Promise<number> {
       for (const warning of await describeIgnoredSettings(home, options, running))
         warnOnce(warning);
       announce(home, await addTokens(tokens, home, running), { ...options, already: true });
-      return EXIT.ok;
+      return await recoverIfAsked(options);
     }
     if (options.ephemeral) await checkEphemeral(home);
     await checkRequirements(home);
@@ -235,16 +235,23 @@ async function start(
     printError(error);
     return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
   }
+  const recovered = await recoverIfAsked(options);
   if (detached) {
     release();
     child.unref();
-    return EXIT.ok;
+    return recovered;
   }
   const code = await ended;
   release();
   await following;
   if (child.signalCode) note(`Keyspan's daemon was killed by ${child.signalCode}.`);
   return code;
+}
+
+/** @returns the exit code, which is 1 if something is still lost */
+async function recoverIfAsked({ recover, home }: UpOptions): Promise<number> {
+  if (!recover) return EXIT.ok;
+  return await (await import('../clusters/lost-keys.js')).recoverAllClusters(findHome(home));
 }
 
 /** At each start, because the HSMs' addresses and the port may have changed. */

@@ -6,7 +6,7 @@ import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { readOuterCommands } from '../../nested-runs/outer-commands.js';
 import { exitAs } from '../../verdicts/runner/exit-status.js';
 import type { RunPlan, Words } from '../../verdicts/runner/plan.js';
-import { FLAGS } from '../../settings/flags.js';
+import { FLAGS_WITHOUT_RECOVERY } from '../../settings/flags.js';
 import type { Command } from '../command.js';
 import { shortenHelp } from '../help/layout.js';
 import { withRouting } from '../shared-options.js';
@@ -62,7 +62,7 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
     .option('--home <path>', 'home of the cluster; by default a temporary folder')
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
     .option('--keep-aws', "leave the job's own AWS variables as they are");
-  const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');
+  const flags = FLAGS_WITHOUT_RECOVERY.filter(({ name }) => name !== 'ephemeral');
   withStartOptions(withRouting(command), flags);
   shortenHelp(command, help.common);
   // they are still parsed, so that the daemon can say why it refuses them

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
@@ -21,6 +21,7 @@ import {
   readBackupFile,
   readSalt,
   type BackupContent,
+  type BackupHead,
   type Sealing,
 } from './backup-file.js';
 import {
@@ -41,6 +42,8 @@ export interface BackupsOptions extends SimulatedTime {
   readonly secrets: Secrets;
   readonly sealer: Sealer;
 }
+
+type Place = Pick<BackupRecord, 'account' | 'region'>;
 
 const EXPORTED = 'exported backup';
 const FILE_SUFFIX = '.backup';
@@ -197,11 +200,7 @@ export class Backups implements AsyncDisposable {
    * Imports a file written by `exportTo`.
    * @throws KeyspanError KeyspanBackupRefused for a wrong passphrase or a damaged file
    */
-  async importFrom(
-    path: string,
-    passphrase: string,
-    place: { readonly account: string; readonly region: string },
-  ): Promise<BackupRecord> {
+  async importFrom(path: string, passphrase: string, place: Place): Promise<BackupRecord> {
     const file = await readExported(path);
     const sealing = {
       sealer: await sealerFromPassphrase(passphrase, readSalt(file)),
@@ -216,20 +215,35 @@ export class Backups implements AsyncDisposable {
     const wrapped = await this.backupKey.wrap(head.wrapped);
     wipe(head.wrapped.wrap, head.wrapped.seal, head.wrapped.auth);
     const content = { head: { ...head, wrapped }, keys };
-    const { simulated, steady, rewound } = this.#options;
-    const { cluster, createdMs, retentionDays, hsmType, mode } = head;
-    const record = {
-      ...NEW_BACKUP,
-      ...place,
-      cluster,
-      createdMs,
-      retentionDays,
-      hsmType,
-      mode,
-      rewoundMs: rewound(),
-      copiedMs: Math.floor(simulated()),
-    };
+    const { simulated, steady } = this.#options;
+    const record = { ...this.#describe(head, place), copiedMs: Math.floor(simulated()) };
     return await this.add(record, (id) => this.#write(id, content), steady());
+  }
+
+  #describe(head: BackupHead, { account, region }: Place): Omit<BackupRecord, 'id' | 'readyMs'> {
+    const { cluster, createdMs, retentionDays, hsmType, mode } = head;
+    const ofCluster = { cluster, createdMs, retentionDays, hsmType, mode };
+    return { ...NEW_BACKUP, account, region, ...ofCluster, rewoundMs: this.#options.rewound() };
+  }
+
+  /** Lists the intact files that have no record, as after the store was replaced with a copy. */
+  async listUnrecorded(): Promise<{ id: BackupId; head: BackupHead }[]> {
+    const files = await readdir(this.#options.home.backups).catch(() => []);
+    const ids = files.map((name) => basename(name, FILE_SUFFIX)).filter(isBackupId);
+    const found = [];
+    for (const id of ids) {
+      if (await this.#options.store.get(KEYSPACE.backup(id))) continue;
+      const content = await this.#content(id).catch(() => undefined);
+      if (content) found.push({ id, head: content.head });
+    }
+    return found;
+  }
+
+  /** Gives one of those files a record. */
+  async addRecord(id: BackupId, head: BackupHead, place: Place): Promise<void> {
+    const readyMs = Math.floor(this.#options.steady());
+    const value = encodeBackup({ ...this.#describe(head, place), id, readyMs });
+    await this.#commit({ compares: [], writes: [{ op: 'put', key: KEYSPACE.backup(id), value }] });
   }
 
   async #commit(part: CommitPart): Promise<void> {

@@ -43,6 +43,11 @@ export class OpenedBackup {
     return this.#content.keys.get(id)?.masked;
   }
 
+  /** Whether the backup key opens the masking keys. An old copy of the store may lack that key. */
+  canHandOver(): Promise<boolean> {
+    return this.#backupKey.open(this.head.wrapped, async () => true).catch(() => false);
+  }
+
   /**
    * Hands over the masking keys and users, like a member's `handover` operation.
    * @throws KeyspanError HsmBadRecord for an invalid signature, KeyspanBackupRefused if the backup

@@ -18,6 +18,8 @@ import {
   takenAt,
   type BackupRecord,
 } from '../backups/backup-record.js';
+import { askForLost, isBackupOf } from '../backups/recovery.js';
+import { isInService } from '../keys/key-diagnosis.js';
 import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
 import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -134,10 +136,11 @@ export class BackupJobs implements AsyncDisposable {
     }
     const latest = findLatestBackup(cluster.id, backups.present());
     if (latest && (await this.#holdsAll(latest, cluster))) return latest.id;
+    const recover = inlineSh`keyspan cluster recover-lost --cluster ${cluster.id}`;
     const discard = inlineSh`keyspan cluster discard-lost --cluster ${cluster.id}`;
     const message =
-      'No backup holds every key of the cluster. If keys are lost for good, give them up with ' +
-      `${discard}.`;
+      `No backup holds every key of the cluster. Look for lost keys with ${recover}. ` +
+      `If keys are lost for good, give them up with ${discard}.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
 
@@ -243,25 +246,41 @@ export class BackupJobs implements AsyncDisposable {
     const { backups } = this.#options;
     const own = backups.present().filter((one) => one.cluster === cluster);
     const maxKept = LIMITS.backups_per_cluster_max - 1;
-    for (const { id } of excess(own, maxKept, this.#needed())) await backups.remove(id);
+    for (const { id } of excess(own, maxKept, await this.#needed())) await backups.remove(id);
   }
 
-  /** The backups that clusters are being restored from, or may roll back to. */
-  #needed(): ReadonlySet<BackupId | null> {
+  /**
+   * The backups that clusters are being restored from or may roll back to, and those that may hold
+   * a key that KMS's own clusters have lost.
+   */
+  async #needed(): Promise<ReadonlySet<BackupId | null>> {
     const { clusters, steady } = this.#options;
     const needed = clusters().flatMap(({ record }) => {
       const mayRollBack = steady() < (record.rollbackUntilMs ?? 0);
       const rollback = mayRollBack ? record.rollbackBackup : findPendingRollback(record);
       return [record.restoreFrom, rollback ?? null];
     });
+    for (const cluster of clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
+      needed.push(...(await this.#listLastCopies(cluster)));
+    }
     return new Set(needed);
+  }
+
+  async #listLastCopies(cluster: RunningCluster): Promise<BackupId[]> {
+    const { search } = this.#options;
+    // without an HSM in service, any key may be lost
+    if (!cluster.members.some(isInService)) {
+      return search.list(isBackupOf(cluster)).map(({ id }) => id);
+    }
+    const { holders, unreadable } = await search.search(askForLost(cluster));
+    return [...holders.map(({ id }) => id), ...unreadable];
   }
 
   async #purge(): Promise<void> {
     const { backups, clusters, simulated, rewound, log } = this.#options;
     const getRetentionDays = (cluster: ClusterId): number | undefined =>
       clusters().find(({ id }) => id === cluster)?.record.retentionDays;
-    const needed = this.#needed();
+    const needed = await this.#needed();
     for (const { id } of expired(backups.all(), simulated(), getRetentionDays, rewound())) {
       if (needed.has(id)) continue;
       try {

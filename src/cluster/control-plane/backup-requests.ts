@@ -1,4 +1,3 @@
-import { stat } from 'node:fs/promises';
 import type { SimulatedTime } from '../../core/clock.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { isBackupId, type BackupId, type HsmKeyId } from '../../core/ids.js';
@@ -10,6 +9,7 @@ import {
 } from '../backups/backup-record.js';
 import { findGains } from '../backups/backup-gains.js';
 import type { BackupDetails } from '../../protocol/keyspan/backup-actions.js';
+import type { BackupSearch } from '../backups/backup-search.js';
 import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -19,6 +19,7 @@ import { findChanges } from '../backups/backup-changes.js';
 
 export interface BackupRequestsOptions extends SimulatedTime {
   readonly backups: Backups;
+  readonly search: BackupSearch;
   /** the existing clusters */
   readonly clusters: () => readonly RunningCluster[];
   /** scales the durations that AWS's steps take */
@@ -56,12 +57,6 @@ export class BackupRequests {
   /** The HSM keys that a backup contains. */
   async readKeys(id: BackupId): Promise<ReadonlyMap<HsmKeyId, unknown>> {
     return (await this.#options.backups.read(id)).keys;
-  }
-
-  /** Returns a text that changes if the backup's file is damaged, deleted or replaced. */
-  async fingerprint(id: BackupId): Promise<string> {
-    const stats = await stat(this.#options.backups.getPath(id)).catch(() => undefined);
-    return `${id} ${stats?.size} ${stats?.ctimeMs}`;
   }
 
   /** @returns only `keys` if the backup's cluster is gone, or of another installation */

@@ -129,9 +129,10 @@ export class StoreAge {
   /**
    * Returns the next adoption count. It must exceed the count on every token, because the store may
    * have been replaced by an old copy several times.
+   * @param inBackups the highest watermark of a backup
    */
-  nextAdoption(): number {
-    const seen = StoreAge.adoptionsIn(this.#newest);
+  nextAdoption(inBackups = 0): number {
+    const seen = StoreAge.adoptionsIn(Math.max(this.#newest, inBackups));
     return Math.max(this.#record().adoption, seen) + 1;
   }
 

@@ -47,6 +47,11 @@ const deleteInterface = ({ account, region }: ClusterRecord, id: string): Commit
   writes: [{ op: 'delete', key: KEYSPACE.network(account, region) + id }],
 });
 
+interface JoiningRecords {
+  readonly record: HsmRecord;
+  readonly secret: CommitPart;
+}
+
 /** The records of a cluster and its HSMs. Each change is one conditional commit. */
 export class ClusterRecords {
   readonly #store: Store;
@@ -87,7 +92,7 @@ export class ClusterRecords {
    * HSM is kept until its directory has been deleted.
    */
   async changeMembership(change: {
-    readonly join?: { readonly record: HsmRecord; readonly secret: CommitPart };
+    readonly join?: JoiningRecords;
     readonly leave?: HsmId;
     /** the departing HSM's network interface, which EC2 may not know */
     readonly deletedEni?: string;
@@ -125,7 +130,7 @@ export class ClusterRecords {
     });
   }
 
-  #joining(join: { readonly record: HsmRecord; readonly secret: CommitPart }): CommitPart[] {
+  #joining(join: JoiningRecords): CommitPart[] {
     const key = KEYSPACE.hsm(this.#id, join.record.id);
     const value = encodeHsm(join.record);
     const record: CommitPart = {
@@ -135,17 +140,30 @@ export class ClusterRecords {
     return [record, join.secret];
   }
 
-  #leaving({ account, region }: ClusterRecord, id: HsmId): CommitPart {
+  #leaving(cluster: ClusterRecord, id: HsmId): CommitPart {
+    return joinParts(this.#becomingFormer(cluster, id), {
+      compares: [],
+      writes: [
+        { op: 'delete', key: KEYSPACE.hsmSecret(this.#id, id) },
+        { op: 'put', key: KEYSPACE.removedHsm(this.#id, id), value: Buffer.from(id) },
+      ],
+    });
+  }
+
+  #becomingFormer({ account, region }: ClusterRecord, id: HsmId): CommitPart {
     const former = `${KEYSPACE.formerHsms(account, region)}${this.#id}/${id}`;
     return {
       compares: [],
       writes: [
         { op: 'delete', key: KEYSPACE.hsm(this.#id, id) },
-        { op: 'delete', key: KEYSPACE.hsmSecret(this.#id, id) },
-        { op: 'put', key: KEYSPACE.removedHsm(this.#id, id), value: Buffer.from(id) },
         { op: 'put', key: former, value: encodeValue(1, {}) },
       ],
     };
+  }
+
+  /** The part of a commit that replaces an HSM whose token is kept, and so are its PINs. */
+  replacing(cluster: ClusterRecord, leave: HsmId, join: JoiningRecords): CommitPart {
+    return joinParts(this.#becomingFormer(cluster, leave), ...this.#joining(join));
   }
 
   /** HSMs that left and whose directories may still exist. */

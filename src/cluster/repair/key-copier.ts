@@ -34,6 +34,14 @@ export interface KeyCopierOptions extends ClusterState, Pick<JoiningOptions, 'ba
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
 }
 
+interface Source {
+  readonly from: string;
+  readonly give: () => Promise<Uint8Array>;
+}
+
+/** Masked keys from backups. */
+type SavedKeys = ReadonlyMap<HsmKeyId, { readonly backup: string; readonly masked: Uint8Array }>;
+
 /** Copies keys to an HSM that lacks them, whether it is new, restarted or damaged. */
 export class KeyCopier {
   readonly #options: KeyCopierOptions;
@@ -58,7 +66,16 @@ export class KeyCopier {
     return this.#turns.run(member, () => this.#bringUpToDate(member, options));
   }
 
-  async #bringUpToDate(member: Member, options: InventoryOptions): Promise<ReadonlySet<HsmKeyId>> {
+  /** Like `catchUp`, with these keys as a further source. */
+  recover(member: Member, saved: SavedKeys): Promise<ReadonlySet<HsmKeyId>> {
+    return this.#turns.run(member, () => this.#bringUpToDate(member, { recorded: false }, saved));
+  }
+
+  async #bringUpToDate(
+    member: Member,
+    options: InventoryOptions,
+    saved?: SavedKeys,
+  ): Promise<ReadonlySet<HsmKeyId>> {
     const { replicator, missingCopies, age, ledger } = this.#options;
     await replicator.settledFor(member.id, deadlineIn(2 * STEP_MS));
     const lacked = missingCopies.keysMissingOn(member.id);
@@ -73,7 +90,7 @@ export class KeyCopier {
     // do not repair HSMs from an old copy of the store
     const failed = age.isBehind
       ? [...wanted, ...superseded]
-      : await this.#repair(member, differences);
+      : await this.#repair(member, differences, saved);
     // if a key's record changed in the meantime, that change updates the HSM
     const isSettled = (id: HsmKeyId): boolean => ledger.get(id)?.revision === revisions.get(id);
     missingCopies.markPresent(member.id, lacked.filter(isSettled));
@@ -84,7 +101,7 @@ export class KeyCopier {
   }
 
   /** @returns the keys that the HSM still lacks, or has with an old record */
-  async #repair(member: Member, differences: Differences): Promise<HsmKeyId[]> {
+  async #repair(member: Member, differences: Differences, saved?: SavedKeys): Promise<HsmKeyId[]> {
     const { missing, damaged, superseded, ahead, discard } = differences;
     const { ledger } = this.#options;
     for (const id of discard) {
@@ -95,7 +112,8 @@ export class KeyCopier {
     await this.#options.step?.('catch-up.examined');
     const replaced = new Set(damaged);
     const copy = async (id: HsmKeyId): Promise<boolean> => {
-      const there = await this.#copy(member, id, replaced.has(id));
+      const sources = await this.#listSources(member, id, saved);
+      const there = await this.#copy(member, id, sources, replaced.has(id));
       member.copied += 1;
       return there;
     };
@@ -189,9 +207,14 @@ export class KeyCopier {
    * @param replace whether the HSM has a copy that failed its proof, which is destroyed once a good
    * copy is available
    */
-  async #copy(member: Member, id: HsmKeyId, replace: boolean): Promise<boolean> {
+  async #copy(
+    member: Member,
+    id: HsmKeyId,
+    sources: readonly Source[],
+    replace: boolean,
+  ): Promise<boolean> {
     const { log } = this.#options;
-    for (const { from, give } of await this.#listSources(member, id)) {
+    for (const { from, give } of sources) {
       try {
         const masked = await give();
         if (replace) await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
@@ -211,7 +234,10 @@ export class KeyCopier {
   async #listSources(
     member: Member,
     keyId: HsmKeyId,
-  ): Promise<{ from: string; give: () => Promise<Uint8Array> }[]> {
+    saved: SavedKeys | undefined,
+  ): Promise<Source[]> {
+    const inBackup = saved?.get(keyId);
+    if (inBackup) return [{ from: inBackup.backup, give: async () => inBackup.masked }];
     const { members, record, backup } = this.#options;
     const others = members().filter((other) => other !== member && other.isReachable);
     const sources = others.map((other) => ({

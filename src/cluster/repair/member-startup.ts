@@ -64,12 +64,14 @@ export class MemberStartup {
     await this.#finishRestoring(held);
   }
 
-  /** Marks a restore as complete once an HSM holds every live key. */
+  /** Marks a restore as complete once an HSM holds every live key of the backup. */
   async #finishRestoring(held: ReadonlySet<HsmKeyId>): Promise<void> {
-    const { record, ledger, clusterRecords, changed } = this.#options;
+    const { record, ledger, clusterRecords, changed, backup } = this.#options;
     if (record().restoreFrom === null) return;
+    // after `up --recover`, the keys that this backup lacks are lost, and hold up nothing
+    const saved = (await backup().catch(() => undefined))?.keys;
     const isHeld = ([id, { state }]: [HsmKeyId, { state: string }]): boolean =>
-      state !== 'live' || held.has(id);
+      state !== 'live' || held.has(id) || saved?.has(id) === false;
     if (![...ledger.all()].every(isHeld)) return;
     changed(await clusterRecords.changeCluster((now) => ({ ...now, restoreFrom: null })));
   }

@@ -1,4 +1,4 @@
-import type { CommitPart } from '../../core/commit.js';
+import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 
@@ -164,6 +164,32 @@ export class Membership {
       for (const leave of members()) {
         await this.#change({ leave, lost: true, ...(members().length === 1 && { also }) });
       }
+    });
+  }
+
+  /**
+   * Replaces every HSM in one commit, and sets their tokens aside. The new ones start in the
+   * background, and join from the backup.
+   */
+  restoreAll(restoreFrom: BackupId): Promise<void> {
+    return this.#turns.run(async () => {
+      const { id, members, host, secrets, clusterRecords, applyChange, step } = this.#options;
+      const changes = members().map((member) => ({ member, join: replacementFor(member) }));
+      for (const { member } of changes) {
+        member.supervisor.setIntent('kill');
+        await member.supervisor[Symbol.asyncDispose]();
+        await host.setAside?.(member.id);
+      }
+      const parts = changes.map(({ member, join }) => {
+        const records = { record: join, secret: secrets.newPins(id, join.id) };
+        return clusterRecords.replacing(this.#options.record(), member.id, records);
+      });
+      const record = await clusterRecords.changeMembership({
+        part: joinParts(...parts),
+        also: (now) => ({ ...now, restoreFrom }),
+      });
+      await step?.('member.committed');
+      for (const { member, join } of changes) applyChange({ record, join, leave: member.id });
     });
   }
 

@@ -1,4 +1,5 @@
-import { rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import type { Home } from '../../core/home-paths.js';
@@ -35,6 +36,8 @@ export interface HsmHost {
    * @returns false if its machine cannot be reached
    */
   erase(hsm: HsmId): Promise<boolean>;
+  /** Keeps a damaged token under another name. Only a single machine can. */
+  setAside?(hsm: HsmId): Promise<void>;
 }
 
 /** Runs the HSMs as children of this daemon. */
@@ -53,6 +56,13 @@ export class LocalHost implements HsmHost {
     await killLeftover(join(this.#home.hsms, hsm));
     const mounts = getPartitionDirectory(getHsmSocket(this.#home, hsm));
     await rm(mounts, { recursive: true, force: true });
+  }
+
+  async setAside(hsm: HsmId): Promise<void> {
+    await this.killLeftover(hsm);
+    const directory = join(this.#home.hsms, hsm);
+    // an interrupted recovery may have set an earlier directory aside
+    if (existsSync(directory)) await rename(directory, `${directory}.damaged-${Date.now()}`);
   }
 
   async erase(hsm: HsmId): Promise<boolean> {

@@ -15,7 +15,8 @@ const HOPELESS_FAILURES = 3;
 
 const NO_NEW_KEYS =
   'Keyspan will not regenerate the masking keys of an existing cluster. ' +
-  'If all its tokens are damaged, restore a copy of the home.';
+  'If all its tokens are damaged, restore a copy of the home, or run `keyspan up --recover` to ' +
+  'set them aside and restore the backups.';
 
 export interface ReadyOptions {
   readonly timeoutMs: number;

@@ -28,6 +28,8 @@ type PlainKind =
   | 'stopped-service'
   /** a proxy has refused the tunnel */
   | 'not-keyspan'
+  /** a backup shows that the store may be an old copy */
+  | 'old-store'
   | 'unsupported-hsm-type'
   /** the HSM has reached a capacity. Unlike a full queue, that does not pass by itself */
   | 'hsm-full'

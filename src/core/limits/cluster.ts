@@ -15,9 +15,8 @@ export const CLUSTER_LIMITS = {
   /** how often the log repeats why a KMS key does not work, and how many reasons it remembers */
   key_trouble_log_interval_ms: 60_000,
   key_troubles_logged_max: 1_024,
-  /** the newest backups in which a key store's lost material is looked for */
-  recovery_backups_searched_max: 100,
-  recovery_searches_cached_max: 4,
+  /** remembered answers to which of some keys a backup has */
+  backup_answers_cached_max: 1_024,
   hsm_state_message_max_chars: 1_000,
   discard_keys_max: 1_000,
   /** in a check's note about an outdated backup */

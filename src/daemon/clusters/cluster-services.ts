@@ -1,3 +1,5 @@
+import { BackupSearch } from '../../cluster/backups/backup-search.js';
+import { Recovery } from '../../cluster/backups/recovery.js';
 import type { SimulatedTime } from '../../core/clock.js';
 import { BackupJobs } from '../../cluster/control-plane/backup-jobs.js';
 import { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
@@ -44,6 +46,8 @@ export interface ClusterServices {
   readonly control: ControlPlane;
   readonly networks: LazyNetworks;
   readonly backups: BackupRequests;
+  readonly search: BackupSearch;
+  readonly recovery: Recovery;
   readonly jobs: BackupJobs;
 }
 
@@ -66,6 +70,7 @@ export async function openClusterServices(
   await subnets.renewReservations();
   const networks = cleanup.use(new LazyNetworks({ store, plain: subnets, block }));
   const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, ...time }));
+  const search = new BackupSearch(backups, time);
   const wanted: { jobs?: BackupJobs } = {};
   await requireRelated(store, config.regions);
   const clusters = cleanup.use(
@@ -91,7 +96,7 @@ export async function openClusterServices(
   await placeClusters(clusters, { block, isFirstStart }, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
-    new BackupJobs({ backups, store, secrets, ...time, timeScale, log, clusters: all }),
+    new BackupJobs({ backups, search, store, secrets, ...time, timeScale, log, clusters: all }),
   );
   wanted.jobs = jobs;
   const { clustersPerRegion, hsmsPerRegion, allowHsm1 } = config;
@@ -115,10 +120,11 @@ export async function openClusterServices(
     }),
   );
   const present = (): readonly RunningCluster[] => control.present();
-  const requests = new BackupRequests({ backups, ...time, timeScale, clusters: present });
+  const requests = new BackupRequests({ backups, search, ...time, timeScale, clusters: present });
   // first, because the control plane waits for changes that may be waiting for a backup
   cleanup.defer(() => jobs[Symbol.asyncDispose]());
-  return { block, clusters, control, networks, backups: requests, jobs };
+  const recovery = new Recovery({ backups, search, store });
+  return { block, clusters, control, networks, backups: requests, search, recovery, jobs };
 }
 
 interface Addresses {

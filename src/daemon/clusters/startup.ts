@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
-import type { Clusters, ServedClusters } from '../../cluster/clusters.js';
+import { askForLost, type Recovery } from '../../cluster/backups/recovery.js';
+import type { ServedClusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
@@ -8,6 +9,7 @@ import { isLoopback } from '../../core/network/server.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';
+import { requireRecoverable, startOrRestore } from './recover-tokens.js';
 
 /** The clusters and their services, as the other parts of the daemon use them. */
 export interface HsmServices
@@ -16,6 +18,7 @@ export interface HsmServices
 /** Opens the clusters without starting them, and records their changes in the audit log. */
 export async function openClusters(context: DaemonContext): Promise<HsmServices> {
   const { config, events, log } = context;
+  requireRecoverable(config, context.store.isShared);
   const changes: HsmServices['changes'] = new EventEmitter();
   const services = await openClusterServices({
     ...context,
@@ -33,7 +36,11 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
     events.hsmStateEvent({ cluster, hsm, from: previous.get(hsm) ?? '', to: state ?? 'REMOVED' });
     if (state) previous.set(hsm, state);
     else previous.delete(hsm);
-    if (state === 'ACTIVE') services.control.hsmActive(cluster);
+    if (state !== 'ACTIVE') return;
+    services.control.hsmActive(cluster);
+    // so that the first failed request can name a backup
+    const { own } = services.clusters;
+    if (own?.id === cluster) services.search.recall(askForLost(own));
   });
   const { account, region } = services.clusters.own?.record ?? config;
   return { ...services, account, region, changes };
@@ -46,8 +53,9 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
 export async function waitForCluster(
   context: DaemonContext,
   cluster: RunningCluster,
+  recovery: Recovery,
 ): Promise<void> {
-  const starting = completeStartup(context, cluster);
+  const starting = completeStartup(context, cluster, recovery);
   if (!context.isTakingOver) return await starting;
   await Promise.race([starting, pause(LIMITS.takeover_wait_ms, context.ending.signal)]);
 }
@@ -57,24 +65,29 @@ export async function waitForCluster(
  * machines, because without a leader the operator could neither start HSMs nor remove a machine.
  */
 async function completeStartup(
-  { config, ending, host, log }: DaemonContext,
+  context: DaemonContext,
   cluster: RunningCluster,
+  recovery: Recovery,
 ): Promise<void> {
+  const { config, ending, host, log, warnings } = context;
   const timeoutMs = config.startTimeoutSeconds * 1_000;
   try {
-    await cluster.ready({ timeoutMs, settleMs: LIMITS.start_settle_ms, signal: ending.signal });
+    const options = { timeoutMs, settleMs: LIMITS.start_settle_ms, signal: ending.signal };
+    if (config.recover) await startOrRestore(context, cluster, { ...options, recovery });
+    else await cluster.ready(options);
     await cluster.abandonLeftIntents();
   } catch (err) {
     if (cluster.record.origin === 'installation' && !host?.hasOtherMachines) throw err;
     log.warn({ err }, 'a cluster is not ready yet');
+    if (config.recover) warnings.push(`Warning: ${(err as Error).message}`);
   }
 }
 
 /** Waits for all clusters but the default cluster. */
 export async function waitForOtherClusters(
   context: DaemonContext,
-  { all, own }: Clusters,
+  { clusters: { all, own }, recovery }: ClusterServices,
 ): Promise<void> {
   const others = all.filter((cluster) => cluster !== own);
-  await Promise.all(others.map((cluster) => waitForCluster(context, cluster)));
+  await Promise.all(others.map((cluster) => waitForCluster(context, cluster, recovery)));
 }

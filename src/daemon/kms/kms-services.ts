@@ -17,7 +17,7 @@ import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 import { watchRevocations, type Revocations } from '../../auth/callers/revocations.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
-import { diagnoseRequest } from '../../operator/diagnosis/key-troubles.js';
+import { diagnoseRequest, type DiagnosisParts } from '../../operator/diagnosis/key-troubles.js';
 
 /** The services offered on a cluster's ENIs and on the AWS endpoint. */
 export interface ClientServices {
@@ -48,7 +48,7 @@ interface RoleOptions extends Pick<KmsDependencies, 'forward' | 'listClusterStep
  */
 export async function openKms(
   context: DaemonContext,
-  { clusters, control, account, region }: ServedClusters,
+  { clusters, control, search, account, region }: ServedClusters & Pick<DiagnosisParts, 'search'>,
   cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
   { forward, findService, listClusterSteps }: RoleOptions,
 ): Promise<ClientServices> {
@@ -69,7 +69,7 @@ export async function openKms(
   const callers = cleanup.use(await Callers.open({ ...callerOptions, deriveSecret }));
   callers.directory.observeAlways(context.permissions);
   const kms: Kms = await Kms.open({
-    diagnose: (call, keys) => diagnoseRequest({ kms, control }, call, keys),
+    diagnose: (call, keys) => diagnoseRequest({ kms, control, search }, call, keys),
     forward,
     waits: context.waits,
     listClusterSteps,

@@ -4,6 +4,7 @@ import type { HeldMaterial } from '../../aws/kms/keys/materials.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { StoredKeyStore } from '../../aws/kms/records/key-store-records.js';
 import { isPendingDeletion, type StoredKey } from '../../aws/kms/records/records.js';
+import type { BackupSearch } from '../../cluster/backups/backup-search.js';
 import { diagnoseKey, isInService, type ClusterCause } from '../../cluster/keys/key-diagnosis.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Call } from '../../core/call.js';
@@ -23,6 +24,8 @@ export interface DiagnosisParts {
   readonly kms: DiagnosedKms;
   /** lists the clusters that have not been deleted */
   readonly control: { present(): readonly ServedCluster[] };
+  /** absent on a follower */
+  readonly search?: BackupSearch | undefined;
 }
 
 /** The causes that can affect single keys. Those that are easiest to repair come first. */
@@ -32,13 +35,16 @@ const getClusterId = ({ place }: StoredKeyStore): string | undefined =>
   place.type === 'AWS_CLOUDHSM' ? place.cluster : undefined;
 
 /** @param vault the id of a cluster or of a CloudHSM key store */
-export function findBacking({ kms, control }: DiagnosisParts, vault: string): Backing | undefined {
+export function findBacking(
+  { kms, control, search }: DiagnosisParts,
+  vault: string,
+): Backing | undefined {
   const store = kms.listKeyStores().find(({ id }) => id === vault);
   const wanted = store ? getClusterId(store) : vault;
   const cluster = control.present().find(({ id }) => id === wanted);
   // a machine that is cut off cannot tell what the HSMs have
   cluster?.requireCurrent();
-  return cluster && { cluster, store };
+  return cluster && { cluster, store, search };
 }
 
 /** Finds what keeps KMS from using any key of a vault. */
@@ -50,7 +56,15 @@ function diagnoseVault(parts: DiagnosisParts, vault: string, call?: Call): KeyTr
   }
   const store = parts.kms.listKeyStores().find(({ id }) => id === vault);
   const cluster = store && getClusterId(store);
-  return store && cluster ? describeDeletedCluster(store, cluster) : undefined;
+  if (!store || !cluster) return undefined;
+  const wanted = parts.kms.inventory
+    .findMaterials((material) => material.vault === vault)
+    .map(({ hsmKey }) => hsmKey);
+  const found = parts.search?.recall({
+    wanted,
+    isCandidate: (backup) => backup.account === store.account,
+  });
+  return describeDeletedCluster(store, cluster, found);
 }
 
 /** @returns one trouble for each cause that affects any of the materials */
@@ -94,7 +108,11 @@ export function diagnoseRequest(
 export function diagnoseKmsKey(parts: DiagnosisParts, key: StoredKey): KeyTrouble | undefined {
   const { inventory } = parts.kms;
   const store = parts.kms.listKeyStores().find(({ id }) => id === key.keyStore);
-  if (store && store.connection !== 'CONNECTED') return describeDisconnected(store);
+  if (store && store.connection !== 'CONNECTED') {
+    const cluster = findBacking(parts, store.id)?.cluster;
+    const ofDeleted = cluster ? undefined : diagnoseVault(parts, store.id);
+    return ofDeleted ?? describeDisconnected(store, cluster);
+  }
   const materials = inventory.listHeldMaterials(key);
   const findVault = (material: HeldMaterial): string => {
     if (key.xksKey === undefined) return material.vault;

@@ -1,6 +1,8 @@
 // The reason and the way out for each cause, in the words that every command and page shows.
 import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
 import { isReplica } from '../../aws/kms/records/records.js';
+import type { BackupSearch, SearchResult } from '../../cluster/backups/backup-search.js';
+import { askForLost } from '../../cluster/backups/recovery.js';
 import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
 import {
   diagnoseMaterial,
@@ -15,10 +17,13 @@ import { LIMITS } from '../../core/limits.js';
 import { sh } from '../../core/text/shell-words.js';
 import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
 import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
+import { nameBackup } from '../../protocol/keyspan/repair-actions.js';
+import { adviseRestore, describeUnreadable, preferRegion } from './backup-advice.js';
 
 interface NamedStore {
   readonly id: string;
   readonly name: string;
+  readonly region: string;
 }
 
 /** Where KMS keeps some of its keys. */
@@ -26,6 +31,7 @@ export interface Backing {
   readonly cluster: ServedCluster;
   /** absent for KMS's own clusters */
   readonly store?: NamedStore | undefined;
+  readonly search?: BackupSearch | undefined;
 }
 
 type Explanation = Remedy & Pick<KeyTrouble, 'reason'>;
@@ -124,7 +130,7 @@ function adviseOnLogin({ cluster, store }: Backing): Remedy {
   };
 }
 
-function adviseOnLoss({ cluster, store }: Backing, keys: readonly AffectedKey[]): Remedy {
+function adviseOnLoss({ cluster, store, search }: Backing, keys: readonly AffectedKey[]): Remedy {
   if (cluster.isStoreBehind) {
     return {
       advice:
@@ -151,12 +157,38 @@ function adviseOnLoss({ cluster, store }: Backing, keys: readonly AffectedKey[])
       commands: [sh`keyspan key-store show ${store.id}`],
     };
   }
+  const inBackup = adviseRecovery(cluster, keys, search?.recall(askForLost(cluster)));
+  if (inBackup) return inBackup;
   const [first] = keys;
   if (first && keys.length === 1) return adviseOnOrdinaryKey(first);
   return { advice: 'The way out depends on the key.', commands: ['keyspan key show KEY'] };
 }
 
-/** KMS's own clusters cannot be exchanged for one from a backup. */
+/**
+ * @param found undefined if the backups have not been searched yet
+ * @returns undefined if it is certain that no backup helps
+ */
+function adviseRecovery(
+  cluster: ServedCluster,
+  keys: readonly AffectedKey[],
+  found: SearchResult | undefined,
+): Remedy | undefined {
+  const commands = [sh`keyspan cluster recover-lost --cluster ${cluster.id}`];
+  if (!found) return { advice: 'A backup may have it.', commands };
+  const wanted = keys.flatMap(({ materials }) => materials.map(({ hsmKey }) => hsmKey));
+  const sources = wanted.map((key) => found.holders.find((holder) => holder.keys.has(key)));
+  const names = [...new Set(sources.filter((source) => source !== undefined))].map(nameBackup);
+  if (names.length > 0) {
+    const subject = sources.includes(undefined) ? 'Some of it' : 'It';
+    return { advice: `${subject} is in ${names.join(' and ')}.`, commands };
+  }
+  const canImport = keys.every(({ key }) => key.origin === 'EXTERNAL');
+  if (found.unreadable.length === 0 || canImport) return undefined;
+  const advice = `${describeUnreadable(found.unreadable)} Put intact copies of their files back.`;
+  return { advice, commands };
+}
+
+/** For material that no backup has. */
 function adviseOnOrdinaryKey(affected: AffectedKey): Remedy {
   const { key, materials, hasOthers } = affected;
   if (key.origin === 'EXTERNAL') return adviseReimport(affected);
@@ -195,15 +227,27 @@ function adviseReimport({ key, materials, hasOthers }: AffectedKey): Remedy {
   };
 }
 
-export const describeDeletedCluster = (store: NamedStore, cluster: string): KeyTrouble => ({
-  cause: 'cluster-deleted',
-  cluster,
-  keyStore: store.id,
-  reason: `${nameSubject(store, [])} cannot be used: ${cluster} was deleted.`,
-  commands: listRestoreCommands(store.id),
-});
+/** @param found the backups with the store's material; undefined if they are not known yet */
+export function describeDeletedCluster(
+  store: NamedStore,
+  cluster: string,
+  found: SearchResult | undefined,
+): KeyTrouble {
+  const reason = `${nameSubject(store, [])} cannot be used: ${cluster} was deleted.`;
+  const trouble = { cause: 'cluster-deleted', cluster, keyStore: store.id, reason } as const;
+  const [best] = (found ? preferRegion(found, store) : []).sort(
+    (a, b) => b.keys.size - a.keys.size,
+  );
+  if (!best) return { ...trouble, commands: listRestoreCommands(store.id) };
+  const { advice, commands } = adviseRestore(store, best, 'CLUSTER');
+  return { ...trouble, advice: `The best backup is ${best.id}. ${advice}`, commands };
+}
 
-export function describeDisconnected(store: NamedStore & { connection: string }): KeyTrouble {
+/** @param cluster absent for an external key store */
+export function describeDisconnected(
+  store: NamedStore & { connection: string },
+  cluster: ServedCluster | undefined,
+): KeyTrouble {
   const unusable = `${nameSubject(store, [])} cannot be used`;
   const trouble = { cause: 'not-connected', keyStore: store.id } as const;
   if (store.connection === 'FAILED') {
@@ -214,9 +258,14 @@ export function describeDisconnected(store: NamedStore & { connection: string })
       commands: [sh`keyspan key-store show ${store.id}`],
     };
   }
+  const reason = `${unusable}: the store is not connected.`;
+  const connect = sh`keyspan key-store connect ${store.id}`;
+  if (!cluster || cluster.members.some(isInService))
+    return { ...trouble, reason, commands: [connect] };
   return {
     ...trouble,
-    reason: `${unusable}: the store is not connected.`,
-    commands: [sh`keyspan key-store connect ${store.id}`],
+    reason,
+    advice: `${cluster.id} has no active HSM, so connect the store once it has.`,
+    commands: [...listRevivals(cluster, ZONES_MIN), connect],
   };
 }

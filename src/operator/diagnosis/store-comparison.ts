@@ -1,8 +1,6 @@
-import { createHash } from 'node:crypto';
 import type { HeldMaterial } from '../../aws/kms/keys/materials.js';
 import type { StoredKeyStore } from '../../aws/kms/records/key-store-records.js';
-import { shownBackupState, takenAt } from '../../cluster/backups/backup-record.js';
-import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
+import type { BackupSearch, SearchResult } from '../../cluster/backups/backup-search.js';
 import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
 import { diagnoseMaterial } from '../../cluster/keys/key-diagnosis.js';
 import { KMS_PURPOSE } from '../../cluster/keys/key-ledger.js';
@@ -10,22 +8,20 @@ import { getFamily } from '../../cluster/records/cluster.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { deriveReference } from '../../cluster/sessions/vault-key-specs.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { BackupId, HsmKeyId } from '../../core/ids.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { BoundedMap } from '../../core/memo.js';
-import { sh, type Word } from '../../core/text/shell-words.js';
+import { inlineSh, sh } from '../../core/text/shell-words.js';
 import {
   listKeyNames,
   type Remedy,
   type StoreComparison,
 } from '../../protocol/keyspan/key-actions.js';
+import { adviseRestore, describeUnreadable, formatMove, preferRegion } from './backup-advice.js';
 import { findBacking, type DiagnosisParts } from './key-troubles.js';
 import { listRevivals } from './remedies.js';
 
 export interface ComparisonParts extends DiagnosisParts {
-  readonly backups: Pick<BackupRequests, 'present' | 'readKeys' | 'fingerprint'>;
-  /** see `SimulatedTime` */
-  readonly steady: () => number;
+  readonly search: BackupSearch;
 }
 
 /** A key store's materials, divided by whether its cluster has lost them. */
@@ -48,8 +44,6 @@ interface Source {
 /** Compares CloudHSM key stores with their clusters, and looks for the material that they lack. */
 export class StoreComparer {
   readonly #parts: ComparisonParts;
-  /** The console repeats its question every two seconds, and reading backups is slow. */
-  readonly #searches = new BoundedMap<Source[]>(LIMITS.recovery_searches_cached_max);
 
   constructor(parts: ComparisonParts) {
     this.#parts = parts;
@@ -74,20 +68,30 @@ export class StoreComparer {
   async #describeLoss(contents: Contents): Promise<StoreComparison['withoutMaterial']> {
     const named = this.#nameKeys(contents.lost);
     if (named.keyCount === 0) return undefined;
-    const backups = this.#listBackups(contents);
-    const searched = backups.slice(0, LIMITS.recovery_backups_searched_max);
-    const inBackups = await this.#searchBackups(contents, searched);
+    const found = await this.#searchBackups(contents);
+    const inBackups = preferRegion(found, contents.store).map((holder) => ({
+      id: holder.id,
+      remedy: adviseRestore(contents.store, holder),
+      ...weigh(contents, (key) => holder.keys.has(key)),
+    }));
     const [best] = [...this.#searchClusters(contents), ...inBackups]
       .filter(({ recovered }) => recovered.length > 0)
       .sort(
         (a, b) => a.dropped.length - b.dropped.length || b.recovered.length - a.recovered.length,
       );
-    if (best) return { ...named, source: best.id, ...this.#adviseMove(contents, best) };
+    if (best) {
+      const { advice, commands } = this.#adviseMove(contents, best);
+      const whole = [advice, ...mentionRecovery(contents, found)].join(' ');
+      return { ...named, source: best.id, advice: whole, commands };
+    }
+    const notFound = 'The material was not found in a related cluster or a backup.';
+    if (found.unreadable.length > 0) {
+      const advice = `${notFound} ${describeUnreadable(found.unreadable)}`;
+      return { ...named, advice, commands: [] };
+    }
     const advice =
-      'The material was not found in a related cluster or a READY backup in ' +
-      `${contents.store.region} ` +
-      `(backups read: ${inBackups.length} of ${backups.length}). If a backup elsewhere has it, ` +
-      'copy or import that one and look again. Otherwise, delete these keys.';
+      `${notFound} If an exported backup has it, import that one and look again. ` +
+      'Otherwise, delete these keys.';
     return { ...named, advice, commands: ['keyspan key delete KEY'] };
   }
 
@@ -128,45 +132,26 @@ export class StoreComparer {
       }));
   }
 
-  /** Lists the backups that may be related, newest first. */
-  #listBackups({ store, cluster }: Contents): BackupId[] {
-    const { backups, control, steady } = this.#parts;
+  /** Searches the account's backups, except those that are known to be unrelated. */
+  #searchBackups({ store, cluster, lost, kept }: Contents): Promise<SearchResult> {
+    const { search, control } = this.#parts;
     const unrelated = control.present().filter((other) => !isRelated(other, cluster));
-    return backups
-      .present()
-      .filter(({ account, region }) => account === store.account && region === store.region)
-      .filter((backup) => shownBackupState(backup, steady()) === 'READY')
-      .filter((backup) => !unrelated.some(({ id }) => id === backup.cluster))
-      .sort((a, b) => takenAt(b) - takenAt(a))
-      .map(({ id }) => id);
+    return search.search({
+      wanted: [...lost, ...kept].map(({ hsmKey }) => hsmKey),
+      isCandidate: (backup) =>
+        backup.account === store.account && !unrelated.some(({ id }) => id === backup.cluster),
+    });
   }
+}
 
-  async #searchBackups(contents: Contents, backups: readonly BackupId[]): Promise<Source[]> {
-    const { store, lost, kept } = contents;
-    const keys = [lost, kept].map((materials) => materials.map(({ hsmKey }) => hsmKey));
-    const files = await Promise.all(backups.map((id) => this.#parts.backups.fingerprint(id)));
-    const question = createHash('sha256')
-      .update(JSON.stringify([files, keys]))
-      .digest('hex');
-    const known = this.#searches.get(question);
-    if (known) return known;
-    const sources: Source[] = [];
-    let hasFailed = false;
-    for (const id of backups) {
-      const held = await this.#parts.backups.readKeys(id).catch(() => undefined);
-      hasFailed ||= !held;
-      if (!held) continue;
-      const source = {
-        id,
-        remedy: adviseRestore(store, id),
-        ...weigh(contents, (key) => held.has(key)),
-      };
-      sources.push(source);
-      if (source.recovered.length === lost.length && source.dropped.length === 0) break;
-    }
-    if (!hasFailed) this.#searches.set(question, sources);
-    return sources;
-  }
+/** Mentions Keyspan's own command if it would work, which it does not for deleted material. */
+function mentionRecovery({ cluster, lost }: Contents, { holders }: SearchResult): string[] {
+  const own = holders.filter((holder) => holder.cluster === cluster.id);
+  const canRecover = ({ hsmKey }: HeldMaterial): boolean =>
+    cluster.ledger.get(hsmKey)?.state === 'live' && own.some(({ keys }) => keys.has(hsmKey));
+  if (!lost.some(canRecover)) return [];
+  const recover = inlineSh`keyspan cluster recover-lost --cluster ${cluster.id}`;
+  return [`That is AWS's procedure. On Keyspan only, ${recover} restores it in place.`];
 }
 
 const isRelated = (a: ServedCluster, b: ServedCluster): boolean =>
@@ -175,18 +160,6 @@ const isRelated = (a: ServedCluster, b: ServedCluster): boolean =>
 const weigh = ({ lost, kept }: Contents, has: (key: HsmKeyId) => boolean) => ({
   recovered: lost.filter(({ hsmKey }) => has(hsmKey)),
   dropped: kept.filter(({ hsmKey }) => !has(hsmKey)),
-});
-
-/** KMS changes the password at each connection, so another cluster has an outdated one. */
-const formatMove = ({ id }: StoredKeyStore, cluster: Word): string =>
-  sh`keyspan key-store connect ${id} --cluster ${cluster} --reset-password`;
-
-const adviseRestore = (store: StoredKeyStore, backup: BackupId): Required<Remedy> => ({
-  advice: 'Create a cluster from the backup, and move the store to it.',
-  commands: [
-    sh`RESTORED=$(keyspan cluster create --from-backup ${backup})`,
-    formatMove(store, { quoted: '"$RESTORED"' }),
-  ],
 });
 
 /** Finds the keys that KMS has created on the cluster, and that no KMS key uses any more. */

@@ -34,6 +34,17 @@ export interface HsmCheck {
   readonly tokenDamage?: readonly string[];
 }
 
+/** A backup that has a lost key. */
+export interface HoldingBackup {
+  readonly id: string;
+  /** present if it is PENDING_DELETION; ISO 8601, UTC, by the simulated clock */
+  readonly deleteAt?: string;
+}
+
+/** Names a backup in a sentence, with its deadline. */
+export const nameBackup = ({ id, deleteAt }: HoldingBackup): string =>
+  deleteAt === undefined ? id : `${id} (which will be deleted at ${deleteAt})`;
+
 /** A live key of which no HSM has a copy. */
 export interface LostKey {
   readonly key: string;
@@ -42,6 +53,18 @@ export interface LostKey {
   readonly token?: { readonly serial: string; readonly label: string };
   /** the KMS keys whose material it is */
   readonly kmsKeys?: readonly NamedKey[];
+  /** the best of the cluster's backups that have it */
+  readonly backup?: HoldingBackup;
+}
+
+export interface Recovery {
+  readonly recovered: readonly LostKey[];
+  /** what is still lost */
+  readonly lost: readonly LostKey[];
+  /** the backups that were needed, but are damaged */
+  readonly unreadable: readonly string[];
+  /** HSMs that are not in service, and may have what is still lost */
+  readonly unasked: readonly string[];
 }
 
 export interface ClusterCheck {
@@ -80,6 +103,11 @@ export const REPAIR_ACTIONS = {
       keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
     }),
     returns<DiscardedCopies>(),
+  ),
+  /** without `backup`: from as many of the cluster's backups as it takes */
+  ClusterRecoverLost: action(
+    object({ cluster, backup: optional(text({ max: 64 })) }),
+    returns<Recovery>(),
   ),
   ClusterDiscardLost: action(
     object({ cluster }),

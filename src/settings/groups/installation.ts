@@ -26,6 +26,20 @@ export const INSTALLATION_SETTINGS = {
     help: 'delete the home when it stops',
     flagOnly: true,
   },
+  recover: {
+    type: types.boolean,
+    default: false,
+    flag: '--recover',
+    help: 'bring lost keys back from the backups, even if every token is gone',
+    flagOnly: true,
+  },
+  adoptStore: {
+    type: types.boolean,
+    default: false,
+    flag: '--adopt-store',
+    help: 'with --recover, if every token is gone: accept a store that is older than its backups',
+    flagOnly: true,
+  },
   ownCluster: {
     type: types.boolean,
     default: true,

@@ -1,0 +1,197 @@
+// Brings lost keys back from a cluster's own backups (src/cluster/DESIGN.md, "Recovery").
+import { equalConstantTime } from '../../core/bytes.js';
+import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
+import type { BackupId, HsmKeyId } from '../../core/ids.js';
+import { inlineSh } from '../../core/text/shell-words.js';
+import type { Recovery as Outcome } from '../../protocol/keyspan/repair-actions.js';
+import { diagnoseMaterial } from '../keys/key-diagnosis.js';
+import type { Member } from '../records/member.js';
+import { describeLost } from '../repair/lost-keys.js';
+import type { RunningCluster } from '../running-cluster.js';
+import type { ServedCluster } from '../served-cluster.js';
+import type { BackupRecord } from './backup-record.js';
+import type { BackupSearch, Question } from './backup-search.js';
+import type { Backups } from './backups.js';
+import type { OpenedBackup } from './restoring.js';
+
+/** A related cluster's backup may have the same key with another owner, so it does not count. */
+export const isBackupOf =
+  ({ id }: ServedCluster) =>
+  (backup: BackupRecord): boolean =>
+    backup.cluster === id;
+
+/** Asks for the live keys that no HSM in service has, as far as the repairs have found out. */
+export function askForLost(cluster: ServedCluster): Question {
+  const missing = new Set([...cluster.missingCopies.missingKeys().values()].flat());
+  const wanted = [...missing].filter((key) => diagnoseMaterial(cluster, key) !== undefined);
+  return { wanted, isCandidate: isBackupOf(cluster) };
+}
+
+interface SavedKey {
+  readonly backup: BackupId;
+  readonly masked: Uint8Array;
+}
+
+interface RecoveryOptions {
+  readonly backups: Backups;
+  readonly search: BackupSearch;
+  readonly store: { readonly id: string };
+}
+
+export class Recovery {
+  readonly #options: RecoveryOptions;
+
+  constructor(options: RecoveryOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Copies the live keys that no HSM in service has from backups to those HSMs.
+   * @param only the backup to use; by default as many as are needed
+   * @throws KeyspanError KeyspanRefused, KeyspanUsage; KeyspanBackupRefused if `only` is damaged
+   */
+  async recoverLost(cluster: RunningCluster, only?: string): Promise<Outcome> {
+    const candidates = this.#listCandidates(cluster, only);
+    await cluster.requireCurrentStore();
+    await this.#requireRecorded(cluster);
+    await cluster.repair();
+    const serving = requireServing(cluster);
+    const live = listLive(cluster);
+    const examined = await Promise.all(serving.map((member) => cluster.copier.examine(member)));
+    const lost = live.filter((key) => !examined.some(({ held }) => held.has(key)));
+
+    const { saved, unreadable } = await this.#collect(cluster, lost, candidates);
+    if (only !== undefined && unreadable.length > 0) throw new KeyspanError('KeyspanBackupRefused');
+    const holdings =
+      saved.size > 0
+        ? await Promise.all(serving.map((member) => cluster.copier.recover(member, saved)))
+        : [];
+
+    const isBack = (key: HsmKeyId): boolean => holdings.some((held) => held.has(key));
+    // a key may have been deleted in the meantime
+    const wanted = lost.filter((key) => cluster.ledger.get(key)?.state === 'live');
+    const describe = (keys: HsmKeyId[]) => describeLost(keys, cluster.ledger.all());
+    const recovered = describe(wanted.filter(isBack)).map((entry) => {
+      const id = saved.get(entry.key as HsmKeyId)?.backup;
+      return { ...entry, ...(id && { backup: { id } }) };
+    });
+    const unasked = cluster.members.filter((member) => !serving.includes(member));
+    return {
+      recovered,
+      lost: describe(wanted.filter((key) => !isBack(key))),
+      unreadable,
+      unasked: unasked.map(({ id }) => id),
+    };
+  }
+
+  /**
+   * Replaces all HSMs of a cluster with new ones, which join from its newest readable backup.
+   * @throws KeyspanError KeyspanRefused
+   */
+  async replaceHsms(cluster: RunningCluster): Promise<BackupId> {
+    await this.#requireRecorded(cluster);
+    const candidates = this.#listCandidates(cluster);
+    for (const { id } of candidates) {
+      const opened = await this.#open(cluster, id);
+      if (!(await opened?.canHandOver())) continue;
+      await cluster.membership.restoreAll(id);
+      return id;
+    }
+    const ids = candidates.map(({ id }) => id).join(', ');
+    const why = candidates.length > 0 ? `its backups cannot be read: ${ids}` : 'it has no backup';
+    const message = `${cluster.id} cannot be recovered, because ${why}. Restore a copy of the home.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+
+  /** Adopts an old copy of the store, and gives it the backups that were taken since. */
+  async adoptStore(cluster: RunningCluster): Promise<void> {
+    const { backups, store } = this.#options;
+    for (const { id, head } of await backups.listUnrecorded()) {
+      await backups.addRecord(id, head, cluster.record);
+    }
+    let newestStamp = 0;
+    for (const { id } of this.#listCandidates(cluster)) {
+      const head = (await backups.read(id).catch(() => undefined))?.head;
+      if (head?.store === store.id) newestStamp = Math.max(newestStamp, head.stamp);
+    }
+    await cluster.adoptStore(newestStamp);
+  }
+
+  #listCandidates(cluster: RunningCluster, only?: string): BackupRecord[] {
+    const own = this.#options.search.list(isBackupOf(cluster));
+    if (only === undefined) return own;
+    const named = own.filter(({ id }) => id === only);
+    if (named.length > 0) return named;
+    const message = `${cluster.id} has no backup ${only}. \`keyspan backup list\` shows its backups.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+
+  /** Reads one backup after another, until every key has been found. */
+  async #collect(
+    cluster: RunningCluster,
+    lost: readonly HsmKeyId[],
+    candidates: readonly BackupRecord[],
+  ): Promise<{ saved: Map<HsmKeyId, SavedKey>; unreadable: BackupId[] }> {
+    const saved = new Map<HsmKeyId, SavedKey>();
+    const unreadable: BackupId[] = [];
+    for (const { id: backup } of candidates) {
+      if (saved.size === lost.length) break;
+      const opened = await this.#open(cluster, backup);
+      if (!opened) unreadable.push(backup);
+      for (const key of lost) {
+        const masked = opened && !saved.has(key) && findGenuine(cluster, opened, key);
+        if (masked) saved.set(key, { backup, masked });
+      }
+    }
+    return { saved, unreadable };
+  }
+
+  /** @returns undefined if the backup is damaged */
+  async #open(cluster: RunningCluster, id: BackupId): Promise<OpenedBackup | undefined> {
+    const { backups, store } = this.#options;
+    const opened = await backups.read(id).catch(() => undefined);
+    const isAhead = opened?.head.store === store.id && opened.head.stamp > (await cluster.stamp());
+    if (isAhead) throw mayBeOldStore(cluster, `${id} is newer than it`);
+    return opened;
+  }
+
+  async #requireRecorded(cluster: RunningCluster): Promise<void> {
+    const [first] = await this.#options.backups.listUnrecorded();
+    if (first) throw mayBeOldStore(cluster, `it has no record of ${first.id}`);
+  }
+}
+
+const listLive = ({ ledger }: RunningCluster): HsmKeyId[] =>
+  [...ledger.all()].flatMap(([id, { state }]) => (state === 'live' ? id : []));
+
+function findGenuine(
+  { ledger }: RunningCluster,
+  backup: OpenedBackup,
+  key: HsmKeyId,
+): Uint8Array | undefined {
+  const committed = ledger.get(key)?.proof;
+  const { entry, masked } = backup.keys.get(key) ?? {};
+  return committed && entry?.proof && equalConstantTime(committed, entry.proof)
+    ? masked
+    : undefined;
+}
+
+function requireServing({ id, members }: RunningCluster): Member[] {
+  const serving = members.filter(({ channel }) => channel);
+  if (serving.length > 0) return serving;
+  const list = inlineSh`keyspan hsm list --cluster ${id}`;
+  const message =
+    `${id} has no HSM in service. Start or add one; ${list} shows them. ` +
+    'If every token is gone, run `keyspan down`, and then `keyspan up --recover`.';
+  throw new KeyspanError('KeyspanRefused', message);
+}
+
+/** An old store lists keys as live that were deleted since, and those must not return. */
+function mayBeOldStore({ id }: RunningCluster, evidence: string): KeyspanError {
+  const adopt = inlineSh`keyspan store adopt --cluster ${id}`;
+  const message =
+    `The store may be an old copy, because ${evidence}. Nothing was changed. ` +
+    `Put the current store back, or else accept this one with ${adopt}.`;
+  return new KeyspanError('KeyspanRefused', message, withKind('old-store'));
+}

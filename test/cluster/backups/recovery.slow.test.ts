@@ -1,0 +1,304 @@
+// Keys get lost in different ways, and come back from the backups of the default cluster.
+import { cpSync, existsSync, readdirSync, rmSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import { CloudHSMV2Client, DeleteBackupCommand } from '@aws-sdk/client-cloudhsm-v2';
+import { expect, test } from 'vitest';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { findRunning } from '../../../src/core/processes/process-identity.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { unpackHome } from '../../support/daemon/released-home.js';
+import { MANY_STEPS, step } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const Plaintext = 'aGk=';
+
+async function deleteBackup(endpoint: string, BackupId: string): Promise<void> {
+  const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+  const client = new CloudHSMV2Client({ endpoint, region: 'us-east-1', credentials });
+  await client.send(new DeleteBackupCommand({ BackupId }));
+  client.destroy();
+}
+
+async function openScene(options = {}, daemon = DaemonFixture.ofTest()) {
+  const { home } = daemon;
+  const up = (more = {}) => daemon.up({ hsms: 1, port: 0, ...options, ...more });
+  await up();
+  const run = async (line: string, env = {}) => {
+    const { code, stdout, stderr } = await quickKeyspan(line.split(' '), { home: home.root, env });
+    return { code, stdout: stdout.toString().trim(), said: stdout.toString() + stderr };
+  };
+  const text = async (line: string, env = {}): Promise<string> => {
+    const { code, stdout, said } = await run(line, env);
+    expect(code, said).toBe(0);
+    return stdout;
+  };
+  const kms = (action: string, params: object) => callOperator(home, 'KmsCall', { action, params });
+  return {
+    daemon,
+    home,
+    up,
+    run,
+    text,
+    kms,
+    /** Creates a key. @returns a function that says whether its ciphertext still decrypts */
+    async createKey(alias: string): Promise<() => Promise<boolean>> {
+      const KeyId = await text(`key create --alias ${alias}`);
+      const { CiphertextBlob } = await kms('Encrypt', { KeyId, Plaintext });
+      const decrypt = () => kms('Decrypt', { CiphertextBlob });
+      return async () => (await decrypt().catch(() => undefined))?.Plaintext === Plaintext;
+    },
+    /** Copies a folder of the home. @returns a function that stops the daemon and puts it back */
+    async save(folder: 'hsms' | 'store'): Promise<() => Promise<void>> {
+      const copy = join(temporaryDirectory(), folder);
+      await daemon.down();
+      cpSync(home[folder], copy, { recursive: true });
+      await up();
+      return async () => {
+        await daemon.down();
+        rmSync(home[folder], { recursive: true, force: true });
+        cpSync(copy, home[folder], { recursive: true });
+      };
+    },
+    async loseEveryToken(): Promise<void> {
+      await daemon.down();
+      for (const hsm of readdirSync(home.hsms)) {
+        rmSync(join(home.hsms, hsm, 'tokens'), { recursive: true, force: true });
+      }
+    },
+    /** Keeps only these backups intact, because the daemon also takes some by itself. */
+    damageAllBut(...kept: string[]): void {
+      const others = readdirSync(home.backups).filter((name) => !kept.includes(name.split('.')[0]));
+      for (const name of others) truncateSync(join(home.backups, name), 100);
+    },
+  };
+}
+
+test('recover-lost brings back what the backups have, and no more', MANY_STEPS, async () => {
+  const scene = await openScene({ hsms: 2 });
+  const { run, text, createKey } = scene;
+  const goBack = await scene.save('hsms');
+  const [works, deleted] = [await createKey('saved'), await createKey('deleted')];
+  const older = await text('backup create');
+  await text('key delete deleted --days 7');
+  await text('clock advance 8d');
+  await expect.poll(async () => (await run('key show deleted')).code).not.toBe(0);
+  const second = await createKey('second');
+  const newer = await text('backup create');
+  const unsaved = await createKey('unsaved');
+  await goBack();
+  await scene.up();
+  expect([await works(), await second()]).toEqual([false, false]);
+
+  await step('the advice names the backup, and deletion only if there is none', async () => {
+    for (const line of ['key show second', 'cluster check', 'cluster discard-lost', 'status']) {
+      const { said } = await run(line);
+      expect(said, line).toMatch(/backup-\w+[^]*keyspan cluster recover-lost/);
+      expect(said, line).not.toMatch(/key delete|is deleted|give up/);
+    }
+    expect(await text('key show unsaved')).toContain('keyspan key delete');
+  });
+
+  await step('no backup expires while it has a lost key', async () => {
+    await text('clock advance 200d');
+    const listed = () => text('backup list');
+    const before = await listed();
+    await text('backup create --skip-lost');
+    await text('clock advance 2d');
+    await expect.poll(listed).not.toBe(before);
+    for (const id of [older, newer]) expect(await listed()).toContain(id);
+  });
+
+  await step('a backup that is being deleted is named with its deadline', async () => {
+    scene.damageAllBut(older, newer);
+    const { aws } = (await scene.daemon.status()).endpoints;
+    await deleteBackup(aws, newer);
+    expect(await text('key show second')).toContain(`${newer} (which will be deleted at 20`);
+  });
+
+  await step('a damaged backup stops the advice to delete', async () => {
+    expect(await text('key show unsaved')).toMatch(/cannot be read, and may have it/);
+  });
+
+  await step('--backup uses only that one', async () => {
+    const { code, said } = await run(`cluster recover-lost --backup ${older}`);
+    expect(said).toMatch(new RegExp(`^recovered .*alias/saved\\), from ${older}$`, 'm'));
+    expect(said).toMatch(new RegExp(`^still lost: .*alias/second\\); ${newer} `, 'm'));
+    expect([code, await works(), await second()]).toEqual([1, true, false]);
+    expect((await run('cluster recover-lost --backup backup-aaaaaaaaaaa')).code).toBe(252);
+  });
+
+  await step('without it, damaged ones are skipped', async () => {
+    const { code, stdout } = await run('cluster recover-lost --json');
+    expect([code, JSON.parse(stdout)]).toMatchObject([
+      1,
+      {
+        recovered: [{ kmsKeys: [{ aliases: ['alias/second'] }], backup: { id: newer } }],
+        lost: [{ kmsKeys: [{ aliases: ['alias/unsaved'] }] }],
+        unreadable: expect.arrayContaining([expect.any(String)]),
+      },
+    ]);
+    expect([await second(), await unsaved(), await deleted()]).toEqual([true, false, false]);
+    const { hsms } = JSON.parse((await run('cluster check --json')).stdout);
+    expect(hsms).toMatchObject([0, 1].map(() => ({ missing: 1, unknown: 0 })));
+  });
+});
+
+test('every token is gone', MANY_STEPS, async () => {
+  const scene = await openScene({ hsms: 2 });
+  const { text, home, daemon } = scene;
+  const credentials = await callOperator(home, 'Credentials');
+  const as = (role: string, pin: string) => ({ CLOUDHSM_ROLE: role, CLOUDHSM_PIN: pin });
+  const admin = as('admin', `admin:${credentials.admin.password}`);
+  const createUser = (name: string) =>
+    text(
+      `cloudhsm-cli user create --username ${name} --role crypto-user --password password1`,
+      admin,
+    );
+  const [owner, late] = ['owner', 'late'].map((name) => as('crypto-user', `${name}:password1`));
+  await createUser('owner');
+  await text('cloudhsm-cli key generate-symmetric aes --label old --key-length-bytes 32', owner);
+  const works = await scene.createKey('saved');
+  const backup = await text('backup create');
+  await createUser('late');
+  const share = 'cloudhsm-cli key share --filter attr.label=old --username late --role crypto-user';
+  await text(share, owner);
+  await text(
+    'cloudhsm-cli key set-attribute --filter attr.label=old --name label --value new',
+    owner,
+  );
+  const before = (await daemon.hsms()).map(({ id }) => id);
+  await scene.loseEveryToken();
+
+  await step('a start refuses, and names the option', async () => {
+    await expect(scene.up()).rejects.toThrow('keyspan up --recover');
+  });
+
+  await step('without an intact backup, nothing is changed', async () => {
+    const copy = join(temporaryDirectory(), 'backups');
+    cpSync(home.backups, copy, { recursive: true });
+    scene.damageAllBut();
+    await expect(scene.up({ recover: true })).rejects.toThrow('its backups cannot be read');
+    expect(readdirSync(home.hsms).toSorted()).toEqual(before.toSorted());
+    cpSync(join(copy, `${backup}.backup`), join(home.backups, `${backup}.backup`));
+  });
+
+  await step('up --recover restores the keys, with the latest users and records', async () => {
+    const words = ['up', '--recover', '--detach', '--port', '0'];
+    const { code, stderr } = await keyspan(words, { home: home.root });
+    try {
+      expect([code, stderr]).toEqual([0, expect.stringContaining(`restored from ${backup}`)]);
+      expect(await works()).toBe(true);
+      expect(await text('cloudhsm-cli key list', late)).toContain('"label": "new"');
+      await text('cluster check');
+      await text('backup create');
+    } finally {
+      await keyspan(['down'], { home: home.root });
+    }
+    const setAside = readdirSync(home.hsms).filter((name) => name.includes('.damaged-'));
+    expect(setAside.map((name) => name.split('.')[0]).toSorted()).toEqual(before.toSorted());
+  });
+
+  await step('deleting the home also deletes what was set aside', async () => {
+    await keyspan(['down', '--delete', '--yes'], { home: home.root });
+    expect(existsSync(home.hsms)).toBe(false);
+  });
+});
+
+test('an old copy of the store stops a recovery until it is adopted', MANY_STEPS, async () => {
+  const scene = await openScene();
+  const restoreTokens = await scene.save('hsms');
+  const works = await scene.createKey('saved');
+  // the first backup puts the backup key into the store
+  await scene.text('backup create');
+  const restoreStore = await scene.save('store');
+  const backup = await scene.text('backup create');
+  const goBack = async (): Promise<void> => {
+    await restoreStore();
+    await restoreTokens();
+  };
+
+  await step('recover-lost', async () => {
+    await goBack();
+    await scene.up();
+    expect((await scene.run('cluster recover-lost')).said).toMatch(/no record of.*store adopt/);
+    expect(await works()).toBe(false);
+    await scene.text('store adopt');
+    expect(await scene.text('backup list')).toContain(backup);
+    await scene.text('cluster recover-lost');
+    expect(await works()).toBe(true);
+  });
+
+  await step('up --recover', async () => {
+    await goBack();
+    await scene.loseEveryToken();
+    await expect(scene.up({ recover: true })).rejects.toThrow(/store adopt.*--adopt-store/);
+    await scene.up({ recover: true, adoptStore: true });
+    await scene.text('cluster recover-lost');
+    expect(await works()).toBe(true);
+  });
+});
+
+test.each(['catch-up.examined', 'catch-up.copied'])(
+  'recover-lost can be repeated after the daemon has died at %s',
+  async (operation) => {
+    const scene = await openScene({ hsms: 2 });
+    const goBack = await scene.save('hsms');
+    const works = await scene.createKey('saved');
+    await scene.text('backup create');
+    await goBack();
+    await scene.up();
+    // the repair before the recovery takes this step once for each HSM
+    const rule = { operation, when: 'after', nth: 3, times: 1, action: { do: 'crash' } };
+    await callOperator(scene.home, 'FaultAdd', { hsm: 'daemon', rule });
+    expect((await scene.run('cluster recover-lost')).code).not.toBe(0);
+    await scene.daemon.kill();
+    await scene.up();
+    await scene.text('cluster recover-lost');
+    expect(await works()).toBe(true);
+    await scene.text('cluster check --repair');
+  },
+);
+
+test('up --recover can be killed at each stage, and repeated', MANY_STEPS, async () => {
+  const scene = await openScene();
+  const { home, daemon } = scene;
+  const works = await scene.createKey('saved');
+  await scene.text('backup create');
+  const [{ id: lost }] = await daemon.hsms();
+  await scene.loseEveryToken();
+  const listNew = () => readdirSync(home.hsms).filter((name) => !name.startsWith(lost));
+  const hasObjects = (hsm: string): boolean =>
+    readdirSync(join(home.hsms, hsm), { recursive: true }).some((name) => name.endsWith('.object'));
+  const stages = [
+    () => readdirSync(home.hsms).some((name) => name.includes('.damaged-')),
+    () => listNew().length > 0,
+    () => listNew().some(hasObjects),
+  ];
+  for (const isReached of stages) {
+    const starting = scene.up({ recover: true }).catch(() => undefined);
+    await expect.poll(isReached, { interval: 2, timeout: 60_000 }).toBe(true);
+    await expect.poll(() => findRunning(home.daemonRecord)).toBeDefined();
+    signal(findRunning(home.daemonRecord).pid, 'SIGKILL');
+    await starting;
+    await daemon.kill();
+  }
+  await scene.up({ recover: true });
+  expect(await works()).toBe(true);
+  await scene.text('cluster check');
+});
+
+test.each(['home-0.2.0', 'home-0.9.0'])(
+  'the backup in %s restores its keys',
+  MANY_STEPS,
+  async (folder) => {
+    await using old = unpackHome(join(import.meta.dirname, '../../vectors', folder, 'home.tar.gz'));
+    const released = readdirSync(old.home.backups);
+    rmSync(old.home.hsms, { recursive: true });
+    const { run } = await openScene({ hsms: undefined, recover: true }, old);
+    const { stdout } = await run('cluster check --json');
+    expect(JSON.parse(stdout).hsms[0].held).toBeGreaterThan(1);
+    expect(readdirSync(old.home.backups)).toEqual(expect.arrayContaining(released));
+  },
+);
