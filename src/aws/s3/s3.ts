@@ -34,6 +34,8 @@ export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' |
   readonly directory: string;
   /** whether the directory is in the home */
   readonly isLocal: boolean;
+  /** whether objects must survive a power failure */
+  readonly flushes: boolean;
   /** the region in audit records of requests that name none */
   readonly region: string;
   /** whether other services have requests in progress, to which transfers give way */
@@ -55,7 +57,8 @@ export class S3 implements AsyncDisposable {
     const { directory, isBusy, kms, sealer, identities, simulated, requiresTls, step } = options;
     const store = withDeadlines(options.store);
     const requestSweep = (): void => this.sweep();
-    const files = new ObjectFiles({ directory, isLocal: options.isLocal, isBusy, requestSweep });
+    const { isLocal, flushes } = options;
+    const files = new ObjectFiles({ directory, isLocal, flushes, isBusy, requestSweep });
     const buckets = new BucketRecords(store);
     this.#options = options;
     this.bucketKeys = new BucketKeys(store, simulated);

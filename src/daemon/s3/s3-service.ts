@@ -7,6 +7,7 @@ import type { Codec } from '../../aws/endpoint/codec.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { S3 } from '../../aws/s3/s3.js';
+import { isEphemeral } from '../../core/home-paths.js';
 import type { DaemonContext } from '../context.js';
 
 interface S3Parts {
@@ -72,6 +73,7 @@ export class S3Service implements AsyncDisposable {
       identities: callers.directory,
       directory: this.#directory,
       isLocal: config.s3Directory === undefined,
+      flushes: !isEphemeral(config.home),
       region: config.region,
       requiresTls: config.s3RequireTls,
       isBusy: () => endpoints.some(({ inflight = 0 }) => inflight > 0),

@@ -1,8 +1,9 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { mkdir, open, readdir, unlink, type FileHandle } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { KeyspanError } from '../../../core/errors.js';
+import { flushPath } from '../../../core/files/flush.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CHUNK_BYTES } from '../../../core/streams/chunked-gcm.js';
 import type { SecretKey } from '../encryption/secret-key.js';
@@ -14,6 +15,8 @@ export interface ObjectFilesOptions {
   readonly directory: string;
   /** whether it is in the home, and so not on a file server that could stop responding */
   readonly isLocal?: boolean | undefined;
+  /** whether new files must survive a power failure */
+  readonly flushes?: boolean | undefined;
   /** whether other services have requests in progress */
   readonly isBusy: () => boolean;
   /** called when a file may have been left behind */
@@ -48,6 +51,8 @@ export class ObjectFiles {
   readonly #held = new Map<string, { count: number; readonly unused: string[] }>();
   /** for each snapshot, whether it needs the files of a content id */
   readonly #snapshots = new Set<(id: string) => boolean>();
+  /** present while the directory is being created */
+  #creatingDirectory: Promise<void> | undefined;
 
   constructor(options: ObjectFilesOptions) {
     this.#options = options;
@@ -113,14 +118,17 @@ export class ObjectFiles {
   }
 
   /**
-   * Writes a new file, or leaves none. The caller holds it until a record refers to it.
+   * Writes a new file, or leaves none. The caller holds it until a record refers to it. The file is
+   * flushed before that record's commit, which may drop the only other copy of the data.
    * @returns the size of the plaintext
    */
   async write(name: string, dataKey: SecretKey, source: AsyncIterable<Buffer>): Promise<number> {
     using key = dataKey.deriveFileKey(name);
     try {
       await using handle = await this.#create(name);
-      return await writeEncrypted({ handle, key: key.bytes, giveWay: this.#giveWay }, source);
+      const size = await writeEncrypted({ handle, key: key.bytes, giveWay: this.#giveWay }, source);
+      if (this.#options.flushes) await this.#flush(name);
+      return size;
     } catch (error) {
       await this.#delete([name]);
       throw error;
@@ -155,9 +163,29 @@ export class ObjectFiles {
       return await create();
     } catch (error) {
       if (!isAbsent(error)) throw error;
-      await mkdir(this.#options.directory, { recursive: true, mode: 0o700 });
+      this.#creatingDirectory ??= this.#createDirectory().finally(() => {
+        this.#creatingDirectory = undefined;
+      });
+      await this.#creatingDirectory;
       return await create();
     }
+  }
+
+  async #createDirectory(): Promise<void> {
+    const { directory, flushes } = this.#options;
+    const firstCreated = await mkdir(directory, { recursive: true, mode: 0o700 });
+    if (!flushes || firstCreated === undefined) return;
+    // the name of each new folder is stored in its parent
+    for (let folder = directory; folder.startsWith(firstCreated); folder = dirname(folder)) {
+      await flushPath(dirname(folder));
+    }
+  }
+
+  async #flush(name: string): Promise<void> {
+    await flushPath(this.locate(name));
+    await flushPath(this.#options.directory);
+    // another request may have created the directory, and still be flushing its parents
+    await this.#creatingDirectory;
   }
 
   #isRetained(id: string): boolean {
