@@ -17,11 +17,16 @@ import { verifyChain, type ChainReport } from './audit-chain.js';
 import { parseEntry, formatAuditLine } from '../../terminal/audit-line.js';
 import { explainEntry, isDenied, isFailure, mentionsDenial } from '../../terminal/denials.js';
 import { listKeyNames, listResourceNames } from './key-names.js';
+import { isLostEnd } from './lost-end.js';
 import { OtherMachines } from './other-machines.js';
 
 const POLL_MS = 200;
 /** Spares parsing the lines that cannot be failures. */
 const ERROR_FIELD = /"(?:errorCode|code)":/;
+
+const POWER_FAILURE_NOTE =
+  'A power failure can cause this, because the log is not flushed to the disk.\n' +
+  'If the machine did not lose power or crash, someone may have cut off the log.';
 
 const EVENT_FIELDS = ['eventName', 'event', 'action', 'formerAction'];
 
@@ -57,8 +62,12 @@ async function verifyAudit(options: SharedOptions): Promise<number> {
   if (!anchor && !log.exists) throw noLog(home);
   const files = (await log.readWhole()).map(({ path, bytes }) => ({ name: basename(path), bytes }));
   const report = verifyChain(files, anchor);
-  if (options.json) printJson(report);
-  else print(describe(report, anchor));
+  if (options.json) {
+    printJson(report);
+  } else {
+    print(describe(report, anchor));
+    if (report.break && isLostEnd(report.break, files, anchor)) print(POWER_FAILURE_NOTE);
+  }
   return report.whole ? EXIT.ok : EXIT.failed;
 }
 

@@ -67,6 +67,6 @@ export async function openAudit(parts: {
     },
   };
   const audit = await AuditLog.open(home.audit, { anchor });
-  if (audit.isBroken) log.error('the audit log was changed: run `keyspan audit verify`');
+  if (audit.isBroken) log.error('the audit log lacks its latest seal: run `keyspan audit verify`');
   return audit;
 }
