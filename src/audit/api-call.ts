@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Attempt, RuleBreach, UsedKeyStore } from '../core/call.js';
+import type { Attempt, ManagementEventData, RuleBreach, UsedKeyStore } from '../core/call.js';
 import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
@@ -84,6 +84,7 @@ export interface ApiCallEvent {
   readonly recipient?: Fields | undefined;
   readonly keyStore?: UsedKeyStore | undefined;
   readonly newBackingKeyId?: string | undefined;
+  readonly eventData?: ManagementEventData | undefined;
   /** the HSM that served the request */
   readonly hsm?: string | undefined;
   /** the HSM whose ENI received the request */
@@ -281,6 +282,7 @@ function formatAdditionalData(event: ApiCallEvent): string {
     hsm: event.hsm,
     entry: event.entry,
     latencyMs: roundMs(event.latencyMs),
+    ...event.eventData,
   });
 }
 

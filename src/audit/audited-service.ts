@@ -206,6 +206,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       recipient: request?.recipient,
       keyStore: call.keyStore,
       newBackingKeyId: call.newBackingKeyId,
+      eventData: call.eventData,
       code: code && (steps.nameError?.(code) ?? code),
       message: isKeyspanError(error) ? getSafeMessage(error) : undefined,
       detail: isKeyspanError(error) ? error.detail : undefined,

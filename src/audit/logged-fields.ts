@@ -71,6 +71,8 @@ export interface AuditRules {
   readonly logs?: readonly string[];
   /** the values that AWS logs for fields that a request omits */
   readonly defaults?: Fields;
+  /** for a logged field of the request, a second name under which AWS logs its value */
+  readonly secondNames?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -79,7 +81,7 @@ export interface AuditRules {
  */
 export function selectLoggedFields(
   fields: Fields,
-  { logs, defaults }: AuditRules = {},
+  { logs, defaults, secondNames }: AuditRules = {},
 ): Fields | null {
   let logged: Record<string, unknown> | null = null;
   for (const source of [fields, defaults ?? {}]) {
@@ -90,7 +92,19 @@ export function selectLoggedFields(
       if (logged[loggedName] === undefined) logged[loggedName] = toLoggedValue(source[name], name);
     }
   }
+  if (logged && secondNames) addSecondNames(logged, secondNames);
   return logged;
+}
+
+/** A value that the request itself has under the second name stays. */
+function addSecondNames(
+  logged: Record<string, unknown>,
+  secondNames: Readonly<Record<string, string>>,
+): void {
+  for (const [name, secondName] of Object.entries(secondNames)) {
+    const value = logged[toLoggedName(name)];
+    if (value !== undefined) logged[secondName] ??= value;
+  }
 }
 
 /** Converts a value to CloudTrail's names and formats. */

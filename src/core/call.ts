@@ -52,12 +52,24 @@ export interface UsedKeyStore {
   readonly backingKeyId: string | undefined;
 }
 
+/** What a management action adds to CloudTrail's `additionalEventData`, with CloudTrail's names. */
+export interface ManagementEventData {
+  readonly customKeyStoreId?: string;
+  readonly customKeyStoreName?: string;
+  readonly clusterId?: string;
+  /** a list, as a string of JSON */
+  readonly backingKeys?: string;
+  readonly grantId?: string;
+}
+
 /** What the daemon learns about a request while it handles it, for the response and the logs. */
 export interface CallOutcome {
   /** set by KMS for cryptography with a key in a custom key store */
   keyStore?: UsedKeyStore;
   /** set by KMS when it has created a key in a CloudHSM key store */
   newBackingKeyId?: string | undefined;
+  /** set by KMS after authorization, because the caller can read it in CloudTrail */
+  eventData?: ManagementEventData | undefined;
   /** the HSM that served the request; set by the vault */
   servedBy?: HsmId;
   /** the HSM that last refused or failed it; set by a cluster session */
@@ -84,6 +96,7 @@ export interface CallOutcome {
 const IS_FORWARDED = {
   keyStore: false,
   newBackingKeyId: false,
+  eventData: false,
   servedBy: true,
   refusedBy: false,
   vaultFailure: false,

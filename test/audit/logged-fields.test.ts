@@ -70,6 +70,7 @@ test('the defaults of omitted fields are logged, as in AWS', () => {
     origin: 'AWS_KMS',
     bypassPolicyLockoutSafetyCheck: false,
     keySpec: 'SYMMETRIC_DEFAULT',
+    customerMasterKeySpec: 'SYMMETRIC_DEFAULT',
     keyUsage: 'ENCRYPT_DECRYPT',
   });
 });

@@ -2,6 +2,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKeyPart } from '../records/due-keys.js';
+import { buildDeletionEventData } from '../key-stores/key-store-events.js';
 import { requireState } from '../keys/key.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { daysAfter } from '../keys/rotation-schedule.js';
@@ -33,6 +34,7 @@ async function scheduleKeyDeletion(
   const window = ['kms:ScheduleKeyDeletionPendingWindowInDays', [String(days)]] as const;
   const idle = await kms.usage.idleTime(key);
   authorizeKey(kms, request, key, { keys: () => [window, idle] });
+  request.call.eventData = buildDeletionEventData(kms.records, key);
   requireState(key, request.rules);
   const pending = pendingDeletion(key, simulatedSecondsAfter(days, kms.clock), days);
   const { state, deletionDate } = pending;

@@ -196,6 +196,7 @@ async function retireGrant(
     verdict: identityVerdict(access),
     explain: () => explainIdentityVerdict(access),
   });
+  request.call.eventData = { grantId: grant.id };
   if (params.DryRun) throw dryRun();
   return endOrRemoveGrant(kms, request, key, grant);
 }

@@ -29,6 +29,7 @@ import {
   isSamePlace,
   type StoredKeyStore,
 } from '../records/key-store-records.js';
+import { buildKeyStoreEventData } from '../key-stores/key-store-events.js';
 import {
   findKeyStore,
   requireConnection,
@@ -46,6 +47,7 @@ export const KEY_STORE_ACTIONS = {
     states: 'any',
     quota: 5,
     logs: ['CustomKeyStoreType', 'TrustAnchorCertificate'],
+    secondNames: { CloudHsmClusterId: 'clusterId' },
     run: createCustomKeyStore,
   },
   DescribeCustomKeyStores: {
@@ -59,6 +61,7 @@ export const KEY_STORE_ACTIONS = {
     states: 'any',
     quota: 5,
     logs: ['NewCustomKeyStoreName'],
+    secondNames: { CloudHsmClusterId: 'clusterId' },
     run: updateCustomKeyStore,
   },
   ConnectCustomKeyStore: { scope: 'account', states: 'any', quota: 5, run: connectCustomKeyStore },
@@ -248,11 +251,24 @@ function noteEndpointService(
     requireNetworkPermissions(toAccessParts(kms), request);
 }
 
+type KeyStoreChange = `${'Update' | 'Connect' | 'Disconnect' | 'Delete'}CustomKeyStore`;
+
+/** Finds the key store that an authorized request changes, and names it in the audit record. */
+function findStoreToChange(
+  kms: KmsContext,
+  { caller, params, call }: KmsRequest<KeyStoreChange>,
+): StoredKeyStore {
+  const store = findKeyStore(kms.records, caller, params.CustomKeyStoreId);
+  call.eventData = buildKeyStoreEventData(store);
+  return store;
+}
+
 async function update(
   kms: KmsContext,
-  { caller, params, call }: KmsRequest<'UpdateCustomKeyStore'>,
+  request: KmsRequest<'UpdateCustomKeyStore'>,
 ): Promise<KmsResponse> {
-  const store = findKeyStore(kms.records, caller, params.CustomKeyStoreId);
+  const { caller, params, call } = request;
+  const store = findStoreToChange(kms, request);
   const { place, secret, isLight } = changedLocation(store.place, params, call.proxyCa);
   const known = kms.connections.decryptSecrets(store);
   try {
@@ -272,6 +288,7 @@ async function update(
     const changes = { name, place, secrets, credentialAt };
     const turn = await kms.records.quotas.guard();
     await kms.records.change(call, joinParts(changeKeyStorePart(store, changes), turn));
+    call.eventData = buildKeyStoreEventData(changes);
     if (isMoved && store.connection === 'CONNECTED') kms.connections.renew(store);
     return {};
   } finally {
@@ -299,7 +316,7 @@ async function connectCustomKeyStore(
 ): Promise<KmsResponse> {
   authorizeAccount(kms, request);
   const { connections, records } = kms;
-  const store = findKeyStore(records, request.caller, request.params.CustomKeyStoreId);
+  const store = findStoreToChange(kms, request);
   requireConnection(kms, store, 'DISCONNECTED', 'CONNECTING', 'CONNECTED');
   if (store.connection === 'CONNECTING' || store.connection === 'CONNECTED') return {};
   const known = connections.decryptSecrets(store);
@@ -321,7 +338,7 @@ async function disconnectCustomKeyStore(
 ): Promise<KmsResponse> {
   authorizeAccount(kms, request);
   const { connections, records } = kms;
-  const store = findKeyStore(records, request.caller, request.params.CustomKeyStoreId);
+  const store = findStoreToChange(kms, request);
   requireConnection(kms, store, 'CONNECTED', 'CONNECTING', 'FAILED');
   const disconnecting = {
     connection: 'DISCONNECTING',
@@ -339,7 +356,7 @@ async function deleteCustomKeyStore(
   request: KmsRequest<'DeleteCustomKeyStore'>,
 ): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  const store = findKeyStore(kms.records, request.caller, request.params.CustomKeyStoreId);
+  const store = findStoreToChange(kms, request);
   requireConnection(kms, store, 'DISCONNECTED');
   // only a connected store can get new keys, and the commit requires the store to be unchanged
   if (await kms.records.hasKeysIn(store.id)) {

@@ -23,6 +23,7 @@ export const KEY_ACTIONS = {
       KeySpec: 'SYMMETRIC_DEFAULT',
       KeyUsage: 'ENCRYPT_DECRYPT',
     },
+    secondNames: { KeySpec: 'customerMasterKeySpec' },
     replay: createdKey,
     run: createKey,
   },

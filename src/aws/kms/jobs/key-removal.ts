@@ -17,7 +17,7 @@ import type { KmsContext } from '../requests/request.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { findPrimary, relatedKeys } from '../keys/related-keys.js';
 import { destroyHsmKey } from '../keys/materials.js';
-import { keyStoreFields } from '../key-stores/key-store-lookup.js';
+import { buildDeletionEventData, listBackingKeys } from '../key-stores/key-store-events.js';
 
 /**
  * Deletes a key that is past its deletion date, along with its materials on every HSM, its aliases
@@ -55,17 +55,14 @@ function keyStoreData(
   kms: KmsContext,
   key: StoredKey,
 ): Readonly<Record<string, string>> | undefined {
-  const { CustomKeyStoreId: store, CloudHsmClusterId: cluster } = keyStoreFields(kms.records, key);
-  if (typeof store !== 'string' || typeof cluster !== 'string') return undefined;
-  const deletionStatus = kms.connections.isOpen(store) ? 'SUCCESS' : 'FAILURE';
-  const backingKeys = kms.records.materials(key).map(({ hsmKey }) => ({ backingKeyId: hsmKey }));
-  const deleted = backingKeys.map((one) => ({ ...one, deletionStatus }));
-  return {
-    customKeyStoreId: store,
-    clusterId: cluster,
-    backingKeys: JSON.stringify(backingKeys),
-    backingKeysDeletionStatus: JSON.stringify(deleted),
-  };
+  const data = buildDeletionEventData(kms.records, key);
+  if (!data) return undefined;
+  const deletionStatus = kms.connections.isOpen(data.customKeyStoreId) ? 'SUCCESS' : 'FAILURE';
+  const statuses = listBackingKeys(kms.records, key).map((backingKey) => ({
+    ...backingKey,
+    deletionStatus,
+  }));
+  return { ...data, backingKeysDeletionStatus: JSON.stringify(statuses) };
 }
 
 /**
