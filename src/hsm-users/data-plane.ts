@@ -5,6 +5,7 @@ import type { ClientChain } from '../cluster/trust/client-chain.js';
 import { newCall, type Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError, isKeyspanError, type ErrorCode } from '../core/errors.js';
+import { classifyFailure, unavailableError } from '../core/errors/unavailable.js';
 import type { HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Principal } from '../auth/principal.js';
@@ -255,7 +256,7 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
  */
 function clientError(error: unknown): unknown {
   if (isKeyspanError(error, 'KeyspanConnection')) {
-    return new KeyspanError('VaultUnavailable', undefined, { cause: error });
+    return unavailableError(classifyFailure(error), error);
   }
   // session keys are lost with their HSM
   if (isKeyspanError(error, 'VaultKeyMissing')) {

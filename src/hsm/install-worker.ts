@@ -36,7 +36,8 @@ parentPort?.on('message', ({ id, masked, make, until }: Task) => {
   } catch (error) {
     const code = error instanceof KeyspanError ? error.code : 'HsmDeviceError';
     const text = error instanceof KeyspanError ? error.message : 'the token failed';
-    parentPort?.postMessage({ id, code, text });
+    const detail = error instanceof KeyspanError ? error.detail : undefined;
+    parentPort?.postMessage({ id, code, text, detail });
   }
 });
 // signal that the worker is ready

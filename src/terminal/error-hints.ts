@@ -1,10 +1,33 @@
 // What to do about an error, by its detail or else by its code.
-import type { ErrorDetail } from '../core/errors/detail.js';
+import type { ErrorDetail, UnavailableCause } from '../core/errors/detail.js';
 import { referToTroubleshooting } from '../core/troubleshooting.js';
 
 const SEE_STATUS = 'Check `keyspan status`.';
 const SEE_NEXT_STEP = '`keyspan status` shows its next step.';
 const SEE_KEY_STORE = '`keyspan status` and `keyspan audit tail` show why.';
+const SEE_LOGS = '`keyspan logs` shows the failure.';
+const SEE_MACHINES = '`keyspan status` shows the machines and their leader.';
+
+const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
+  'disk-full': "Free some space on the disk that holds Keyspan's home, and try again.",
+  'store-failed': SEE_LOGS,
+  'store-unreachable': 'Check that the daemon and, if it uses one, its etcd cluster are running.',
+  'hsm-failed': `${SEE_LOGS} \`keyspan cluster check\` looks for damage.`,
+  'hsm-slow': 'Send fewer requests at once, or try again later.',
+  'connection-lost': '`keyspan logs` shows why the HSM stopped.',
+  'login-refused': '`keyspan user list` shows whether the user is locked or was deleted.',
+  'user-outdated': 'Start an HSM that has the change, or repeat the change to the user.',
+  'key-not-on-active-hsm': 'Start all HSMs. `keyspan cluster check` then shows if the key is lost.',
+  'writes-limited': 'Try again once `keyspan cluster list` shows the cluster as ACTIVE.',
+  'cluster-changed': 'Repeat the command.',
+  'last-hsm-leaving': 'Add an HSM once the deletion has finished.',
+  'cluster-gone': '`keyspan cluster list` shows the clusters.',
+  'key-store-disconnected': '`keyspan key-store connect STORE` connects it.',
+  'cut-off': "Use another machine, or restore this machine's connection to etcd.",
+  'no-leader': SEE_MACHINES,
+  'leader-lost': `Check whether the change was made before you repeat it. ${SEE_MACHINES}`,
+  unexpected: SEE_LOGS,
+};
 
 const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'foreign-installation':
@@ -66,6 +89,8 @@ function findSpecificHint(code: string, detail: ErrorDetail): string | undefined
         : undefined;
     case 'unusable-key':
       return detail.scope === 'key-store' ? SEE_KEY_STORE : undefined;
+    case 'unavailable':
+      return BY_UNAVAILABLE_CAUSE[detail.cause];
     case 'proxy-failure':
       return detail.isUnreachable && code === 'KMSInvalidStateException'
         ? SEE_KEY_STORE

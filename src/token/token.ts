@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { assert } from '../core/assert.js';
 import { asBuffer } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
+import { toUnavailableDetail } from '../core/errors/unavailable.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF, CKR, CKU } from '../core/pkcs11.js';
 import { attempt, extractCkr, tokenError } from './ckr.js';
@@ -229,7 +230,8 @@ export class Token implements Disposable {
 
   #requireSpace(): void {
     if (hasFreeSpace(statfsSync(this.directory))) return;
-    throw new KeyspanError('HsmDeviceError', 'the disk of the token is full');
+    const detail = toUnavailableDetail('disk-full');
+    throw new KeyspanError('HsmDeviceError', 'the disk of the token is full', { detail });
   }
 
   /** Creates an object in the anchor session. Wrap the call in `write` for a token object. */

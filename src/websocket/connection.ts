@@ -12,6 +12,7 @@ import { wipe } from '../core/bytes.js';
 import { copyOutcome, type Call } from '../core/call.js';
 import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
 import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
+import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unavailable.js';
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
@@ -417,7 +418,7 @@ export class Connection {
     const known = error instanceof KeyspanError && isPublic(error.code, action);
     if (!known) this.#options.log.error({ err: error, requestId }, 'a request failed');
     const code = known ? error.code : 'InternalFailure';
-    const message = known ? error.message : 'The request could not be processed.';
+    const message = known ? choosePublicMessage(error) : 'The request could not be processed.';
     this.#send({ id, error: { code, message } });
   }
 
@@ -431,6 +432,12 @@ export class Connection {
 
 const isPublic = (code: ErrorCode, action: string): boolean =>
   !isInternal(code) || (isHsmSessionAction(action) && isPublicDataPlaneCode(code));
+
+/** No detail is sent, so clients can tell why a cluster is unavailable only from the message. */
+function choosePublicMessage({ code, message, detail }: KeyspanError): string {
+  const cause = code === 'VaultUnavailable' ? readUnavailableCause(detail) : undefined;
+  return cause ? UNAVAILABLE_MESSAGES[cause] : message;
+}
 
 function readRequestId(message: unknown): number | string | null {
   if (typeof message !== 'object' || message === null) return null;

@@ -1,5 +1,5 @@
 import type { CommitPart } from '../../core/commit.js';
-import { KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { ExternalKeys } from './external-keys.js';
@@ -12,7 +12,7 @@ export interface DisconnectedVaultParts {
 }
 
 const unavailable = async (): Promise<never> => {
-  throw new KeyspanError('VaultUnavailable', 'the key store is not connected');
+  throw unavailableError('key-store-disconnected');
 };
 
 /**

@@ -1,4 +1,5 @@
 import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
+import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import type { XksErrorName } from '../../xks-api/errors.js';
 
@@ -61,6 +62,9 @@ const XKS_ERROR_BY_CODE: Partial<Readonly<Record<ErrorCode, readonly [XksErrorNa
 /** Converts any error to an XKS error. */
 export function toXksRefusal(error: unknown): XksRefusal {
   if (error instanceof XksRefusal) return error;
+  const cause = isKeyspanError(error) ? readUnavailableCause(error.detail) : undefined;
+  if (cause)
+    return new XksRefusal('InternalException', UNAVAILABLE_MESSAGES[cause], { cause: error });
   const [name, publicMessage] = (isKeyspanError(error)
     ? XKS_ERROR_BY_CODE[error.code]
     : undefined) ?? ['InternalException', 'The request could not be processed.'];

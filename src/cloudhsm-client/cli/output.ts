@@ -1,3 +1,4 @@
+import { findDetail } from '../../core/errors/released-wording.js';
 import { describeError, print } from '../../terminal/output.js';
 
 /** The result of a command: its output data, or a failure message. */
@@ -19,6 +20,7 @@ const MESSAGES: Readonly<Record<string, string>> = {
 /** The message for any thrown value. */
 export function getErrorMessage(error: unknown): string {
   const { code, message } = describeError(error).error;
+  if (findDetail(error)?.kind === 'unavailable') return message;
   return MESSAGES[code] ?? message;
 }
 

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import { parsePem } from '../../core/text/input-pem.js';
 import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import type {
@@ -49,7 +50,7 @@ export class CloudHsmOpener<C extends ServedCluster> implements KeyStoreOpener<C
   /** @throws KeyspanError VaultUnavailable when the cluster was deleted */
   resume(store: Store, secret: Uint8Array): Vault {
     const cluster = this.find(store);
-    if (!cluster) throw new KeyspanError('VaultUnavailable');
+    if (!cluster) throw unavailableError('cluster-gone');
     return this.open(store, cluster, resumeKmsUser(cluster, secret));
   }
 

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { classifyFailure, UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { ServedCluster } from '../served-cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
@@ -20,17 +21,21 @@ export function toVaultOptions(
   const run: ClusterSession['run'] = (...args) =>
     cluster.mtls.admits() ? session.run(...args) : Promise.reject(mtlsEnforced());
   const members = (): ServedCluster['members'] => cluster.members;
-  const detail = { kind: 'unusable-key', scope: 'key-store' } as const;
-  const unavailable = (cause: unknown): KeyspanError =>
-    cluster.mtls.admits()
-      ? new KeyspanError('KMSInvalidStateException', UNAVAILABLE, { cause, detail })
-      : new ExplainedError(
-          'KMSInvalidStateException',
-          explainEnforcement(cluster.id),
-          UNAVAILABLE,
-          detail,
-        );
+  const unavailable = (failure: unknown): KeyspanError => {
+    if (!cluster.mtls.admits()) return cannotCommunicate(explainEnforcement(cluster.id));
+    const cause = classifyFailure(failure);
+    const error = cannotCommunicate(cause && UNAVAILABLE_MESSAGES[cause]);
+    return Object.assign(error, { cause: failure });
+  };
   return { id, session: { run }, ledger: cluster.ledger, members, unavailable };
+}
+
+/** @param reason for the audit record, because the message is AWS's */
+function cannotCommunicate(reason: string | undefined): KeyspanError {
+  const detail = { kind: 'unusable-key', scope: 'key-store' } as const;
+  return reason === undefined
+    ? new KeyspanError('KMSInvalidStateException', UNAVAILABLE, { detail })
+    : new ExplainedError('KMSInvalidStateException', reason, UNAVAILABLE, detail);
 }
 
 const mtlsEnforced = (): KeyspanError =>

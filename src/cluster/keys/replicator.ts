@@ -3,6 +3,8 @@ import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn, hasPassed, pause, within, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import type { UnavailableCause } from '../../core/errors/detail.js';
+import { classifyFailure, unavailableError } from '../../core/errors/unavailable.js';
 import { newHsmKeyId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
@@ -73,6 +75,8 @@ interface PendingCreate {
   readonly targets: ReadonlySet<HsmId>;
   /** the result of the copy to each HSM */
   readonly copies: Promise<CopyOutcome>[];
+  /** the errors of the HSMs that have refused their copies */
+  readonly refusals: unknown[];
   /** settles when the key is committed or abandoned */
   readonly ended: Promise<void>;
   end(): void;
@@ -287,7 +291,16 @@ export class Replicator {
     });
     const targets = new Set(reachable.map((member) => member.id));
     const leaving = this.#options.members().filter((member) => member.isLeaving);
-    const create: PendingCreate = { id, revision, wanted, targets, copies: [], ended, end };
+    const create: PendingCreate = {
+      id,
+      revision,
+      wanted,
+      targets,
+      copies: [],
+      refusals: [],
+      ended,
+      end,
+    };
     this.#pending.set(id, create);
     this.#options.missingCopies.beginCreate(id, [...reachable, ...leaving]);
     return create;
@@ -312,7 +325,10 @@ export class Replicator {
         else if (open > 0) return;
         else {
           const cause = this.#count([...holding, ...lost]) < needed ? undefined : channelLost();
-          reject(this.#tooFew(this.#count(holding), needed, cause));
+          const why = holding.length === 0 ? this.#findWhyNoCopy(create) : undefined;
+          reject(
+            why ? unavailableError(why, cause) : this.#tooFew(this.#count(holding), needed, cause),
+          );
         }
       };
       for (const member of targets) {
@@ -324,6 +340,12 @@ export class Replicator {
       }
       if (targets.length === 0) reject(this.#tooFew(0, this.#needed(create.wanted)));
     });
+  }
+
+  /** @returns undefined if no HSM holds a copy because none is active any more */
+  #findWhyNoCopy({ refusals }: PendingCreate): UnavailableCause | undefined {
+    if (refusals.length > 0) return classifyFailure(refusals[0]);
+    return this.#staying().some(({ channel }) => channel) ? 'connection-lost' : undefined;
   }
 
   async #insert(
@@ -343,9 +365,10 @@ export class Replicator {
     } catch (error) {
       this.#options.log.warn({ err: error, hsm: member.id, key: create.id }, 'a copy failed');
       // a dead HSM catches up when it restarts; a running one must be repaired
-      const isLost = isKeyspanError(error, 'KeyspanConnection');
-      if (!isLost) void create.ended.then(() => this.#options.repair(member, 'a copy failed'));
-      return isLost ? 'lost' : 'refused';
+      if (isKeyspanError(error, 'KeyspanConnection')) return 'lost';
+      create.refusals.push(error);
+      void create.ended.then(() => this.#options.repair(member, 'a copy failed'));
+      return 'refused';
     }
   }
 

@@ -2,6 +2,7 @@ import { noteAttempt, type Call } from '../../core/call.js';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { toUnavailableDetail, unavailableError } from '../../core/errors/unavailable.js';
 import { maySucceedElsewhere } from '../../core/errors/retryable.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -153,7 +154,20 @@ export class ClusterSession extends SessionLogins {
     const failure = this.#selectError(failed);
     if (hasPassed(call.deadline) && !isRefusal(failure)) throw new KeyspanError('VaultTimeout');
     if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
-    throw failure ?? new KeyspanError('VaultUnavailable');
+    throw isUnanswered(failure) ? this.#explainUnanswered(failure) : failure;
+  }
+
+  /** Adds the cause if no HSM has responded although one is active. */
+  #explainUnanswered(failure: unknown): unknown {
+    const hasLogin = this.serving().length > 0;
+    if (isKeyspanError(failure)) {
+      if (!hasLogin) return failure;
+      const detail = toUnavailableDetail('connection-lost');
+      return new KeyspanError(failure.code, failure.message, { cause: failure, detail });
+    }
+    if (hasLogin) return unavailableError('key-not-on-active-hsm');
+    const isAnyActive = this.#options.members().some(({ channel }) => channel);
+    return unavailableError(isAnyActive ? 'login-refused' : undefined);
   }
 
   #selectError(failed: FailedAttempts): unknown {

@@ -1,5 +1,6 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Channel } from '../../supervision/channel.js';
@@ -106,14 +107,22 @@ export class Logins {
     const outcomes = await this.complete(session);
     if (session.size > 0) return session;
     // the password was changed or the user was deleted while the login was in progress
-    const otherwise = session.isLoggedOut ? 'HsmCredentialsRefused' : 'VaultUnavailable';
+    const otherwise = session.isLoggedOut
+      ? new KeyspanError('HsmCredentialsRefused')
+      : unavailableError(this.#isMissedByActiveHsm(user.username) ? 'user-outdated' : undefined);
     this.logout(session);
     // an HSM that missed the lockout is not asked, so its refusal must not hide the others' reason
     const locked = users.missedBy(user.username).length > 0 ? outcomes.filter(isLockedOut) : [];
-    const refusal = mostDecisive(locked) ?? mostDecisive(outcomes) ?? new KeyspanError(otherwise);
+    const refusal = mostDecisive(locked) ?? mostDecisive(outcomes) ?? otherwise;
     const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
     if (isCounted) await users.syncLock(user.username);
     throw refusal;
+  }
+
+  #isMissedByActiveHsm(username: string): boolean {
+    const { members, users } = this.#options;
+    const missed = users.missedBy(username);
+    return members().some(({ id, channel }) => channel && missed.includes(id));
   }
 
   /** Logs in a session on the active HSMs where it is not logged in yet. */

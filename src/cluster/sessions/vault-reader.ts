@@ -1,5 +1,6 @@
 import type { Call } from '../../core/call.js';
 import { KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.js';
+import { classifyFailure, unavailableError } from '../../core/errors/unavailable.js';
 import { digestInfo, HASHES } from '../../core/cryptography/hashes.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type {
@@ -50,7 +51,8 @@ function asVaultError(error: unknown): unknown {
   if (!isKeyspanError(error) || error.code.startsWith('Vault')) return error;
   // the HSMs are fine, and the operator must learn what is not
   if (error.code === 'StoreFull' || error.code === 'HsmPartMissing') return error;
-  const code = VAULT_CODES[error.code] ?? 'VaultUnavailable';
+  const code = VAULT_CODES[error.code];
+  if (!code) return unavailableError(classifyFailure(error), error);
   return new KeyspanError(code, undefined, { cause: error });
 }
 
@@ -196,7 +198,7 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
     call.vaultFailure = { vault: this.id, hsmKeys: [key, second].filter((id) => id !== undefined) };
     if (this.isDeleted(error, key)) return new KeyspanError('VaultKeyMissing');
     const failure = this.#mayBeElsewhere(error, call, key)
-      ? new KeyspanError('VaultUnavailable', undefined, { cause: error })
+      ? unavailableError('key-not-on-active-hsm', error)
       : asVaultError(error);
     const { unavailable } = this.options;
     return unavailable && isKeyspanError(failure, 'VaultUnavailable')

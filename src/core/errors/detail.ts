@@ -54,9 +54,31 @@ export interface UnusableKey {
   readonly diagnosis?: string;
 }
 
+/** Why a cluster cannot serve a request, if the reason is not that no HSM is active. */
+export type UnavailableCause =
+  | 'disk-full'
+  | 'store-failed'
+  | 'store-unreachable'
+  | 'hsm-failed'
+  | 'hsm-slow'
+  | 'connection-lost'
+  | 'login-refused'
+  | 'user-outdated'
+  | 'key-not-on-active-hsm'
+  | 'writes-limited'
+  | 'cluster-changed'
+  | 'last-hsm-leaving'
+  | 'cluster-gone'
+  | 'key-store-disconnected'
+  | 'cut-off'
+  | 'no-leader'
+  | 'leader-lost'
+  | 'unexpected';
+
 export type ErrorDetail =
   | { readonly kind: PlainKind }
   | UnusableKey
+  | { readonly kind: 'unavailable'; readonly cause: UnavailableCause }
   /** the proxy of an external key store has failed */
   | { readonly kind: 'proxy-failure'; readonly isUnreachable: boolean }
   /** `isWithdrawn` if the certificate was valid once, and has expired or been revoked */

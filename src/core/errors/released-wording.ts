@@ -3,7 +3,8 @@
 //
 // The patterns describe released messages, most of which are AWS's own, so they never follow a
 // change of wording. A test checks that they still match the messages that have no other way.
-import { readDetail, type ErrorDetail } from './detail.js';
+import { readDetail, type ErrorDetail, type UnavailableCause } from './detail.js';
+import { toUnavailableDetail, UNAVAILABLE_MESSAGES } from './unavailable.js';
 
 interface ReceivedError {
   readonly code: string;
@@ -22,6 +23,7 @@ const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
   ],
   [/^\w+Exception: .*external key/, { kind: 'proxy-failure', isUnreachable: false }],
   [/No HSM is active\. Try/, { kind: 'unusable-key', scope: 'cluster' }],
+  [/^VaultUnavailable: the cluster's last HSM is/, toUnavailableDetail('last-hsm-leaving')],
   [/with your CloudHSM cluster/, { kind: 'unusable-key', scope: 'key-store' }],
   [/^KMSInvalidState.*cannot communicate/, { kind: 'key-store-outage' }],
   [/^KMSInvalidState.*pending deletion/, { kind: 'pending-deletion' }],
@@ -50,6 +52,9 @@ export function findDetail(error: unknown): ErrorDetail | undefined {
 function recognize({ code, message }: ReceivedError): ErrorDetail | undefined {
   const [, arn] = /(arn:\S+) is unavailable/.exec(message) ?? [];
   if (arn !== undefined) return { kind: 'unusable-key', scope: 'key', arn };
+  const causes = Object.keys(UNAVAILABLE_MESSAGES) as UnavailableCause[];
+  const cause = causes.find((candidate) => UNAVAILABLE_MESSAGES[candidate] === message);
+  if (cause) return toUnavailableDetail(cause);
   return DETAILS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1];
 }
 

@@ -1,6 +1,7 @@
 import type { ClusterSet, ServedClusters } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
@@ -133,7 +134,7 @@ function createVaultDirectory(clusters: ClusterSet, { regions }: DaemonConfig): 
   const byId = (id: string): Vault => {
     const cluster = clusters.get(id);
     if (cluster?.holdsKmsKeys) return cluster.vault;
-    throw new KeyspanError('VaultUnavailable', `unknown vault ${id}`);
+    throw unavailableError('cluster-gone', new Error(`unknown vault ${id}`));
   };
   const own = (region: string): Vault => {
     const id = regions[region] ?? clusters.own?.id;

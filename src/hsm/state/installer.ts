@@ -4,6 +4,7 @@ import { HSM_THREAD_LIMITS } from '../../core/processes/node-flags.js';
 import { startThread } from '../../core/processes/thread.js';
 import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, isErrorCode } from '../../core/errors.js';
+import type { ErrorDetail } from '../../core/errors/detail.js';
 import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Install, Installed, WrappedRsa, GenerateRsa } from './hsm.js';
@@ -22,6 +23,7 @@ interface WorkerReply {
   readonly result?: Result;
   readonly code?: string;
   readonly text?: string;
+  readonly detail?: ErrorDetail;
 }
 
 export interface Settings {
@@ -85,7 +87,7 @@ class TokenThread {
     if (!waiting) return;
     if (reply.result) return waiting.resolve(reply.result);
     const code = isErrorCode(reply.code) ? reply.code : 'HsmDeviceError';
-    waiting.reject(new KeyspanError(code, reply.text));
+    waiting.reject(new KeyspanError(code, reply.text, { detail: reply.detail }));
   }
 }
 

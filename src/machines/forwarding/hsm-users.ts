@@ -3,6 +3,7 @@ import type { Events } from '../../audit/events.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { Logger } from '../../core/logs/log.js';
@@ -10,7 +11,6 @@ import { ActionRunner, type EniDataPlane } from '../../hsm-users/data-plane.js';
 import { reportFipsRules } from '../../hsm-users/fips-rules.js';
 import { cryptography, type Cryptography } from '../../hsm-users/key-actions.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';
-import { CUT_OFF } from '../leases/read-lease.js';
 import { StoredLogins } from '../logins/stored-logins.js';
 import type { Machine } from '../machine.js';
 import { translateFor } from '../peers/leader-link.js';
@@ -46,7 +46,7 @@ export async function serveHsmUsers(
     stored.find(String(params['session'])) !== undefined;
   const leader = forwardHsmUsers(machine);
   const perform = (...[action, params, caller]: Request): Promise<object> => {
-    if (!machine.lease.isHeld) return Promise.reject(new KeyspanError('VaultUnavailable', CUT_OFF));
+    if (!machine.lease.isHeld) return Promise.reject(unavailableError('cut-off'));
     const forward = (): Promise<object> => leader.perform(action, params, caller);
     if (!isOwn(action, params)) return forward();
     // the login may have been withdrawn meanwhile, and go on at the leader

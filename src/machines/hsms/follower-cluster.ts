@@ -24,13 +24,13 @@ import {
 } from '../../cluster/users/user-objects.js';
 import { newCall, type Call } from '../../core/call.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Channel } from '../../supervision/channel.js';
 import { currentRevision } from '../../store/revision.js';
-import { CUT_OFF, type ReadLease } from '../leases/read-lease.js';
+import type { ReadLease } from '../leases/read-lease.js';
 import { decodeError } from '../peers/messages.js';
 import type { LeaderView } from '../records/records.js';
 import { FollowingLink } from './following-link.js';
@@ -82,7 +82,7 @@ export class FollowerCluster extends ServedCluster<FollowingLink> {
   }
 
   override requireCurrent(): void {
-    if (!this.#options.lease.isHeld) throw new KeyspanError('VaultUnavailable', CUT_OFF);
+    if (!this.#options.lease.isHeld) throw unavailableError('cut-off');
   }
 
   protected supervise(hsm: WatchedHsm): FollowingLink {

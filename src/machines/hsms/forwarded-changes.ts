@@ -9,6 +9,7 @@ import type { MayDestroy, ObjectChange, Prepare } from '../../cluster/users/user
 import { newCall, copyOutcome, type Call, type CallStep } from '../../core/call.js';
 import { deadlineIn, remainingMs } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { translateFor, type LeaderLink } from '../peers/leader-link.js';
 import { encodeError, type Method } from '../peers/messages.js';
@@ -101,7 +102,7 @@ export function forwardChanges(
 export async function makeChange(sent: SentChange, all: Clusters, peers: Peers): Promise<unknown> {
   const { machine, id, requestId, timeoutMs } = sent;
   const cluster = all.get(sent.cluster);
-  if (!cluster) throw new KeyspanError('VaultUnavailable');
+  if (!cluster) throw unavailableError('cluster-gone');
   const step: AnyStep = async (params, call) => {
     const [result, servedBy] = await peers.call(machine, RUN_STEP, { id, params }, call.deadline);
     copyOutcome(call, { servedBy });

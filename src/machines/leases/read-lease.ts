@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { deadlineIn, hasPassed, pause, within, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -8,7 +9,7 @@ import type { Store, StoreSession } from '../../store/store.js';
 import { PRESENCE, type PresenceRecord } from '../records/records.js';
 import type { Roster } from '../records/roster.js';
 
-export const CUT_OFF = 'This machine is cut off from the installation. Try another one.';
+export const CUT_OFF = UNAVAILABLE_MESSAGES['cut-off'];
 
 export interface ReadLeaseOptions {
   readonly store: Store;

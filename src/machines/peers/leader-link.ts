@@ -1,6 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { toUnavailableDetail } from '../../core/errors/unavailable.js';
 import { hasCode } from '../../core/errors/retryable.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
@@ -30,6 +31,11 @@ export const translateFor =
     if (!isKeyspanError(cause) || !isInternal(cause.code)) throw cause;
     const codes: Translation = TRANSLATIONS[client];
     const code = codes[cause.code] ?? codes.otherInternal;
+    if (code === 'VaultUnavailable') {
+      const hadNoEffect = cause.code === 'KeyspanUnavailable';
+      const detail = toUnavailableDetail(hadNoEffect ? 'no-leader' : 'leader-lost');
+      throw new KeyspanError(code, cause.message, { cause, detail });
+    }
     throw code ? new KeyspanError(code, cause.message, { cause, detail: cause.detail }) : cause;
   };
 

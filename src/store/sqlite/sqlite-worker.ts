@@ -2,6 +2,8 @@ import { isMainThread, parentPort, receiveMessageOnPort, workerData } from 'node
 import { assert } from '../../core/assert.js';
 import type { CommitPart } from '../../core/commit.js';
 import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
+import type { ErrorDetail } from '../../core/errors/detail.js';
+import { toUnavailableDetail } from '../../core/errors/unavailable.js';
 import { LIMITS } from '../../core/limits.js';
 import { SqliteDatabase } from './sqlite-database.js';
 import { getResultCode } from './sqlite-driver.js';
@@ -24,6 +26,7 @@ export interface WorkerRequest {
 export interface WorkerFailure {
   readonly code: ErrorCode;
   readonly message: string;
+  readonly detail?: ErrorDetail | undefined;
 }
 
 export type WorkerResponse =
@@ -45,11 +48,11 @@ export type WorkerMessage =
 function toFailure(error: unknown): WorkerFailure {
   if (isKeyspanError(error)) return { code: error.code, message: error.message };
   const reason = error instanceof Error ? error.message : String(error);
-  return { code: 'StoreFailed', message: `The store could not use its files: ${reason}.` };
+  const detail = isDiskFull(error) ? toUnavailableDetail('disk-full') : undefined;
+  return { code: 'StoreFailed', message: `The store could not use its files: ${reason}.`, detail };
 }
 
-/** A full disk fails only one transaction; after any other error the file cannot be trusted. */
-const isRecoverable = (error: unknown): boolean => getResultCode(error) === 'SQLITE_FULL';
+const isDiskFull = (error: unknown): boolean => getResultCode(error) === 'SQLITE_FULL';
 
 function perform(db: SqliteDatabase, operation: WorkerOperation, batches: WatchBatch[]): unknown {
   const published = (batch: WatchBatch | undefined): number => {
@@ -91,7 +94,8 @@ function transact(db: SqliteDatabase, requests: readonly WorkerRequest[]): Worke
     db.end();
     return { type: 'done', batches, answers };
   } catch (error) {
-    if (!isRecoverable(error)) throw error;
+    // a full disk fails only one transaction; after any other error the file cannot be trusted
+    if (!isDiskFull(error)) throw error;
     db.rollback();
     const failure = toFailure(error);
     return { type: 'done', batches: [], answers: requests.map(({ id }) => ({ id, failure })) };

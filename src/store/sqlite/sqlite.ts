@@ -26,7 +26,7 @@ interface Waiter {
 }
 
 const toError = (failure: WorkerFailure): KeyspanError =>
-  new KeyspanError(failure.code, failure.message);
+  new KeyspanError(failure.code, failure.message, { detail: failure.detail });
 
 /**
  * Copies a value that is a view, because posting a view to the worker copies all the memory behind

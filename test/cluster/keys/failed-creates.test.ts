@@ -43,6 +43,18 @@ test.each([
 });
 
 describe('a create', () => {
+  test('says why all HSMs have refused their copies', async () => {
+    const detail = { kind: 'unavailable', cause: 'disk-full' } as const;
+    for (const member of fixture.cluster.members) {
+      const ask = member.ask.bind(member);
+      vi.spyOn(member, 'ask').mockImplementation(async (operation, ...rest) => {
+        if (operation === 'insert') throw new KeyspanError('HsmDeviceError', 'full', { detail });
+        return await ask(operation, ...rest);
+      });
+    }
+    await expect(fixture.makeKey()).rejects.toMatchObject({ code: 'VaultUnavailable', detail });
+  });
+
   test.each([
     ['an HSM has refused it', new KeyspanError('HsmBusy'), 30_000],
     ['its deadline has passed', channelLost(), -1],

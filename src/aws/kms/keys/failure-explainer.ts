@@ -7,7 +7,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/logs/log.js';
 import { BoundedMap } from '../../../core/memo.js';
 import { summarizeTrouble, type KeyTrouble } from '../../../protocol/keyspan/key-actions.js';
-import { blameKey } from '../requests/vault-errors.js';
+import { blameKey, NO_ACTIVE_HSM } from '../requests/vault-errors.js';
 import type { KeyInventory } from './key-inventory.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsRequest } from '../requests/request.js';
@@ -75,6 +75,6 @@ function describeFailure(
 ): Pick<KeyspanError, 'message' | 'detail'> {
   if (error.code === 'DependencyTimeoutException') return error;
   if (keys?.[0]) return blameKey(keys[0].arn);
-  if (error.code !== 'KeyUnavailableException' || cause === 'no-hsm') return error;
-  return blameKey(request.resource);
+  if (error.code !== 'KeyUnavailableException') return error;
+  return cause === 'no-hsm' ? NO_ACTIVE_HSM : blameKey(request.resource);
 }

@@ -7,6 +7,11 @@ import {
   type ErrorCode,
 } from '../../../core/errors.js';
 import type { ErrorDetail } from '../../../core/errors/detail.js';
+import {
+  readUnavailableCause,
+  toUnavailableDetail,
+  UNAVAILABLE_MESSAGES,
+} from '../../../core/errors/unavailable.js';
 
 /** The request in which an internal error occurred. */
 export interface ErrorContext {
@@ -24,8 +29,18 @@ export const THROTTLED =
 export const invalidCiphertext = (cause?: unknown): KeyspanError =>
   new KeyspanError('InvalidCiphertextException', '', { cause });
 
+interface Description {
+  readonly message: string;
+  readonly detail: ErrorDetail;
+}
+
+export const NO_ACTIVE_HSM: Description = {
+  message: 'No HSM is active. Try again later.',
+  detail: { kind: 'unusable-key', scope: 'cluster' },
+};
+
 /** The message and the detail for a single key that does not work. */
-export const blameKey = (arn: string | undefined): { message: string; detail: ErrorDetail } => ({
+export const blameKey = (arn: string | undefined): Description => ({
   message: `${arn ?? 'The key'} is unavailable.`,
   detail: { kind: 'unusable-key', scope: 'key', arn },
 });
@@ -50,11 +65,7 @@ function translate(
 ): { code: ErrorCode; message?: string; detail?: ErrorDetail } {
   switch (error.code) {
     case 'VaultUnavailable':
-      return {
-        code: 'KeyUnavailableException',
-        message: 'No HSM is active. Try again later.',
-        detail: { kind: 'unusable-key', scope: 'cluster' },
-      };
+      return { code: 'KeyUnavailableException', ...(describeCause(error) ?? NO_ACTIVE_HSM) };
     case 'VaultKeyMissing':
       return { code: 'KMSInvalidStateException', ...blameKey(resource) };
     case 'VaultTimeout':
@@ -81,6 +92,11 @@ function translate(
         message: 'The key could not be stored on enough HSMs. Try again later.',
       };
     default:
-      return { code: 'KMSInternalException', message: INTERNAL };
+      return { code: 'KMSInternalException', message: INTERNAL, ...describeCause(error) };
   }
+}
+
+function describeCause({ detail }: KeyspanError): Description | undefined {
+  const cause = readUnavailableCause(detail);
+  return cause && { message: UNAVAILABLE_MESSAGES[cause], detail: toUnavailableDetail(cause) };
 }
