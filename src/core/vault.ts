@@ -141,6 +141,8 @@ export interface UnwrappingVault {
    * cannot be decrypted or does not match `kind`
    */
   unwrapKey(kind: VaultKeyKind, wrapped: WrappedKey, call: Call): Promise<UnwrappedKey>;
+  /** Whether a live key is known to be on none of the HSMs. It asks no HSM. */
+  hasLost?(key: HsmKeyId): boolean;
 }
 
 /** The ability to copy keys from a related vault. */

@@ -19,6 +19,7 @@ import type {
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import { KMS_PURPOSE } from '../keys/key-ledger.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
 import {
   buildKeyAttributes,
@@ -50,6 +51,8 @@ interface NamedKey {
 
 interface ClusterVaultOptions extends VaultReaderOptions {
   readonly replicator: Replicator;
+  /** absent for a key store, which has no wrapping keys */
+  readonly missingCopies?: Pick<MissingCopies, 'hsmsWithout'>;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
   /** throws if no key may be created at the moment */
@@ -119,6 +122,7 @@ export class ClusterVault
   }
 
   async unwrapKey(kind: VaultKeyKind, wrapped: WrappedKey, call: Call): Promise<UnwrappedKey> {
+    if (this.hasLost(wrapped.wrappingKey)) throw new KeyspanError('VaultKeyMissing');
     let mac: Uint8Array | undefined;
     const prepared = await this.#prepare(async (named) => {
       const made = await this.#unwrap(kind, named, wrapped, call);
@@ -126,6 +130,15 @@ export class ClusterVault
       return made;
     }, call);
     return mac ? { ...prepared, mac } : prepared;
+  }
+
+  hasLost(key: HsmKeyId): boolean {
+    const { ledger, members, missingCopies } = this.options;
+    const without = missingCopies?.hsmsWithout(key);
+    if (!without || ledger.get(key)?.state !== 'live') return false;
+    // an HSM that is not in service may still have the key
+    const all = members();
+    return all.length > 0 && all.every(({ id, channel }) => channel && without.has(id));
   }
 
   async #unwrap(

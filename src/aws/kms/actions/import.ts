@@ -204,6 +204,10 @@ const unsupportedField = (field: string, { spec }: StoredKey): KeyspanError =>
     `${field} is not supported for key spec ${spec}.`,
   );
 
+const WRAPPING_KEY_GONE =
+  'The HSMs no longer have the wrapping key of this import token. Get new parameters with ' +
+  'GetParametersForImport, and encrypt the key material with the new public key.';
+
 /**
  * Lets an HSM open the material.
  * @throws InvalidCiphertextException
@@ -232,9 +236,9 @@ async function unwrap(
     if (isKeyspanError(error, 'VaultDataInvalid')) {
       throw new ExplainedError('InvalidCiphertextException', error.message);
     }
-    // the simulated clock was moved, so the wrapping key has expired along with its tokens
+    // the wrapping key was lost, or it expired while the simulated clock was ahead
     if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
-    throw new KeyspanError('ExpiredImportTokenException');
+    throw new KeyspanError('ExpiredImportTokenException', WRAPPING_KEY_GONE);
   }
 }
 

@@ -3,18 +3,19 @@ import { joinParts } from '../../../core/commit.js';
 import { deadlineIn } from '../../../core/deadline.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { requireCreating, type RsaSpec, type Vault } from '../../../core/vault.js';
+import { canUnwrap, requireCreating, type RsaSpec, type Vault } from '../../../core/vault.js';
 import { retryOnConflict } from '../../../store/change.js';
 import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../records/due-keys.js';
 import { simulatedSecondsAfter } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
 import type { WrappingKey } from '../records/wrapping-key-records.js';
-import { commitPrepared, destroyHsmKey } from './materials.js';
+import { commitPrepared, destroyHsmKey, NOTHING } from './materials.js';
 
 /**
  * Returns the wrapping key for new import tokens. Generating one can take seconds, so each is
  * reused for all requests to its vault for a day, and generation continues even if the first
- * request times out. A job destroys the key when its last token has expired.
+ * request times out. A job destroys the key when its last token has expired. A key that the
+ * HSMs have lost is replaced at once.
  * @throws the vault's errors
  */
 export async function currentWrappingKey(
@@ -44,7 +45,12 @@ async function findOrCreate(
   const place = { vault: vault.id, spec };
   const { key: known, modRevision } = await kms.wrappingKeys.find(place);
   const tokenEnd = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
-  if (known && tokenEnd <= known.endsAt) return known;
+  const isLost = known && canUnwrap(vault) && vault.hasLost?.(known.hsmKey);
+  if (known && !isLost && tokenEnd <= known.endsAt) return known;
+  // the ledger would otherwise report the lost key until it is due
+  const discardLost = isLost
+    ? await destroyHsmKey(kms, { ...place, hsmKey: known.hsmKey })
+    : NOTHING;
   const prepared = await requireCreating(vault).createKey({ spec, purpose: 'unwrap' }, call);
   const { id: hsmKey, publicKey } = prepared;
   const endsAt = simulatedSecondsAfter(2 * LIMITS.kms_import_token_days, kms.clock);
@@ -54,6 +60,7 @@ async function findOrCreate(
     return joinParts(
       kms.wrappingKeys.part(place, modRevision, key),
       putWrappingKeyPart(place, key),
+      discardLost,
     );
   });
   return key as WrappingKey;
