@@ -9,7 +9,7 @@ import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { refreshHealth } from '../key-stores/connection.js';
+import { refreshHealth } from '../../installation/proxy-health.js';
 import { statusText } from '../status-text.js';
 import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';

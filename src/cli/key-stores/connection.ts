@@ -27,17 +27,6 @@ export function findKeyStore(
   throw withHint(new KeyspanError('KeyspanUsage', message), '`keyspan key-store list` shows them.');
 }
 
-/** KMS asks a proxy for its health only every two minutes, which is too seldom for a person. */
-export async function refreshHealth<S extends InstallationStatus>(
-  home: Home,
-  status: S,
-): Promise<S> {
-  if (!status.keyStores?.some(({ health, state }) => health && state === 'CONNECTED'))
-    return status;
-  await callOperator(home, 'ProxyHealthCheck');
-  return { ...status, ...(await callOperator(home, 'Status')) };
-}
-
 export const fetchKeyStore = async (home: Home, id: string): Promise<KeyStoreSummary> =>
   findKeyStore(await callOperator(home, 'Status'), id);
 

@@ -1,5 +1,6 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
+import { refreshHealth } from '../../installation/proxy-health.js';
 import type { Home } from '../../core/home-paths.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
@@ -16,13 +17,7 @@ import { EXIT, note, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
 import { readCa } from '../xks/proxy-access.js';
-import {
-  connect,
-  disconnect,
-  findKeyStore,
-  waitUntilSettled,
-  refreshHealth,
-} from './connection.js';
+import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
 import { describeComparison, describeTrouble, keyStoreTable } from './key-store-text.js';
 import {
   choosePassword,

@@ -1,12 +1,15 @@
 import { rootArn } from '../../core/arn.js';
+import type { Home } from '../../core/home-paths.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
+import { diagnoseProxy } from '../../protocol/keyspan/key-stores.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import { nameCaller, type CallerOptions } from '../../installation/caller.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
+import { refreshHealth } from '../../installation/proxy-health.js';
 import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
 
 /** Where keys are looked for. */
@@ -50,8 +53,16 @@ export const findKey = ({ home, key, region, account }: KeyOptions): Promise<Key
   callOperator(findHome(home), 'KeyShow', { key, region, account });
 
 export async function showKey(options: KeyOptions): Promise<number> {
-  const key = await findKey(options);
+  const key = await addProxyTrouble(findHome(options.home), await findKey(options));
   return printResult(options, key, formatKey(key));
+}
+
+/** The daemon's diagnosis covers only HSMs, but a key in an external store also needs its proxy. */
+async function addProxyTrouble(home: Home, key: KeyDetails): Promise<KeyDetails> {
+  if (key.trouble || key.externalKey === undefined) return key;
+  const { keyStores = [] } = await refreshHealth(home, await callOperator(home, 'Status'));
+  const store = keyStores.find(({ id }) => id === key.keyStore);
+  return { ...key, trouble: store && diagnoseProxy(store) };
 }
 
 /** Calls KMS as the caller of `--as`, or else as the root of `account`. */

@@ -166,7 +166,8 @@ export interface KeyTrouble extends Remedy, Partial<NamedKeys> {
     | 'material-lost'
     | 'mtls-enforced'
     | 'cluster-deleted'
-    | 'not-connected';
+    | 'not-connected'
+    | 'proxy-unavailable';
   readonly cluster?: string;
   readonly keyStore?: string | undefined;
   /** a sentence that can be read alone */

@@ -1,5 +1,6 @@
 // Custom key stores as the operator sees them, in the status and in the console.
 import type { AdviceStep } from '../../core/advice.js';
+import { printable } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import type { KeyTrouble } from './key-actions.js';
 
@@ -70,6 +71,19 @@ export function describeProxyTrouble({ state, health }: KeyStoreSummary): string
   if (state !== 'CONNECTED') return `The reason: ${health.reason}.`;
   const word = health.state === 'DEGRADED' ? 'degraded' : 'unhealthy';
   return `The proxy is ${word}: ${health.reason}.`;
+}
+
+/** @returns undefined unless a connected store's proxy is down. A degraded one still serves keys */
+export function diagnoseProxy(store: KeyStoreSummary): KeyTrouble | undefined {
+  if (store.state !== 'CONNECTED' || store.health?.state !== 'UNAVAILABLE') return undefined;
+  const unusable = `The keys of the key store ${store.name} cannot be used.`;
+  return {
+    cause: 'proxy-unavailable',
+    keyStore: store.id,
+    reason: printable([unusable, describeProxyTrouble(store)].join(' ')),
+    advice: 'Start or repair the proxy. The keys work again as soon as it responds.',
+    commands: [sh`keyspan key-store show ${store.id}`],
+  };
 }
 
 /** The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). */

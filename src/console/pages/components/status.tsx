@@ -31,8 +31,14 @@ const TONES: readonly (readonly [Tone, RegExp])[] = [
 export const findTone = (state: string): Tone =>
   TONES.find(([, states]) => states.test(state))?.[0] ?? 'busy';
 
-/** A state, spelled as the APIs and the command line spell it. */
-export const Status = ({ state }: { state: string }) => <Mark tone={findTone(state)}>{state}</Mark>;
+/**
+ * A state, spelled as the APIs and the command line spell it.
+ * @param props.isBroken KMS reports `Enabled` and `CONNECTED` even for what does not work
+ */
+export function Status({ state, isBroken = false }: { state: string; isBroken?: boolean }) {
+  const tone = findTone(state);
+  return <Mark tone={isBroken && tone === 'ok' ? 'bad' : tone}>{state}</Mark>;
+}
 
 export const Mark = ({ tone, children }: { tone: Tone; children: ComponentChildren }) => (
   <span class={`mark ${tone}`}>

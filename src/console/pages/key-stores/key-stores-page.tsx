@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { printableName } from '../../../core/text/printable-text.js';
-import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
+import { diagnoseProxy, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
@@ -14,6 +14,7 @@ import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { CreateStore } from './create-store.js';
 import { FailedStores } from '../components/failed-stores.js';
+import { useExchanges } from '../state/proxy-exchanges.js';
 import { Connection, describeKind, StorePage } from './store-page.js';
 import { KeyTroubles } from '../components/key-troubles.js';
 
@@ -39,12 +40,17 @@ const COLUMNS: readonly Column<KeyStoreSummary>[] = [
   },
 ];
 
-/** KMS goes on reporting CONNECTED whatever happens to a store's cluster. */
-function State({ store: { state, cluster, troubles } }: { store: KeyStoreSummary }) {
+/** KMS goes on reporting CONNECTED whatever happens to a store's cluster or proxy. */
+function State({ store }: { store: KeyStoreSummary }) {
+  const { state, cluster, proxy, troubles } = store;
+  // keeps the proxy's health up to date
+  useExchanges(proxy !== undefined && state === 'CONNECTED' ? store.id : undefined);
+  const isProxyDown = diagnoseProxy(store) !== undefined;
   const isShutOut = clusters.value.some(({ id, mtlsEnforced }) => id === cluster && mtlsEnforced);
   return (
     <span class="row">
-      <Status state={state} />
+      <Status state={state} isBroken={isProxyDown || troubles !== undefined} />
+      {isProxyDown && <Mark tone="bad">Proxy unavailable</Mark>}
       {isShutOut && <Mark tone="warn">Shut out by mutual TLS</Mark>}
       {troubles && !isShutOut && <Mark tone="bad">Needs repair</Mark>}
     </span>
@@ -86,7 +92,9 @@ function AllStores() {
       {data && (
         <>
           <FailedStores stores={data.stores} />
-          <KeyTroubles troubles={data.stores.flatMap(({ troubles = [] }) => troubles)} />
+          <KeyTroubles
+            troubles={data.stores.flatMap((store) => store.troubles ?? diagnoseProxy(store) ?? [])}
+          />
           {isCreating && <CreateStore stores={data.stores} onDone={show} />}
           <List
             title="Custom key stores"

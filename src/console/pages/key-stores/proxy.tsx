@@ -9,14 +9,9 @@ import { Details, Empty, Notice, Panel } from '../components/layout.js';
 import { Mark, Status } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, formatMs, formatTime, plural } from '../state/format.js';
-import { useQuery } from '../state/query.js';
+import { useExchanges } from '../state/proxy-exchanges.js';
 
-const HEALTH_MAX_AGE_MS = 5_000;
 const SHOWN_EXCHANGES = 10;
-
-/** While a page shows a proxy, KMS checks its health more often than every two minutes. */
-export const useExchanges = (id: string): readonly ProxyExchange[] =>
-  useQuery('ProxyTrace', { id, healthMaxAgeMs: HEALTH_MAX_AGE_MS }).data?.exchanges ?? [];
 
 export const ProxyState = ({ store: { state, health } }: { store: KeyStoreSummary }) => (
   <Status state={state === 'CONNECTED' && health ? health.state : state} />

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { printableName } from '../../../core/text/printable-text.js';
-import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
+import { diagnoseProxy, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionButton } from '../components/action-button.js';
 import { Details, Empty, Page, Panel } from '../components/layout.js';
 import { NewButton } from '../components/new-button.js';
@@ -57,7 +57,7 @@ export function StorePage({ store }: { store: KeyStoreSummary }) {
       title={printableName(name)}
       badge={
         <span role="status">
-          <Status state={state} />
+          <Status state={state} isBroken={(store.troubles ?? diagnoseProxy(store)) !== undefined} />
         </span>
       }
       summary={<a href={link('key-stores')}>All key stores</a>}

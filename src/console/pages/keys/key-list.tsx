@@ -2,12 +2,11 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { printableName } from '../../../core/text/printable-text.js';
 import type { ConsoleRequest } from '../../../protocol/console/api.js';
-import type { KeySummary } from '../../../protocol/keyspan/key-actions.js';
+import type { KeySummary, KeyTrouble } from '../../../protocol/keyspan/key-actions.js';
 import { KeyName } from '../components/key-name.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { FilterField } from '../components/list.js';
 import { findNext, PAGE_ROWS, Pager, usePaging } from '../components/pager.js';
-import { Status } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, plural } from '../state/format.js';
 import { readOrder } from '../state/list-view.js';
@@ -15,13 +14,20 @@ import { frame, installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { CreateKey } from './create-key.js';
+import { ListedKeyState, useProxyTroubles } from './key-health.js';
 import { KeyTroubles } from '../components/key-troubles.js';
 
 type Field = NonNullable<ConsoleRequest<'KeyList'>['order']>['by'];
 
-const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
+type KeyColumn = Column<KeySummary> & { field?: Field };
+
+const listColumns = (ofProxies: readonly KeyTrouble[] = []): KeyColumn[] => [
   { title: 'Key', field: 'name', cell: (key) => <KeyName {...key} /> },
-  { title: 'State', field: 'state', cell: ({ state }) => <Status state={state} /> },
+  {
+    title: 'State',
+    field: 'state',
+    cell: (key) => <ListedKeyState row={key} ofProxies={ofProxies} />,
+  },
   { title: 'Spec', field: 'spec', class: 'wide mono', cell: ({ spec }) => spec },
   { title: 'Key store', class: 'wide', cell: (key) => <KeyStoreName {...key} /> },
   {
@@ -50,15 +56,15 @@ const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
   },
 ];
 
-const EXTERNAL_KEY: (typeof COLUMNS)[number] = {
+const EXTERNAL_KEY: KeyColumn = {
   title: 'External key',
   class: 'mono',
   cell: (key) => key.externalKey,
 };
 
 /** All keys of a store have the same spec and region. */
-function listStoreColumns(keys: readonly KeySummary[]): typeof COLUMNS {
-  const own = COLUMNS.filter(({ title }) => !['Spec', 'Key store', 'Region'].includes(title));
+function listStoreColumns(all: readonly KeyColumn[], keys: readonly KeySummary[]): KeyColumn[] {
+  const own = all.filter(({ title }) => !['Spec', 'Key store', 'Region'].includes(title));
   return keys[0]?.externalKey ? own.toSpliced(2, 0, EXTERNAL_KEY) : own;
 }
 
@@ -110,7 +116,7 @@ export function KeyList({ tabs }: { tabs: ComponentChildren }) {
 export function KmsKeys(props: { title: string; keyStore?: string; children: ComponentChildren }) {
   const { title, keyStore } = props;
   const { search = '' } = params.value;
-  const order = readOrder('sort', COLUMNS, '-Created');
+  const order = readOrder('sort', listColumns(), '-Created');
   const paging = usePaging(search, order.title, order.isDescending);
   const skip = Number(paging.after ?? 0);
   const { data, error } = useQuery('KeyList', {
@@ -119,6 +125,7 @@ export function KmsKeys(props: { title: string; keyStore?: string; children: Com
     order: { by: order.column?.field ?? 'created', descending: order.isDescending, skip },
     limit: PAGE_ROWS,
   });
+  const columns = listColumns(useProxyTroubles(data?.keys ?? []));
   const aside = (
     <>
       <span role="status">{data && plural(data.total, 'key')}</span>
@@ -132,7 +139,7 @@ export function KmsKeys(props: { title: string; keyStore?: string; children: Com
         {data && data.total > 0 && (
           <Table
             label={title}
-            columns={keyStore === undefined ? COLUMNS : listStoreColumns(data.keys)}
+            columns={keyStore === undefined ? columns : listStoreColumns(columns, data.keys)}
             rows={data.keys}
             rowKey={({ arn }) => arn}
             order={order}

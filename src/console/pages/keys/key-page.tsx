@@ -15,23 +15,25 @@ import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { sh } from '../../../core/text/shell-words.js';
 import { EditKey } from './edit-key.js';
+import { useKeyTrouble } from './key-health.js';
 import { Materials } from './materials.js';
 import { TryKey } from './try-key.js';
 import { Finding } from '../components/key-troubles.js';
 
 export function KeyPage({ reference }: { reference: string }) {
   const { data: key, error } = useQuery('KeyShow', { key: reference });
+  const trouble = useKeyTrouble(key);
   const list = <a href={link('keys')}>All keys</a>;
   if (isUnknown(error)) return <NotFound noun="key" name={reference} list={list} />;
   return (
     <Page
       title={key ? (key.aliases[0] ?? key.id) : 'Key'}
-      badge={key && <Status state={key.state} />}
+      badge={key && <Status state={key.state} isBroken={trouble !== undefined} />}
       summary={list}
       actions={key && <KeyButtons details={key} />}
     >
       <ErrorNotice error={error} />
-      {key?.trouble && <Finding tone="bad" title={key.trouble.reason} remedy={key.trouble} />}
+      {trouble && <Finding tone="bad" title={trouble.reason} remedy={trouble} />}
       {key && (
         <>
           <div class="columns">

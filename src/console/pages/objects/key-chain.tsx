@@ -4,9 +4,10 @@ import type { ObjectDetails } from '../../../protocol/console/object-views.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
-import { ProxyState, ProxyTrouble, useExchanges } from '../key-stores/proxy.js';
+import { ProxyState, ProxyTrouble } from '../key-stores/proxy.js';
 import { listHsmColumns } from '../keys/materials.js';
 import { formatDateTime, plural } from '../state/format.js';
+import { useExchanges } from '../state/proxy-exchanges.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 
@@ -102,7 +103,11 @@ function KmsLinks({ keyArn, kms }: { keyArn: string; kms: NonNullable<ObjectDeta
           <Encrypted base64={kms.encryptedBucketKey} />
         </Link>
       )}
-      <Link relation={UNDER} title="KMS key" aside={key && <Status state={key.state} />}>
+      <Link
+        relation={UNDER}
+        title="KMS key"
+        aside={key && <Status state={key.state} isBroken={key.trouble !== undefined} />}
+      >
         <Details
           items={[
             ['Key', <a href={link('keys', { key: keyArn })}>{key?.aliases[0] ?? keyArn}</a>],
