@@ -32,6 +32,7 @@ import { redirect } from './redirect.mjs';
 import { s3, s3Listing, s3Memory } from './s3.mjs';
 import { scale } from './scale.mjs';
 import { signatures } from './sign.mjs';
+import { recovery } from './recovery.mjs';
 import { snapshots } from './snapshots.mjs';
 import { soak } from './soak.mjs';
 import { softhsm } from './softhsm.mjs';
@@ -217,6 +218,8 @@ BENCHMARKS.ceremony = () => ceremonies({ root, cli: cliAt, bareLogins });
 BENCHMARKS.clusters = () => clusters({ root, cli: cliAt, bareLogins });
 BENCHMARKS.subnets = () => subnets({ root, cli: cliAt });
 BENCHMARKS.logs = () => logs({ root, cli: cliAt, connect: (at) => connect(undefined, at), newKey });
+BENCHMARKS.recovery = () =>
+  recovery({ root, cli: cliAt, connect: (at) => connect(undefined, at), newKey });
 BENCHMARKS.failover = () => failover({ root: home, connect, newKey });
 
 const credentials = () => JSON.parse(cli('credentials', '--json'));

@@ -45,6 +45,12 @@ function countLeniencies(events: Events): Leniencies {
   return leniencies;
 }
 
+function watchTests(events: Events): RunningTests {
+  const tests = new RunningTests();
+  events.watchFailures((record) => tests.noteRefusal(record));
+  return tests;
+}
+
 const createFaults = (config: DaemonConfig, events: Events, store: Store): CallFaults =>
   new CallFaults({
     events,
@@ -87,8 +93,6 @@ export async function startDaemon(
     const clock = cleanup.use(await OperatorClock.open(store));
     const audit = cleanup.use(await openAudit({ home: config.home, store: local, sealer, log }));
     const events = new Events(audit, clock);
-    const tests = new RunningTests();
-    events.watchFailures((record) => tests.noteRefusal(record));
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
@@ -100,7 +104,7 @@ export async function startDaemon(
       clock,
       ...pickSimulatedTime(clock),
       events,
-      tests,
+      tests: watchTests(events),
       proxies: new ProxyMonitors(events, log),
       waits: config.requireWaits ? new RequiredWaits() : undefined,
       permissions: new PermissionLog(),

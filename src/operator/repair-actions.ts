@@ -1,6 +1,6 @@
 import type { Events } from '../audit/events.js';
 import type { BackupSearch } from '../cluster/backups/backup-search.js';
-import { isBackupOf, type Recovery } from '../cluster/backups/recovery.js';
+import { isBackupOf, type Recovery } from '../cluster/control-plane/recovery.js';
 import type { Clusters } from '../cluster/clusters.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { HsmKeyId } from '../core/ids.js';

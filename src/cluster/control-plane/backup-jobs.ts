@@ -18,7 +18,7 @@ import {
   takenAt,
   type BackupRecord,
 } from '../backups/backup-record.js';
-import { askForLost, isBackupOf } from '../backups/recovery.js';
+import { askForLost, isBackupOf } from './recovery.js';
 import { isInService } from '../keys/key-diagnosis.js';
 import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
 import { listUserNames } from '../backups/backup-gains.js';

@@ -4,6 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 
 import { withKind } from '../../core/errors/detail.js';
 import { timedOut } from '../../core/errors/timeout.js';
+import { unavailableError } from '../../core/errors/unavailable.js';
 import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../core/tasks/condition.js';
@@ -148,8 +149,7 @@ export class Membership {
       };
       const commit = (restoreFrom: BackupId): Promise<void> =>
         this.#change({ leave: member, also: (record) => ({ ...record, restoreFrom }) });
-      const refusal = (): KeyspanError =>
-        new KeyspanError('VaultUnavailable', "the cluster's last HSM is being deleted");
+      const refusal = (): KeyspanError => unavailableError('last-hsm-leaving');
       await this.#withoutCreates(member, () =>
         this.#options.gate.whileClosed(refusal, { prepare, commit }),
       );

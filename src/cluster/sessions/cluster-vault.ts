@@ -122,7 +122,6 @@ export class ClusterVault
   }
 
   async unwrapKey(kind: VaultKeyKind, wrapped: WrappedKey, call: Call): Promise<UnwrappedKey> {
-    if (this.hasLost(wrapped.wrappingKey)) throw new KeyspanError('VaultKeyMissing');
     let mac: Uint8Array | undefined;
     const prepared = await this.#prepare(async (named) => {
       const made = await this.#unwrap(kind, named, wrapped, call);

@@ -1,5 +1,5 @@
 import { BackupSearch } from '../../cluster/backups/backup-search.js';
-import { Recovery } from '../../cluster/backups/recovery.js';
+import { Recovery } from '../../cluster/control-plane/recovery.js';
 import type { SimulatedTime } from '../../core/clock.js';
 import { BackupJobs } from '../../cluster/control-plane/backup-jobs.js';
 import { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
@@ -99,7 +99,6 @@ export async function openClusterServices(
     new BackupJobs({ backups, search, store, secrets, ...time, timeScale, log, clusters: all }),
   );
   wanted.jobs = jobs;
-  const { clustersPerRegion, hsmsPerRegion, allowHsm1 } = config;
   const control = cleanup.use(
     new ControlPlane({
       clusters,
@@ -112,8 +111,8 @@ export async function openClusterServices(
       timeScale,
       log,
       placement: networks.placement,
-      quotas: { clusters: clustersPerRegion, hsms: hsmsPerRegion },
-      allowsHsm1: allowHsm1,
+      quotas: { clusters: config.clustersPerRegion, hsms: config.hsmsPerRegion },
+      allowsHsm1: config.allowHsm1,
       zonesWithoutCloudHsm: config.zonesWithoutCloudHsm,
       claimed: options.claimed,
       hsmAdded: options.hsmAdded,

@@ -1,5 +1,5 @@
 // `keyspan up --recover`: what a start does about a cluster of which no HSM can be started.
-import type { Recovery } from '../../cluster/backups/recovery.js';
+import type { Recovery } from '../../cluster/control-plane/recovery.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { ReadyOptions } from '../../cluster/startup/readiness.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { askForLost, type Recovery } from '../../cluster/backups/recovery.js';
+import { askForLost, type Recovery } from '../../cluster/control-plane/recovery.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';

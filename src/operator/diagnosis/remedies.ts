@@ -2,7 +2,7 @@
 import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
 import { isReplica } from '../../aws/kms/records/records.js';
 import type { BackupSearch, SearchResult } from '../../cluster/backups/backup-search.js';
-import { askForLost } from '../../cluster/backups/recovery.js';
+import { askForLost } from '../../cluster/control-plane/recovery.js';
 import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
 import {
   diagnoseMaterial,

@@ -92,6 +92,16 @@ test('the store is disconnected', async () => {
   await expectRepaired();
 });
 
+test('a disconnected store without an active HSM is told to start them first', async () => {
+  await text('key-store disconnect letters');
+  await setHsms('stop', await listHsms());
+  const { commands: steps } = (await json('key show first')).trouble;
+  await shell(steps.slice(0, -1));
+  await allActive();
+  await shell(steps.slice(-1));
+  await expectRepaired();
+});
+
 test('the only HSM with the material is down, which is no loss', async () => {
   const removeFrom = await watchFiles(() => createKey('scarce'));
   const [holder = '', other = ''] = await listHsms();
@@ -197,6 +207,8 @@ test('the cluster was deleted, and the daemon has restarted since', async () => 
   await daemon.up(commands.settings);
   const { hint } = await fail(encrypt('first'));
   expect(hint).toContain(`${cluster} was deleted`);
+  const { trouble } = await json('key show first');
+  expect(trouble.commands).toContain(`keyspan cluster create --from-backup ${backup}`);
   const restored = await text(`cluster create --from-backup ${backup}`);
   await follow(hint.slice(hint.lastIndexOf('then')).replace('CLUSTER', restored));
   await expectRepaired();

@@ -229,6 +229,8 @@ async function unwrap(
   }
   const vault = kms.vaults.byId(id);
   if (!canUnwrap(vault)) throw new KeyspanError('VaultUnsupported');
+  if (vault.hasLost?.(wrappingKey))
+    throw new KeyspanError('KeyUnavailableException', WRAPPING_KEY_GONE);
   const wrapped = { wrappingKey, mechanism, data, label: materialLabel(key.id) };
   try {
     return await vault.unwrapKey(toVaultKeyKind(key), wrapped, call);
@@ -236,7 +238,7 @@ async function unwrap(
     if (isKeyspanError(error, 'VaultDataInvalid')) {
       throw new ExplainedError('InvalidCiphertextException', error.message);
     }
-    // the wrapping key was lost, or it expired while the simulated clock was ahead
+    // the wrapping key was lost and replaced, or it expired while the simulated clock was ahead
     if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
     throw new KeyspanError('ExpiredImportTokenException', WRAPPING_KEY_GONE);
   }

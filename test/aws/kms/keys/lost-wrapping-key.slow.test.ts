@@ -30,14 +30,11 @@ test('a lost wrapping key is replaced, and its tokens say to get new parameters'
   removeFrom(hsm);
   await setHsms('start', [hsm]);
   const importEarlier = () => fail(`call ImportKeyMaterial ${JSON.stringify(earlier)}`);
-  const refusal = {
-    code: 'ExpiredImportTokenException',
-    message: expect.stringContaining('Get new parameters'),
-  };
+  const message = expect.stringContaining('Get new parameters');
 
-  expect(await importEarlier()).toMatchObject(refusal);
+  expect(await importEarlier()).toMatchObject({ code: 'KeyUnavailableException', message });
   const request = await prepareImport(KeyId);
-  expect(await importEarlier()).toMatchObject(refusal);
+  expect(await importEarlier()).toMatchObject({ code: 'ExpiredImportTokenException', message });
   await call('ImportKeyMaterial', request);
   expect(JSON.parse((await commands.run('cluster check --json')).stdout).lost).toBe(0);
 });

@@ -43,7 +43,7 @@ async function openScene(options = {}, daemon = DaemonFixture.ofTest()) {
     text,
     kms,
     /** Creates a key. @returns a function that says whether its ciphertext still decrypts */
-    async createKey(alias: string): Promise<() => Promise<boolean>> {
+    createKey: async (alias: string): Promise<() => Promise<boolean>> => {
       const KeyId = await text(`key create --alias ${alias}`);
       const { CiphertextBlob } = await kms('Encrypt', { KeyId, Plaintext });
       const decrypt = () => kms('Decrypt', { CiphertextBlob });
@@ -180,7 +180,7 @@ test('every token is gone', MANY_STEPS, async () => {
     cpSync(home.backups, copy, { recursive: true });
     scene.damageAllBut();
     await expect(scene.up({ recover: true })).rejects.toThrow('its backups cannot be read');
-    expect(readdirSync(home.hsms).toSorted()).toEqual(before.toSorted());
+    expect(new Set(readdirSync(home.hsms))).toEqual(new Set(before));
     cpSync(join(copy, `${backup}.backup`), join(home.backups, `${backup}.backup`));
   });
 
@@ -197,7 +197,7 @@ test('every token is gone', MANY_STEPS, async () => {
       await keyspan(['down'], { home: home.root });
     }
     const setAside = readdirSync(home.hsms).filter((name) => name.includes('.damaged-'));
-    expect(setAside.map((name) => name.split('.')[0]).toSorted()).toEqual(before.toSorted());
+    expect(new Set(setAside.map((name) => name.split('.')[0]))).toEqual(new Set(before));
   });
 
   await step('deleting the home also deletes what was set aside', async () => {

@@ -10,10 +10,10 @@ import type { Member } from '../records/member.js';
 import { describeLost } from '../repair/lost-keys.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
-import type { BackupRecord } from './backup-record.js';
-import type { BackupSearch, Question } from './backup-search.js';
-import type { Backups } from './backups.js';
-import type { OpenedBackup } from './restoring.js';
+import type { BackupRecord } from '../backups/backup-record.js';
+import type { BackupSearch, Question } from '../backups/backup-search.js';
+import type { Backups } from '../backups/backups.js';
+import type { OpenedBackup } from '../backups/restoring.js';
 
 /** A related cluster's backup may have the same key with another owner, so it does not count. */
 export const isBackupOf =
@@ -100,7 +100,7 @@ export class Recovery {
     }
     const ids = candidates.map(({ id }) => id).join(', ');
     const why = candidates.length > 0 ? `its backups cannot be read: ${ids}` : 'it has no backup';
-    const message = `${cluster.id} cannot be recovered, because ${why}. Restore a copy of the home.`;
+    const message = `${cluster.id} cannot be recovered: ${why}. Restore a copy of the home.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
 
@@ -123,7 +123,7 @@ export class Recovery {
     if (only === undefined) return own;
     const named = own.filter(({ id }) => id === only);
     if (named.length > 0) return named;
-    const message = `${cluster.id} has no backup ${only}. \`keyspan backup list\` shows its backups.`;
+    const message = `${cluster.id} has no backup ${only}. \`keyspan backup list\` shows them.`;
     throw new KeyspanError('KeyspanUsage', message);
   }
 
