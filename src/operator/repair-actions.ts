@@ -2,10 +2,11 @@ import type { Events } from '../audit/events.js';
 import type { BackupSearch } from '../cluster/backups/backup-search.js';
 import { isBackupOf, type Recovery } from '../cluster/control-plane/recovery.js';
 import type { Clusters } from '../cluster/clusters.js';
+import { parsePurpose } from '../cluster/partitions/catalog.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { HsmKeyId } from '../core/ids.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import type { LostKey } from '../protocol/keyspan/repair-actions.js';
+import type { HoldingBackup, LostKey } from '../protocol/keyspan/repair-actions.js';
 import { selectCluster } from './cluster-actions.js';
 import type { NameLost } from './diagnosis/key-troubles.js';
 import type { OperatorHandlers } from './server.js';
@@ -19,19 +20,33 @@ interface RepairParts {
   readonly nameLost: NameLost;
 }
 
+/** If the lost key is a token's own file, lists the objects that depend on it. */
+function listObjects({ ledger }: RunningCluster, { kind, token }: LostKey): HsmKeyId[] {
+  if (kind !== 'token') return [];
+  return [...ledger.all()].flatMap(([id, { purpose }]) => {
+    const file = parsePurpose(purpose);
+    return file && !file.info && file.serial === token?.serial ? id : [];
+  });
+}
+
 /** The actions that compare a cluster's HSMs with its ledger, and settle the differences. */
 export function repairHandlers(parts: RepairParts) {
   const { clusters, search, recovery, events, status, nameLost } = parts;
 
   /** Adds each key's KMS keys, and the backup that has it. */
   async function describe(cluster: RunningCluster, lost: readonly LostKey[]): Promise<LostKey[]> {
-    const wanted = lost.map(({ key }) => key as HsmKeyId);
+    const objects = lost.map((entry) => listObjects(cluster, entry));
+    const wanted = [...lost.map(({ key }) => key as HsmKeyId), ...objects.flat()];
     const { holders } = await search.search({ wanted, isCandidate: isBackupOf(cluster) });
-    return nameLost(lost).map((entry) => {
-      const holder = holders.find(({ keys }) => keys.has(entry.key as HsmKeyId));
-      if (!holder) return entry;
-      const { id, deleteAt } = holder;
-      return { ...entry, backup: { id, ...(deleteAt && { deleteAt }) } };
+    const findHolder = (ids: readonly HsmKeyId[]): HoldingBackup | undefined => {
+      const { id, deleteAt } = holders.find(({ keys }) => ids.some((key) => keys.has(key))) ?? {};
+      return id && { id, ...(deleteAt && { deleteAt }) };
+    };
+    return nameLost(lost).map((entry, at) => {
+      const backup = findHolder([entry.key as HsmKeyId]);
+      if (backup) return { ...entry, backup };
+      const objectsIn = findHolder(objects[at] ?? []);
+      return objectsIn ? { ...entry, objectsIn } : entry;
     });
   }
 

@@ -37,10 +37,23 @@ export function advise(
   // no repair reaches an HSM that is down
   if (revivals.length > 0 && !hsms.some((hsm) => differs(hsm, check)))
     return [...lines, ...revivals];
-  return [...lines, ...revivals, isRepaired ? NOT_REPAIRED : `Repair is needed: ${repair}`];
+  if (!isRepaired) return [...lines, ...revivals, `Repair is needed: ${repair}`];
+  const restarts = hsms.flatMap(({ id, tokenDamage }) =>
+    tokenDamage ? adviseRestart(id, cluster) : [],
+  );
+  return [...lines, ...revivals, ...(restarts.length > 0 ? restarts : [NOT_REPAIRED])];
 }
 
 const NOT_REPAIRED = 'The repair could not settle everything. `keyspan logs` says why.';
+
+/** For the last HSM in service, which no repair restarts. */
+export function adviseRestart(hsm: string, cluster: string | undefined): string[] {
+  return [
+    line`Files of ${hsm} are damaged. A restart clears its memory, and shows what is lost:`,
+    `  ${sh`keyspan hsm crash ${hsm}`}`,
+    `  ${sh`keyspan cluster recover-lost`}${formatOptions({ cluster })}`,
+  ];
+}
 
 function adviseRevival(hsm: HsmCheck, cluster: string | undefined): string {
   const command = findRevival(hsm)?.command;
@@ -59,7 +72,17 @@ export function adviseOnLost(lost: readonly LostKey[], cluster: string | undefin
   const discardLost = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
   return [
     "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
+    ...lost.flatMap(explainChangedToken),
     ...new Set(lost.map((key) => `Otherwise, ${giveUp(key, discardLost)}`)),
+  ];
+}
+
+function explainChangedToken({ token, objectsIn }: LostKey): string[] {
+  if (!token || !objectsIn) return [];
+  return [
+    line`${nameBackup(objectsIn)} has objects of the token ${token.label}, but its label ` +
+      'or a PIN was changed afterwards, and a recovery never undoes a change. Only a copy of ' +
+      'the home from after that change opens the token.',
   ];
 }
 

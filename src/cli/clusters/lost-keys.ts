@@ -6,10 +6,12 @@ import { findHome } from '../../home/find-home.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
+import type { KeyTrouble } from '../../protocol/keyspan/key-actions.js';
 import { nameBackup, type LostKey, type Recovery } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { EXIT, note, printError, printResult } from '../../terminal/output.js';
-import { adviseOnLost, nameLostKey, nameWithBackup } from './check-advice.js';
+import { formatTrouble } from '../kms/trouble-text.js';
+import { adviseOnLost, adviseRestart, nameLostKey, nameWithBackup } from './check-advice.js';
 
 export async function recoverLost(
   options: ClusterOptions & { readonly backup?: string },
@@ -17,9 +19,15 @@ export async function recoverLost(
   const { cluster, backup } = options;
   const home = findHome(options.home);
   const outcome = await callLongRunning(home, 'ClusterRecoverLost', { cluster, backup });
-  const lines = describeRecovery(outcome, cluster);
-  printResult(options, outcome, lines.join('\n') || 'Nothing is lost.');
-  return outcome.lost.length > 0 ? EXIT.failed : EXIT.ok;
+  const troubles = await listLossesOfKms(home);
+  const { lines, isComplete } = describeRecovery(outcome, troubles, cluster);
+  printResult(options, outcome, lines.join('\n'));
+  const others = new Set(troubles.flatMap((trouble) => trouble.cluster ?? []));
+  for (const other of others) {
+    if (other === outcome.cluster || options.json) continue;
+    note(`${other} has lost keys too: ${sh`keyspan cluster recover-lost --cluster ${other}`}`);
+  }
+  return isComplete ? EXIT.ok : EXIT.failed;
 }
 
 /**
@@ -34,9 +42,9 @@ export async function recoverAllClusters(home: Home): Promise<number> {
   for (const { id: cluster } of clusters) {
     try {
       const outcome = await callLongRunning(home, 'ClusterRecoverLost', { cluster });
-      for (const text of describeRecovery(outcome, cluster)) note(text);
-      if (outcome.lost.length > 0) code = EXIT.failed;
-      else note(line`${cluster} has all its keys.`);
+      const { lines, isComplete } = describeRecovery(outcome, await listLossesOfKms(home), cluster);
+      for (const text of lines) note(text);
+      if (!isComplete) code = EXIT.failed;
     } catch (error) {
       printError(error);
       code = EXIT.failed;
@@ -45,17 +53,42 @@ export async function recoverAllClusters(home: Home): Promise<number> {
   return code;
 }
 
-function describeRecovery(outcome: Recovery, cluster: string | undefined): string[] {
-  const { recovered, lost, unreadable, unasked } = outcome;
+async function listLossesOfKms(home: Home): Promise<KeyTrouble[]> {
+  const { keyTroubles = [] } = await callOperator(home, 'Status');
+  return keyTroubles.filter(({ cause }) => cause === 'material-lost');
+}
+
+/** @param cluster the option `--cluster`, for the commands in the advice */
+function describeRecovery(
+  outcome: Recovery,
+  troubles: readonly KeyTrouble[],
+  cluster: string | undefined,
+): { lines: string[]; isComplete: boolean } {
+  const { recovered, lost, unreadable, damagedHsms } = outcome;
   const nameSource = ({ backup }: LostKey): string => (backup ? line`, from ${backup.id}` : '');
-  const lines = [
+  const done = [
     ...recovered.map((key) => `recovered ${nameLostKey(key)}${nameSource(key)}`),
-    ...lost.map((key) => `still lost: ${nameWithBackup(key)}`),
     ...unreadable.map((id) => line`${id} is damaged, and was skipped.`),
   ];
-  if (lost.length === 0) return lines;
-  if (unasked.length === 0) return [...lines, ...adviseOnLost(lost, cluster)];
-  return [...lines, line`Start ${unasked.join(' and ')}, which may have what is still lost.`];
+  // the ledger does not miss the material that kmsuser has deleted
+  const inStores = troubles.filter(
+    (trouble) => trouble.cluster === outcome.cluster && trouble.keyStore !== undefined,
+  );
+  const left = [
+    ...lost.map((key) => `still lost: ${nameWithBackup(key)}`),
+    ...adviseOnRest(outcome, cluster),
+    ...damagedHsms.flatMap((hsm) => adviseRestart(hsm, cluster)),
+    ...inStores.map(formatTrouble),
+  ];
+  if (left.length > 0) return { lines: [...done, ...left], isComplete: false };
+  return { lines: [...done, line`${outcome.cluster} has all its keys.`], isComplete: true };
+}
+
+function adviseOnRest({ lost, unasked, unreadable }: Recovery, cluster?: string): string[] {
+  if (lost.length === 0) return [];
+  if (unasked.length > 0) return [line`Start ${unasked.join(' and ')}, which may have these.`];
+  const ofDamaged = 'If you have intact copies of the damaged backups, put them back first.';
+  return [...(unreadable.length > 0 ? [ofDamaged] : []), ...adviseOnLost(lost, cluster)];
 }
 
 export async function discardLost(options: ClusterOptions): Promise<number> {
@@ -72,7 +105,8 @@ export async function discardLost(options: ClusterOptions): Promise<number> {
 
 /** A discarded key counts as deleted, so it can return only in another cluster. */
 function noteBackups(discarded: readonly LostKey[]): void {
-  const backups = new Map(discarded.flatMap(({ backup }) => (backup ? [[backup.id, backup]] : [])));
+  const holders = discarded.flatMap(({ backup, objectsIn }) => backup ?? objectsIn ?? []);
+  const backups = new Map(holders.map((backup) => [backup.id, backup]));
   for (const backup of backups.values()) {
     const restore = sh`keyspan cluster create --from-backup ${backup.id}`;
     note(line`${nameBackup(backup)} still has discarded keys. To use them elsewhere: ${restore}`);

@@ -101,8 +101,9 @@ export async function up(flags: UpOptions): Promise<number> {
       if (seed) await applySeed(home, seed);
       for (const warning of await describeIgnoredSettings(home, options, running))
         warnOnce(warning);
-      announce(home, await addTokens(tokens, home, running), { ...options, already: true });
-      return await recoverIfAsked(options);
+      const { status, code } = await recoverIfAsked(home, running, options);
+      announce(home, await addTokens(tokens, home, status), { ...options, already: true });
+      return code;
     }
     if (options.ephemeral) await checkEphemeral(home);
     await checkRequirements(home);
@@ -213,10 +214,12 @@ async function start(
   const release = forwardSignals(child, { detached, beforeStop: options.stages?.beforeStop });
   // the foreground process must keep running with the daemon even if its output is closed
   if (!detached) ignoreOutputErrors();
+  let recovered: number;
   try {
     let status: InstallationStatus = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
     // the daemon has recorded where its sockets are
     const started = findHome(options.home);
+    ({ status, code: recovered } = await recoverIfAsked(started, status, options));
     if (afterStart) status = await afterStart({ home: started, status });
     // in the foreground, this function returns only when the daemon stops
     seed?.[Symbol.dispose]();
@@ -235,7 +238,6 @@ async function start(
     printError(error);
     return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
   }
-  const recovered = await recoverIfAsked(options);
   if (detached) {
     release();
     child.unref();
@@ -248,10 +250,16 @@ async function start(
   return code;
 }
 
-/** @returns the exit code, which is 1 if something is still lost */
-async function recoverIfAsked({ recover, home }: UpOptions): Promise<number> {
-  if (!recover) return EXIT.ok;
-  return await (await import('../clusters/lost-keys.js')).recoverAllClusters(findHome(home));
+/** @returns the status afterwards, and the exit code, which is 1 if something is still lost */
+async function recoverIfAsked(
+  home: Home,
+  status: InstallationStatus,
+  { recover }: UpOptions,
+): Promise<{ status: InstallationStatus; code: number }> {
+  if (!recover) return { status, code: EXIT.ok };
+  const code = await (await import('../clusters/lost-keys.js')).recoverAllClusters(home);
+  const { callOperator } = await import('../../installation/operator-client.js');
+  return { status: await callOperator(home, 'Status'), code };
 }
 
 /** At each start, because the HSMs' addresses and the port may have changed. */

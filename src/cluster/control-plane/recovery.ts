@@ -1,8 +1,10 @@
 // Brings lost keys back from a cluster's own backups (src/cluster/DESIGN.md, "Recovery").
 import { equalConstantTime } from '../../core/bytes.js';
+import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import type { BackupId, HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import type { Recovery as Outcome } from '../../protocol/keyspan/repair-actions.js';
 import { diagnoseMaterial } from '../keys/key-diagnosis.js';
@@ -78,10 +80,12 @@ export class Recovery {
     });
     const unasked = cluster.members.filter((member) => !serving.includes(member));
     return {
+      cluster: cluster.id,
       recovered,
       lost: describe(wanted.filter((key) => !isBack(key))),
       unreadable,
       unasked: unasked.map(({ id }) => id),
+      damagedHsms: await listDamaged(serving),
     };
   }
 
@@ -165,6 +169,15 @@ export class Recovery {
 const listLive = ({ ledger }: RunningCluster): HsmKeyId[] =>
   [...ledger.all()].flatMap(([id, { state }]) => (state === 'live' ? id : []));
 
+/** A repair does not restart the last HSM in service, whose memory may have what its files lack. */
+async function listDamaged(members: readonly Member[]): Promise<string[]> {
+  const check = async (member: Member): Promise<string[]> => {
+    const { damage } = await member.ask('token-check', {}, deadlineIn(LIMITS.request_timeout_ms));
+    return damage.length > 0 ? [member.id] : [];
+  };
+  return (await Promise.all(members.map(check))).flat();
+}
+
 function findGenuine(
   { ledger }: RunningCluster,
   backup: OpenedBackup,
@@ -192,6 +205,7 @@ function mayBeOldStore({ id }: RunningCluster, evidence: string): KeyspanError {
   const adopt = inlineSh`keyspan store adopt --cluster ${id}`;
   const message =
     `The store may be an old copy, because ${evidence}. Nothing was changed. ` +
-    `Put the current store back, or else accept this one with ${adopt}.`;
+    `Put the current store back, or else accept this one with ${adopt}. ` +
+    'Keys that are newer than it then stay only in the backups, and those deleted since return.';
   return new KeyspanError('KeyspanRefused', message, withKind('old-store'));
 }

@@ -41,12 +41,15 @@ export async function startOrRestore(
   for (const { id } of cluster.members) await cluster.setIntent(id, 'run');
   if (await tryStart(cluster, options)) return;
 
-  if (config.adoptStore) await recovery.adoptStore(cluster);
+  if (config.adoptStore) {
+    await recovery.adoptStore(cluster);
+    warnings.push('The store was accepted. Keys that are newer than it stay only in the backups.');
+  }
   const backup = await recovery.replaceHsms(cluster).catch(adviseAdoption);
   events.operatorEvent({ action: 'up --recover', target: backup });
   warnings.push(
     `No HSM of ${cluster.id} could be started, so new ones were restored from ${backup}. ` +
-      `What was left of the tokens is in ${config.home.hsms}, with .damaged in its name.`,
+      `If anything was left of the tokens, it is in ${config.home.hsms}/*.damaged-*.`,
   );
   await waitWhileCopying(cluster, () => cluster.ready(options));
 }

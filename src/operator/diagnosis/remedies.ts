@@ -1,6 +1,7 @@
 // The reason and the way out for each cause, in the words that every command and page shows.
 import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
 import { isReplica } from '../../aws/kms/records/records.js';
+import type { BackupRecord } from '../../cluster/backups/backup-record.js';
 import type { BackupSearch, SearchResult } from '../../cluster/backups/backup-search.js';
 import { askForLost } from '../../cluster/control-plane/recovery.js';
 import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
@@ -13,6 +14,7 @@ import type { Member } from '../../cluster/records/member.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { findRevival } from '../../core/advice.js';
 import { rootArn } from '../../core/arn.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { sh } from '../../core/text/shell-words.js';
 import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
@@ -152,8 +154,12 @@ function adviseOnLoss({ cluster, store, search }: Backing, keys: readonly Affect
     };
   }
   if (store) {
+    const isCandidate = ({ account }: BackupRecord): boolean => account === cluster.record.account;
+    const [holder] = search?.recall({ wanted: listHsmKeys(keys), isCandidate })?.holders ?? [];
     return {
-      advice: 'Look for a backup or a related cluster that has it.',
+      advice: holder
+        ? `Lost material is in ${nameBackup(holder)}. Look up the steps.`
+        : 'Look for a backup or a related cluster that has it.',
       commands: [sh`keyspan key-store show ${store.id}`],
     };
   }
@@ -163,6 +169,9 @@ function adviseOnLoss({ cluster, store, search }: Backing, keys: readonly Affect
   if (first && keys.length === 1) return adviseOnOrdinaryKey(first);
   return { advice: 'The way out depends on the key.', commands: ['keyspan key show KEY'] };
 }
+
+const listHsmKeys = (keys: readonly AffectedKey[]): HsmKeyId[] =>
+  keys.flatMap(({ materials }) => materials.map(({ hsmKey }) => hsmKey));
 
 /**
  * @param found undefined if the backups have not been searched yet
@@ -175,8 +184,9 @@ function adviseRecovery(
 ): Remedy | undefined {
   const commands = [sh`keyspan cluster recover-lost --cluster ${cluster.id}`];
   if (!found) return { advice: 'A backup may have it.', commands };
-  const wanted = keys.flatMap(({ materials }) => materials.map(({ hsmKey }) => hsmKey));
-  const sources = wanted.map((key) => found.holders.find((holder) => holder.keys.has(key)));
+  const sources = listHsmKeys(keys).map((key) =>
+    found.holders.find((holder) => holder.keys.has(key)),
+  );
   const names = [...new Set(sources.filter((source) => source !== undefined))].map(nameBackup);
   if (names.length > 0) {
     const subject = sources.includes(undefined) ? 'Some of it' : 'It';
@@ -184,8 +194,8 @@ function adviseRecovery(
   }
   const canImport = keys.every(({ key }) => key.origin === 'EXTERNAL');
   if (found.unreadable.length === 0 || canImport) return undefined;
-  const advice = `${describeUnreadable(found.unreadable)} Put intact copies of their files back.`;
-  return { advice, commands };
+  const putBack = 'Put intact copies of their files back. If you have none, it is lost for good.';
+  return { advice: `${describeUnreadable(found.unreadable)} ${putBack}`, commands };
 }
 
 /** For material that no backup has. */

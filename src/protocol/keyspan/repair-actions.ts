@@ -55,9 +55,12 @@ export interface LostKey {
   readonly kmsKeys?: readonly NamedKey[];
   /** the best of the cluster's backups that have it */
   readonly backup?: HoldingBackup;
+  /** for a token that no backup has as it is now: a backup with some of its objects */
+  readonly objectsIn?: HoldingBackup;
 }
 
 export interface Recovery {
+  readonly cluster: string;
   readonly recovered: readonly LostKey[];
   /** what is still lost */
   readonly lost: readonly LostKey[];
@@ -65,6 +68,8 @@ export interface Recovery {
   readonly unreadable: readonly string[];
   /** HSMs that are not in service, and may have what is still lost */
   readonly unasked: readonly string[];
+  /** HSMs with damaged files, which may hide a loss until they restart */
+  readonly damagedHsms: readonly string[];
 }
 
 export interface ClusterCheck {

@@ -9,6 +9,7 @@ import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { unpackHome } from '../../support/daemon/released-home.js';
+import { inShell } from '../../support/daemon/shell.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -143,6 +144,51 @@ test('recover-lost brings back what the backups have, and no more', MANY_STEPS, 
     const { hsms } = JSON.parse((await run('cluster check --json')).stdout);
     expect(hsms).toMatchObject([0, 1].map(() => ({ missing: 1, unknown: 0 })));
   });
+});
+
+test('a file that vanishes from the last HSM is recovered by following the advice', async () => {
+  const { home, text, run, createKey, daemon } = await openScene();
+  const listFiles = () => readdirSync(home.hsms, { recursive: true, encoding: 'utf8' });
+  const before = new Set(listFiles());
+  const works = await createKey('saved');
+  await text('backup create');
+  for (const path of listFiles()) {
+    if (!before.has(path) && path.endsWith('.object')) rmSync(join(home.hsms, path));
+  }
+  const [{ id, pid }] = await daemon.hsms();
+  for (const line of ['cluster recover-lost', 'cluster check --repair']) {
+    const { code, said } = await run(line);
+    expect([code, said]).toEqual([1, expect.stringContaining(`keyspan hsm crash ${id}`)]);
+  }
+  await text(`hsm crash ${id}`);
+  await expect.poll(async () => (await daemon.hsm(id)).pid).not.toBe(pid);
+  expect(await text('cluster recover-lost')).toMatch(/^recovered .*\n.* has all its keys\.$/);
+  expect(await works()).toBe(true);
+});
+
+test('a token returns with its objects, unless its PIN was changed since', MANY_STEPS, async () => {
+  const scene = await openScene({ pkcs11Profile: 'softhsm' });
+  const { home, text, run } = scene;
+  const goBack = await scene.save('hsms');
+  const tool = async (token: string, words: string): Promise<string> => {
+    const script = `eval "$(keyspan env)"; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" \\
+      --token-label ${token} --login --pin 1234 ${words}`;
+    return (await inShell(script, { env: { KEYSPAN_HOME: home.root } })).stdout;
+  };
+  for (const token of ['kept', 'changed']) {
+    await text(`token create ${token} --pin 1234`);
+    await tool(token, '--keygen --key-type AES:32 --label saved');
+  }
+  const backup = await text('backup create');
+  await tool('changed', '--change-pin --new-pin 5678');
+  await goBack();
+  await scene.up();
+  const { code, said } = await run('cluster recover-lost');
+  expect([code, said]).toEqual([
+    1,
+    expect.stringContaining(`${backup} has objects of the token changed`),
+  ]);
+  expect(await tool('kept', '--list-objects')).toContain('saved');
 });
 
 test('every token is gone', MANY_STEPS, async () => {

@@ -137,6 +137,9 @@ test('deleted material comes back from the newest backup that has it', async () 
     0,
     expect.stringMatching(/Warning: .*alias\/first.* the material/),
   ]);
+  const recovery = await run(`cluster recover-lost --cluster ${cluster}`);
+  expect([recovery.code, recovery.stdout]).toEqual([1, expect.stringContaining('key-store show')]);
+  expect(await text('key show first')).toContain('Lost material is in backup-');
   const shown = await follow((await fail(encrypt('first'))).hint);
   expect(shown).not.toContain(tooNew);
   await shell(listCommands(shown));
