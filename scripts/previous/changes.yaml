@@ -33,3 +33,11 @@ changes:
     failure: to be less than or equal to 40
     reason: wording
     why: The repeated findings make a piped report longer. On a terminal, it still fits one screen.
+
+  - file: test/cli/advice.slow.test.ts
+    test: every command that a message names exists, with its options
+    failure: cluster recover-lost
+    reason: wording
+    why: >-
+      It looks up the commands in today's messages among those of 0.9.0, which has neither
+      `cluster recover-lost` nor `up --recover`.

@@ -38,10 +38,11 @@ export function advise(
   if (revivals.length > 0 && !hsms.some((hsm) => differs(hsm, check)))
     return [...lines, ...revivals];
   if (!isRepaired) return [...lines, ...revivals, `Repair is needed: ${repair}`];
+  if (revivals.length > 0) return [...lines, ...revivals, `After that, repair again: ${repair}`];
   const restarts = hsms.flatMap(({ id, tokenDamage }) =>
     tokenDamage ? adviseRestart(id, cluster) : [],
   );
-  return [...lines, ...revivals, ...(restarts.length > 0 ? restarts : [NOT_REPAIRED])];
+  return [...lines, ...(restarts.length > 0 ? restarts : [NOT_REPAIRED])];
 }
 
 const NOT_REPAIRED = 'The repair could not settle everything. `keyspan logs` says why.';

@@ -12,6 +12,7 @@ test.each([
   ['a stopped HSM, after a repair', [active, stopped], true, [START]],
   ['a missing key', [{ ...active, missing: 1 }], false, [REPAIR]],
   ['a missing key, after a repair', [{ ...active, missing: 1 }], true, ['keyspan logs']],
+  ['both, after a repair', [{ ...active, missing: 1 }, stopped], true, [START, REPAIR]],
   ['both', [{ ...active, missing: 1 }, stopped], false, [START, REPAIR]],
 ])('the advice for %s', (_what, hsms, repair, commands) => {
   const lines = advise({ scarce: 1, buried: 0, lost: 0, hsms }, { repair });
