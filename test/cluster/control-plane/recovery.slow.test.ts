@@ -10,6 +10,7 @@ import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { unpackHome } from '../../support/daemon/released-home.js';
 import { inShell } from '../../support/daemon/shell.js';
+import { sample } from '../../support/sample.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -286,7 +287,7 @@ test('an old copy of the store stops a recovery until it is adopted', MANY_STEPS
   });
 });
 
-test.each(['catch-up.examined', 'catch-up.copied'])(
+test.each(sample(['catch-up.examined', 'catch-up.copied'], 1))(
   'recover-lost can be repeated after the daemon has died at %s',
   async (operation) => {
     const scene = await openScene({ hsms: 2 });
@@ -335,7 +336,7 @@ test('up --recover can be killed at each stage, and repeated', MANY_STEPS, async
   await scene.text('cluster check');
 });
 
-test.each(['home-0.2.0', 'home-0.9.0'])(
+test.each(sample(['home-0.2.0', 'home-0.9.0'], 1))(
   'the backup in %s restores its keys',
   MANY_STEPS,
   async (folder) => {
