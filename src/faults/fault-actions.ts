@@ -45,17 +45,13 @@ export function requireFaults<T>(faults: T | undefined): T {
  */
 export async function performFault(
   control: FaultControl | undefined,
-  principal: Principal & { readonly isGuest?: boolean },
+  principal: Principal,
   request: { readonly action: string; readonly params: unknown },
   application?: ApplicationFaults,
 ): Promise<Readonly<Record<string, unknown>>> {
   if (!application?.isForTests) throw new KeyspanError('UnsupportedOperationException', NEEDS_FLAG);
   if (principal.type !== 'Account') {
     throw new KeyspanError('AccessDeniedException', 'Only the account root can inject faults.');
-  }
-  if (principal.isGuest) {
-    const message = "Only the root of the installation's account can inject faults from here.";
-    throw new KeyspanError('AccessDeniedException', message);
   }
   if (request.action === 'AddFault') return await addFault(control, application, request.params);
   if (request.action === 'ListFaults') {

@@ -268,9 +268,7 @@ export class Connection {
 
   #performFault({ action, params }: ClientRequest): Promise<Result> {
     const { faults, applicationFaults, principal } = this.#options;
-    // faults affect every account
-    const caller = { ...principal, isGuest: this.#isGuest };
-    return performFault(faults, caller, { action, params }, applicationFaults);
+    return performFault(faults, principal, { action, params }, applicationFaults);
   }
 
   async #performWithFaults(

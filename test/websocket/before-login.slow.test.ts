@@ -74,16 +74,16 @@ const FAULT = {
 
 /** Each row has one outcome for each of `CLIENTS`, in their order. */
 const unlessKmsOnly = (outcome: string) => [outcome, outcome, outcome, outcome, DENIED];
-const ONLY_ROOT = ['ok', DENIED, DENIED, DENIED, DENIED];
+const ANY_ROOT = ['ok', DENIED, 'ok', DENIED, DENIED];
 const TABLE: [action: string, params: object, outcomes: string[]][] = [
   ...READING.map((action) => [action, {}, unlessKmsOnly('ok')]),
   ['Subscribe', { Events: ['hsm'] }, unlessKmsOnly('ok')],
   ['UserMfaTokens', user, unlessKmsOnly('ok')],
   ['UserLogin', { ...user, username: 'nobody', password }, unlessKmsOnly('HsmCredentialsRefused')],
   ...Object.entries(AFTER_LOGIN).map((row) => [...row, unlessKmsOnly('HsmNotLoggedIn')]),
-  ['AddFault', FAULT, ONLY_ROOT],
-  ['ListFaults', {}, ONLY_ROOT],
-  ['ClearFaults', {}, ONLY_ROOT],
+  ['AddFault', FAULT, ANY_ROOT],
+  ['ListFaults', {}, ANY_ROOT],
+  ['ClearFaults', {}, ANY_ROOT],
   ['GenerateRandom', { NumberOfBytes: 1 }, ['ok', DENIED, 'ok', DENIED, 'ok']],
 ];
 
