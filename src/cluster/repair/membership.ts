@@ -5,7 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { timedOut } from '../../core/errors/timeout.js';
 import { unavailableError } from '../../core/errors/unavailable.js';
-import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
+import { newEniId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
@@ -14,7 +14,7 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
-import { newSubnetId } from '../records/new-cluster.js';
+import { emptiestAz, isZoneInRegion, newHsm, replacementFor } from '../records/new-hsm.js';
 import { countCopies, type Member } from '../records/member.js';
 import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
@@ -423,43 +423,4 @@ export class Membership {
 async function endAudit(member: Member): Promise<void> {
   const deadline = deadlineIn(LIMITS.status_timeout_ms);
   await member.ask('leave', {}, deadline).catch(() => undefined);
-}
-
-/** The location of a new HSM. */
-export interface HsmLocation {
-  readonly az: string;
-  readonly subnetId: string | undefined;
-  readonly eni: Eni;
-  readonly eniId: string;
-}
-
-export const newHsm = ({ az, subnetId, eni, eniId }: HsmLocation): HsmRecord => ({
-  id: newHsmId(),
-  az,
-  subnetId: subnetId ?? newSubnetId(),
-  eniId,
-  eniIp: eni.ip,
-  eniPort: eni.port,
-  ...(eni.privateIp !== undefined && { privateIp: eni.privateIp }),
-  serial: null,
-  joined: false,
-  intent: 'run',
-  readyMs: null,
-  leaveMs: null,
-});
-
-/** Builds the record of a new HSM that takes over a departing HSM's ENI. */
-function replacementFor({
-  record: { az, subnetId, eniIp: ip, eniPort: port, privateIp, eniId },
-}: Member): HsmRecord {
-  return newHsm({ az, subnetId, eni: { ip, port, privateIp }, eniId });
-}
-
-const isZoneInRegion = (region: string, az: string): boolean =>
-  az.startsWith(region) && /^[a-f]$/.test(az.slice(region.length));
-
-function emptiestAz(record: ClusterRecord, members: readonly Member[]): string {
-  const count = (az: string): number => members.filter((one) => one.record.az === az).length;
-  const zones = ['a', 'b', 'c'].map((letter) => `${record.region}${letter}`);
-  return zones.sort((a, b) => count(a) - count(b))[0] as string;
 }
