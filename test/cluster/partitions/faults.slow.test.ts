@@ -138,7 +138,8 @@ describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
       const hsm = name === 'changing a PIN' ? tokens.at(-1)?.hsm : idlest;
       await fixture.operate('FaultAdd', { hsm, rule: { operation, when: 'after', ...CRASH } });
       expect(await change.run()).toBe(CKR.OK);
-      expect((await fixture.operate('FaultList')).faults).toEqual([]);
+      // two copies are enough for the answer, so this HSM may reach the step afterwards
+      await expect.poll(async () => (await fixture.operate('FaultList')).faults).toEqual([]);
       expect(await change.observe()).toBe(change.after);
       await waitUntilAllAgree();
     },
