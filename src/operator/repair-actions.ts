@@ -1,8 +1,7 @@
 import type { Events } from '../audit/events.js';
-import type { BackupSearch } from '../cluster/backups/backup-search.js';
-import { isBackupOf, type Recovery } from '../cluster/control-plane/recovery.js';
+import type { BackupSearch, Holder } from '../cluster/backups/backup-search.js';
+import { askFor, type Recovery } from '../cluster/control-plane/recovery.js';
 import type { Clusters } from '../cluster/clusters.js';
-import { parsePurpose } from '../cluster/partitions/catalog.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { HsmKeyId } from '../core/ids.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -20,14 +19,10 @@ interface RepairParts {
   readonly nameLost: NameLost;
 }
 
-/** If the lost key is a token's own file, lists the objects that depend on it. */
-function listObjects({ ledger }: RunningCluster, { kind, token }: LostKey): HsmKeyId[] {
-  if (kind !== 'token') return [];
-  return [...ledger.all()].flatMap(([id, { purpose }]) => {
-    const file = parsePurpose(purpose);
-    return file && !file.info && file.serial === token?.serial ? id : [];
-  });
-}
+const toHolding = ({ id, deleteAt }: Holder): HoldingBackup => ({
+  id,
+  ...(deleteAt && { deleteAt }),
+});
 
 /** The actions that compare a cluster's HSMs with its ledger, and settle the differences. */
 export function repairHandlers(parts: RepairParts) {
@@ -35,18 +30,14 @@ export function repairHandlers(parts: RepairParts) {
 
   /** Adds each key's KMS keys, and the backup that has it. */
   async function describe(cluster: RunningCluster, lost: readonly LostKey[]): Promise<LostKey[]> {
-    const objects = lost.map((entry) => listObjects(cluster, entry));
-    const wanted = [...lost.map(({ key }) => key as HsmKeyId), ...objects.flat()];
-    const { holders } = await search.search({ wanted, isCandidate: isBackupOf(cluster) });
-    const findHolder = (ids: readonly HsmKeyId[]): HoldingBackup | undefined => {
-      const { id, deleteAt } = holders.find(({ keys }) => ids.some((key) => keys.has(key))) ?? {};
-      return id && { id, ...(deleteAt && { deleteAt }) };
-    };
-    return nameLost(lost).map((entry, at) => {
-      const backup = findHolder([entry.key as HsmKeyId]);
-      if (backup) return { ...entry, backup };
-      const objectsIn = findHolder(objects[at] ?? []);
-      return objectsIn ? { ...entry, objectsIn } : entry;
+    const wanted = lost.map(({ key }) => key as HsmKeyId);
+    const { holders } = await search.search(askFor(cluster, wanted));
+    return nameLost(lost).map((entry) => {
+      const key = entry.key as HsmKeyId;
+      const exact = holders.find(({ keys }) => keys.has(key));
+      if (exact) return { ...entry, backup: toHolding(exact) };
+      const outdated = holders.find(({ earlier }) => earlier.has(key));
+      return outdated ? { ...entry, earlierIn: toHolding(outdated) } : entry;
     });
   }
 
@@ -67,9 +58,9 @@ export function repairHandlers(parts: RepairParts) {
       events.operatorEvent({ action: 'cluster discard-unknown', target });
       return outcome;
     },
-    ClusterRecoverLost: async ({ cluster: id, backup }) => {
+    ClusterRecoverLost: async ({ cluster: id, ...request }) => {
       const cluster = selectCluster(clusters, id);
-      const outcome = await recovery.recoverLost(cluster, backup);
+      const outcome = await recovery.recoverLost(cluster, request);
       for (const { key } of outcome.recovered) {
         events.operatorEvent({ action: 'cluster recover-lost', target: key });
       }
@@ -78,7 +69,11 @@ export function repairHandlers(parts: RepairParts) {
     },
     ClusterDiscardLost: async ({ cluster: id }) => {
       const cluster = selectCluster(clusters, id);
-      const discarded = await describe(cluster, await cluster.membership.discardLost(cluster));
+      // the search for earlier versions needs the entries that are about to be deleted
+      const { lostKeys = [] } = await cluster.check(false);
+      const known = new Map((await describe(cluster, lostKeys)).map((lost) => [lost.key, lost]));
+      const found = await describe(cluster, await cluster.membership.discardLost(cluster));
+      const discarded = found.map((lost) => known.get(lost.key) ?? lost);
       for (const { key } of discarded) {
         events.operatorEvent({ action: 'cluster discard-lost', target: key });
       }

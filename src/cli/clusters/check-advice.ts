@@ -70,25 +70,25 @@ export function adviseOnLost(lost: readonly LostKey[], cluster: string | undefin
     const recover = sh`keyspan cluster recover-lost` + formatOptions({ cluster });
     return [`Bring back what the backups have: ${recover}`];
   }
+  if (lost.some(({ earlierIn }) => earlierIn)) {
+    const revert = sh`keyspan cluster recover-lost --earlier-versions` + formatOptions({ cluster });
+    return [
+      'An earlier version has the label, PINs or attributes that it had at the time of its backup.',
+      `Bring those back, and then repeat the later changes: ${revert}`,
+    ];
+  }
   const discardLost = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
   return [
     "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
-    ...lost.flatMap(explainChangedToken),
     ...new Set(lost.map((key) => `Otherwise, ${giveUp(key, discardLost)}`)),
   ];
 }
 
-function explainChangedToken({ token, objectsIn }: LostKey): string[] {
-  if (!token || !objectsIn) return [];
-  return [
-    line`${nameBackup(objectsIn)} has objects of the token ${token.label}, but its label ` +
-      'or a PIN was changed afterwards, and a recovery never undoes a change. Only a copy of ' +
-      'the home from after that change opens the token.',
-  ];
+export function nameWithBackup(key: LostKey): string {
+  const name = nameLostKey(key);
+  if (key.backup) return name + line`; ${nameBackup(key.backup)} has it`;
+  return key.earlierIn ? name + line`; ${nameBackup(key.earlierIn)} has an earlier version` : name;
 }
-
-export const nameWithBackup = (key: LostKey): string =>
-  nameLostKey(key) + (key.backup ? line`; ${nameBackup(key.backup)} has it` : '');
 
 export function nameLostKey({ key, kind, token, kmsKeys = [] }: LostKey): string {
   if (kmsKeys.length > 0) {

@@ -48,6 +48,7 @@ export function define(program: Command): void {
       'copy what no HSM has back from the backups; exit code 1 if some is not there',
     )
     .option('--backup <id>', 'use only this backup')
+    .option('--earlier-versions', 'undo the changes to lost tokens and objects that no backup has')
     .addOption(clusterOption())
     .handleLazily(async () => (await import('./lost-keys.js')).recoverLost);
   cluster

@@ -14,11 +14,12 @@ import { formatTrouble } from '../kms/trouble-text.js';
 import { adviseOnLost, adviseRestart, nameLostKey, nameWithBackup } from './check-advice.js';
 
 export async function recoverLost(
-  options: ClusterOptions & { readonly backup?: string },
+  options: ClusterOptions & { readonly backup?: string; readonly earlierVersions?: boolean },
 ): Promise<number> {
-  const { cluster, backup } = options;
+  const { cluster, backup, earlierVersions } = options;
   const home = findHome(options.home);
-  const outcome = await callLongRunning(home, 'ClusterRecoverLost', { cluster, backup });
+  const params = { cluster, backup, earlierVersions };
+  const outcome = await callLongRunning(home, 'ClusterRecoverLost', params);
   const troubles = await listLossesOfKms(home);
   const { lines, isComplete } = describeRecovery(outcome, troubles, cluster);
   printResult(options, outcome, lines.join('\n'));
@@ -65,7 +66,6 @@ function describeRecovery(
   cluster: string | undefined,
 ): { lines: string[]; isComplete: boolean } {
   const { recovered, lost, unreadable, damagedHsms } = outcome;
-  const nameSource = ({ backup }: LostKey): string => (backup ? line`, from ${backup.id}` : '');
   const done = [
     ...recovered.map((key) => `recovered ${nameLostKey(key)}${nameSource(key)}`),
     ...unreadable.map((id) => line`${id} is damaged, and was skipped.`),
@@ -82,6 +82,11 @@ function describeRecovery(
   ];
   if (left.length > 0) return { lines: [...done, ...left], isComplete: false };
   return { lines: [...done, line`${outcome.cluster} has all its keys.`], isComplete: true };
+}
+
+function nameSource({ backup, earlierIn }: LostKey): string {
+  if (earlierIn) return line`, as it was in ${earlierIn.id}`;
+  return backup ? line`, from ${backup.id}` : '';
 }
 
 function adviseOnRest({ lost, unasked, unreadable }: Recovery, cluster?: string): string[] {
@@ -105,7 +110,7 @@ export async function discardLost(options: ClusterOptions): Promise<number> {
 
 /** A discarded key counts as deleted, so it can return only in another cluster. */
 function noteBackups(discarded: readonly LostKey[]): void {
-  const holders = discarded.flatMap(({ backup, objectsIn }) => backup ?? objectsIn ?? []);
+  const holders = discarded.flatMap(({ backup, earlierIn }) => backup ?? earlierIn ?? []);
   const backups = new Map(holders.map((backup) => [backup.id, backup]));
   for (const backup of backups.values()) {
     const restore = sh`keyspan cluster create --from-backup ${backup.id}`;

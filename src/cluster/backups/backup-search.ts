@@ -8,6 +8,7 @@ import { BoundedMap } from '../../core/memo.js';
 import type { HoldingBackup } from '../../protocol/keyspan/repair-actions.js';
 import { newestFirst, shownBackupState, type BackupRecord } from './backup-record.js';
 import type { Backups } from './backups.js';
+import type { OpenedBackup } from './restoring.js';
 
 /** A backup that could be read, and which of the wanted keys it has. */
 export interface Holder extends HoldingBackup {
@@ -16,6 +17,8 @@ export interface Holder extends HoldingBackup {
   readonly cluster: ClusterId;
   readonly isReady: boolean;
   readonly keys: ReadonlySet<HsmKeyId>;
+  /** the wanted keys of which it has only an earlier version */
+  readonly earlier: ReadonlySet<HsmKeyId>;
 }
 
 export interface SearchResult {
@@ -27,17 +30,20 @@ export interface SearchResult {
 export interface Question {
   readonly wanted: readonly HsmKeyId[];
   readonly isCandidate: (backup: BackupRecord) => boolean;
+  readonly listEarlier?: (backup: OpenedBackup) => Iterable<HsmKeyId>;
 }
 
 interface Answer {
   /** changes if the file is damaged, deleted or replaced */
   readonly fingerprint: string;
   /** undefined if the file cannot be read */
-  readonly keys: ReadonlySet<HsmKeyId> | undefined;
+  readonly found: Pick<Holder, 'keys' | 'earlier'> | undefined;
 }
 
-const digest = (keys: readonly HsmKeyId[]): string =>
-  createHash('sha256').update(keys.toSorted().join()).digest('hex');
+const digest = ({ wanted, listEarlier }: Question): string =>
+  createHash('sha256')
+    .update(`${listEarlier !== undefined} ${wanted.toSorted().join()}`)
+    .digest('hex');
 
 /** Reading a backup is slow, and the console repeats its questions, so the answers are kept. */
 export class BackupSearch {
@@ -60,12 +66,16 @@ export class BackupSearch {
       .sort((a, b) => isDoomed(a) - isDoomed(b) || newestFirst(a, b));
   }
 
-  async search({ wanted, isCandidate }: Question): Promise<SearchResult> {
-    const candidates = wanted.length > 0 ? this.list(isCandidate) : [];
-    const question = digest(wanted);
-    const answers = [];
-    for (const { id } of candidates) answers.push(await this.#ask(id, wanted, question));
-    return this.#toResult(candidates, answers);
+  async search(question: Question): Promise<SearchResult> {
+    const name = digest(question);
+    const answers = new Map<BackupId, Answer>();
+    // an automatic backup may be finished while the others are being read
+    for (;;) {
+      const candidates = this.#listFor(question);
+      const unread = candidates.filter(({ id }) => !answers.has(id));
+      if (unread.length === 0) return this.#toResult(candidates, (id) => answers.get(id));
+      for (const { id } of unread) answers.set(id, await this.#ask(id, question, name));
+    }
   }
 
   /**
@@ -73,15 +83,16 @@ export class BackupSearch {
    * bring that memory up to date.
    * @returns undefined if a backup has not been read yet
    */
-  recall({ wanted, isCandidate }: Question): SearchResult | undefined {
-    const candidates = wanted.length > 0 ? this.list(isCandidate) : [];
-    const question = digest(wanted);
-    if (candidates.length > 0 && !this.#reading.has(question)) {
-      const forget = (): void => void this.#reading.delete(question);
-      this.#reading.set(question, this.search({ wanted, isCandidate }).then(forget, forget));
+  recall(question: Question): SearchResult | undefined {
+    const candidates = this.#listFor(question);
+    const name = digest(question);
+    if (candidates.length > 0 && !this.#reading.has(name)) {
+      const forget = (): void => void this.#reading.delete(name);
+      this.#reading.set(name, this.search(question).then(forget, forget));
     }
-    const answers = candidates.flatMap(({ id }) => this.#answers.get(`${id} ${question}`) ?? []);
-    return answers.length === candidates.length ? this.#toResult(candidates, answers) : undefined;
+    const getAnswer = (id: BackupId): Answer | undefined => this.#answers.get(`${id} ${name}`);
+    const isKnown = candidates.every(({ id }) => getAnswer(id));
+    return isKnown ? this.#toResult(candidates, getAnswer) : undefined;
   }
 
   /** Repeats a diagnosis once the searches that it has started are done. */
@@ -92,29 +103,39 @@ export class BackupSearch {
     return find();
   }
 
-  async #ask(id: BackupId, wanted: readonly HsmKeyId[], question: string): Promise<Answer> {
-    const stats = await stat(this.#backups.getPath(id)).catch(() => undefined);
-    const fingerprint = `${stats?.size} ${stats?.ctimeMs}`;
-    const known = this.#answers.get(`${id} ${question}`);
-    // a failure may have been temporary
-    if (known?.keys && known.fingerprint === fingerprint) return known;
-    const opened = await this.#backups.read(id).catch(() => undefined);
-    const keys = opened && new Set(wanted.filter((key) => opened.keys.has(key)));
-    this.#answers.set(`${id} ${question}`, { fingerprint, keys });
-    return { fingerprint, keys };
+  #listFor({ wanted, isCandidate }: Question): BackupRecord[] {
+    return wanted.length > 0 ? this.list(isCandidate) : [];
   }
 
-  #toResult(candidates: readonly BackupRecord[], answers: readonly Answer[]): SearchResult {
+  async #ask(id: BackupId, { wanted, listEarlier }: Question, name: string): Promise<Answer> {
+    const stats = await stat(this.#backups.getPath(id)).catch(() => undefined);
+    const fingerprint = `${stats?.size} ${stats?.ctimeMs}`;
+    const known = this.#answers.get(`${id} ${name}`);
+    // a failure may have been temporary
+    if (known?.found && known.fingerprint === fingerprint) return known;
+    const opened = await this.#backups.read(id).catch(() => undefined);
+    const found = opened && {
+      keys: new Set(wanted.filter((key) => opened.keys.has(key))),
+      earlier: new Set(listEarlier?.(opened)),
+    };
+    this.#answers.set(`${id} ${name}`, { fingerprint, found });
+    return { fingerprint, found };
+  }
+
+  #toResult(
+    candidates: readonly BackupRecord[],
+    getAnswer: (id: BackupId) => Answer | undefined,
+  ): SearchResult {
     const { steady, rewound } = this.#time;
-    const holders = candidates.flatMap((record, at): Holder[] => {
-      const keys = answers[at]?.keys;
-      if (!keys?.size) return [];
+    const holders = candidates.flatMap((record): Holder[] => {
+      const found = getAnswer(record.id)?.found;
+      if (!found || found.keys.size + found.earlier.size === 0) return [];
       const { id, region, cluster, deleteMs } = record;
       const isReady = shownBackupState(record, steady()) === 'READY';
       const deleteAt = deleteMs === null ? undefined : new Date(deleteMs - rewound()).toISOString();
-      return [{ id, region, cluster, isReady, keys, ...(deleteAt && { deleteAt }) }];
+      return [{ id, region, cluster, isReady, ...found, ...(deleteAt && { deleteAt }) }];
     });
-    const unreadable = candidates.filter((_, at) => !answers[at]?.keys).map(({ id }) => id);
+    const unreadable = candidates.map(({ id }) => id).filter((id) => !getAnswer(id)?.found);
     return { holders, unreadable };
   }
 }

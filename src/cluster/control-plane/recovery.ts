@@ -6,16 +6,18 @@ import { withKind } from '../../core/errors/detail.js';
 import type { BackupId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { inlineSh } from '../../core/text/shell-words.js';
-import type { Recovery as Outcome } from '../../protocol/keyspan/repair-actions.js';
+import type { LostKey, Recovery as Outcome } from '../../protocol/keyspan/repair-actions.js';
+import type { Store } from '../../store/store.js';
 import { diagnoseMaterial } from '../keys/key-diagnosis.js';
 import type { Member } from '../records/member.js';
 import { describeLost } from '../repair/lost-keys.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
-import type { BackupRecord } from '../backups/backup-record.js';
+import { newestFirst, type BackupRecord } from '../backups/backup-record.js';
 import type { BackupSearch, Question } from '../backups/backup-search.js';
 import type { Backups } from '../backups/backups.js';
 import type { OpenedBackup } from '../backups/restoring.js';
+import { findEarlierVersions, restoreEarlierVersions } from './earlier-versions.js';
 
 /** A related cluster's backup may have the same key with another owner, so it does not count. */
 export const isBackupOf =
@@ -23,11 +25,18 @@ export const isBackupOf =
   (backup: BackupRecord): boolean =>
     backup.cluster === id;
 
+/** Asks the cluster's own backups for these keys, or else for earlier versions of them. */
+export const askFor = (cluster: ServedCluster, wanted: readonly HsmKeyId[]): Question => ({
+  wanted,
+  isCandidate: isBackupOf(cluster),
+  listEarlier: (backup) => findEarlierVersions(cluster.ledger, backup, wanted).keys(),
+});
+
 /** Asks for the live keys that no HSM in service has, as far as the repairs have found out. */
 export function askForLost(cluster: ServedCluster): Question {
   const missing = new Set([...cluster.missingCopies.missingKeys().values()].flat());
   const wanted = [...missing].filter((key) => diagnoseMaterial(cluster, key) !== undefined);
-  return { wanted, isCandidate: isBackupOf(cluster) };
+  return askFor(cluster, wanted);
 }
 
 interface SavedKey {
@@ -35,10 +44,17 @@ interface SavedKey {
   readonly masked: Uint8Array;
 }
 
+interface RecoveryRequest {
+  /** the backup to use; by default as many as are needed */
+  readonly backup?: string | undefined;
+  /** whether a token or an object may lose its latest changes, if no backup has those */
+  readonly earlierVersions?: boolean | undefined;
+}
+
 interface RecoveryOptions {
   readonly backups: Backups;
   readonly search: BackupSearch;
-  readonly store: { readonly id: string };
+  readonly store: Store;
 }
 
 export class Recovery {
@@ -50,10 +66,11 @@ export class Recovery {
 
   /**
    * Copies the live keys that no HSM in service has from backups to those HSMs.
-   * @param only the backup to use; by default as many as are needed
-   * @throws KeyspanError KeyspanRefused, KeyspanUsage; KeyspanBackupRefused if `only` is damaged
+   * @throws KeyspanError KeyspanRefused, KeyspanUsage; KeyspanBackupRefused if the given backup
+   * is damaged
    */
-  async recoverLost(cluster: RunningCluster, only?: string): Promise<Outcome> {
+  async recoverLost(cluster: RunningCluster, request: RecoveryRequest): Promise<Outcome> {
+    const { backup: only, earlierVersions } = request;
     const candidates = this.#listCandidates(cluster, only);
     await cluster.requireCurrentStore();
     await this.#requireRecorded(cluster);
@@ -79,10 +96,16 @@ export class Recovery {
       return { ...entry, ...(id && { backup: { id } }) };
     });
     const unasked = cluster.members.filter((member) => !serving.includes(member));
+    const left = describe(wanted.filter((key) => !isBack(key)));
+    // an HSM that is out of service may have the latest versions
+    const mayRevert = earlierVersions && unasked.length === 0;
+    const reverted = mayRevert
+      ? await this.#revert(cluster, left, candidates)
+      : new Map<string, LostKey>();
     return {
       cluster: cluster.id,
-      recovered,
-      lost: describe(wanted.filter((key) => !isBack(key))),
+      recovered: [...recovered, ...reverted.values()],
+      lost: left.filter(({ key }) => !reverted.has(key)),
       unreadable,
       unasked: unasked.map(({ id }) => id),
       damagedHsms: await listDamaged(serving),
@@ -149,6 +172,29 @@ export class Recovery {
       }
     }
     return { saved, unreadable };
+  }
+
+  /** Puts back the newest saved version of each file that no backup has as it was last. */
+  async #revert(
+    cluster: RunningCluster,
+    lost: readonly LostKey[],
+    candidates: readonly BackupRecord[],
+  ): Promise<Map<string, LostKey>> {
+    const entries = new Map(lost.map((entry) => [entry.key as HsmKeyId, entry]));
+    const { search, store } = this.#options;
+    const { holders } = await search.search(askFor(cluster, [...entries.keys()]));
+    const reverted = new Map<string, LostKey>();
+    const isOpen = (key: HsmKeyId): boolean =>
+      !reverted.has(key) && !holders.some(({ keys }) => keys.has(key));
+    for (const { id } of candidates.toSorted(newestFirst)) {
+      const keys = [...(holders.find((holder) => holder.id === id)?.earlier ?? [])].filter(isOpen);
+      const opened = keys.length > 0 && (await this.#open(cluster, id));
+      if (!opened) continue;
+      for (const key of await restoreEarlierVersions({ cluster, store }, opened, keys)) {
+        reverted.set(key, { ...(entries.get(key) as LostKey), earlierIn: { id } });
+      }
+    }
+    return reverted;
   }
 
   /** @returns undefined if the backup is damaged */

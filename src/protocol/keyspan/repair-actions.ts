@@ -55,8 +55,8 @@ export interface LostKey {
   readonly kmsKeys?: readonly NamedKey[];
   /** the best of the cluster's backups that have it */
   readonly backup?: HoldingBackup;
-  /** for a token that no backup has as it is now: a backup with some of its objects */
-  readonly objectsIn?: HoldingBackup;
+  /** for a token or an object that no backup has as it was last: one with an earlier version */
+  readonly earlierIn?: HoldingBackup;
 }
 
 export interface Recovery {
@@ -111,7 +111,7 @@ export const REPAIR_ACTIONS = {
   ),
   /** without `backup`: from as many of the cluster's backups as it takes */
   ClusterRecoverLost: action(
-    object({ cluster, backup: optional(text({ max: 64 })) }),
+    object({ cluster, backup: optional(text({ max: 64 })), earlierVersions: optional(flag) }),
     returns<Recovery>(),
   ),
   ClusterDiscardLost: action(

@@ -105,10 +105,11 @@ test('recover-lost brings back what the backups have, and no more', MANY_STEPS, 
   await step('no backup expires while it has a lost key', async () => {
     await text('clock advance 200d');
     const listed = () => text('backup list');
-    const before = await listed();
     await text('backup create --skip-lost');
+    const before = await listed();
     await text('clock advance 2d');
     await expect.poll(listed).not.toBe(before);
+    await expect.poll(listed).not.toContain('CREATE_IN_PROGRESS');
     for (const id of [older, newer]) expect(await listed()).toContain(id);
   });
 
@@ -167,29 +168,56 @@ test('a file that vanishes from the last HSM is recovered by following the advic
   expect(await works()).toBe(true);
 });
 
-test('a token returns with its objects, unless its PIN was changed since', MANY_STEPS, async () => {
+test('tokens return with their objects, and changed ones on request', MANY_STEPS, async () => {
   const scene = await openScene({ pkcs11Profile: 'softhsm' });
   const { home, text, run } = scene;
   const goBack = await scene.save('hsms');
-  const tool = async (token: string, words: string): Promise<string> => {
+  const tool = async (token: string, words: string, pin = '1234'): Promise<string> => {
     const script = `eval "$(keyspan env)"; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" \\
-      --token-label ${token} --login --pin 1234 ${words}`;
+      --token-label ${token} --login --pin ${pin} ${words}`;
     return (await inShell(script, { env: { KEYSPAN_HOME: home.root } })).stdout;
   };
-  for (const token of ['kept', 'changed']) {
-    await text(`token create ${token} --pin 1234`);
-    await tool(token, '--keygen --key-type AES:32 --label saved');
+  for (const token of ['kept', 'new-pin', 'new-id', 'erased']) {
+    await text(`token create ${token} --pin 1234 --so-pin 4321`);
+    await tool(token, '--keygen --key-type AES:32 --label saved --id 01');
   }
+  await tool('new-pin', '--keygen --key-type AES:32 --label deleted --id 02');
   const backup = await text('backup create');
-  await tool('changed', '--change-pin --new-pin 5678');
+  await tool('new-pin', '--delete-object --type secrkey --id 02');
+  await tool('new-pin', '--change-pin --new-pin 5678');
+  await tool('new-id', '--set-id 03 --type secrkey --id 01');
+  const erase = `eval "$(keyspan env)"; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" \\
+    --token-label erased --init-token --label erased --so-pin 4321`;
+  await inShell(erase, { env: { KEYSPAN_HOME: home.root } });
   await goBack();
   await scene.up();
-  const { code, said } = await run('cluster recover-lost');
-  expect([code, said]).toEqual([
-    1,
-    expect.stringContaining(`${backup} has objects of the token changed`),
-  ]);
-  expect(await tool('kept', '--list-objects')).toContain('saved');
+
+  await step('by default, no change is undone, and nothing is to be given up', async () => {
+    for (const line of ['cluster recover-lost', 'cluster check']) {
+      const { code, said } = await run(line);
+      expect([code, said.match(/token [\w-]+(?=; \S+ has an earlier)/g).sort()]).toEqual([
+        1,
+        ['token new-id', 'token new-pin'],
+      ]);
+      expect(said).toContain('keyspan cluster recover-lost --earlier-versions');
+      expect(said).not.toContain('discard-lost');
+    }
+    expect(await tool('kept', '--list-objects')).toContain('saved');
+  });
+
+  await step('--earlier-versions revives no deleted object, and no erased token', async () => {
+    const { code, said } = await run('cluster recover-lost --earlier-versions');
+    expect(said).toContain(`the label and PINs of the token new-pin, as it was in ${backup}`);
+    expect([code, said.match(/^still lost: .*/gm)]).toEqual([
+      1,
+      [expect.stringMatching(/erased$/)],
+    ]);
+    expect((await tool('new-pin', '--list-objects')).match(/saved|deleted/g)).toEqual(['saved']);
+    expect(await tool('new-id', '--list-objects')).toMatch(/saved\n *ID: +01/);
+    await tool('new-pin', '--change-pin --new-pin 5678');
+    await text('cluster discard-lost');
+    await text('cluster check --repair');
+  });
 });
 
 test('every token is gone', MANY_STEPS, async () => {
