@@ -13,7 +13,7 @@ import {
   type Backup,
   type Case,
 } from './case.js';
-import { Unchecked } from './evidence.js';
+import { Unchecked, UnknownValue } from './evidence.js';
 import {
   copyToOtherRegion,
   refreshCopy,
@@ -49,7 +49,7 @@ function* judgeCopyAge(given: Case): Iterable<Issue> {
       repair: (plan) => refreshCopy(plan, copy),
     };
   }
-  if (starts.some(Number.isNaN)) throw new Unchecked('the trust anchors cannot be read');
+  if (starts.some(Number.isNaN)) throw new UnknownValue('the trust anchors cannot be read');
 }
 
 /** Without an active HSM, only the newest backup has all keys. */
@@ -84,9 +84,14 @@ export const BACKUP_RULES = {
     exempt: unlessActive,
     *judge({ evidence, cluster, atMs }) {
       const { ClusterId, SourceBackupId, Hsms, CreateTimestamp = 0 } = cluster;
-      const backups = evidence.need('backups');
-      const [latest] = listOwn(backups, ClusterId);
+      // a running cluster needs one recent backup, whatever the others are
+      const [latest] = listOwn(
+        evidence.need('backups', () => true),
+        ClusterId,
+      );
       const isRunning = Hsms.some(({ State }) => State === 'ACTIVE');
+      if (isRunning && latest && atMs - latest.CreateTimestamp <= MAX_AGE_MS) return;
+      const backups = evidence.need('backups');
       const doomed = isRunning ? undefined : findDoomedBackup(backups, ClusterId);
       if (doomed) {
         const text = `The newest backup, ${doomed.BackupId}, is pending deletion.`;
@@ -94,7 +99,7 @@ export const BACKUP_RULES = {
         return;
       }
       if (latest) {
-        if (isRunning && atMs - latest.CreateTimestamp > MAX_AGE_MS)
+        if (isRunning)
           yield {
             text: `The latest backup is from ${formatDate(latest.CreateTimestamp)}.`,
             repair: repairBackups,

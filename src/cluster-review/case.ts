@@ -2,8 +2,9 @@
 import type { X509Certificate } from 'node:crypto';
 import { tryOr } from '../core/fallback.js';
 import { readCertificates } from '../core/text/input-keys.js';
-import { findRegion, Unchecked, type Evidence } from './evidence.js';
+import { isOther, Unchecked, type Evidence } from './evidence.js';
 import type { Item } from './outputs.js';
+import { findRegion } from './pages.js';
 
 /** The certificates that an operator names before initialization, in PEM. */
 export type NamedCertificates = Partial<
@@ -78,10 +79,19 @@ export function isElsewhere(backup: Backup, { cluster }: Case): boolean {
 /** The usable copies in other regions, newest first. A copy has the date of its original. */
 export const listCopies = (given: Case): Backup[] =>
   given.evidence
-    .listKnown('backups')
+    .listKnown('backups', (unread) => unread['SourceCluster'] === undefined)
     .filter((backup) => backup.SourceCluster === given.cluster.ClusterId)
     .filter((backup) => isReady(backup) && isElsewhere(backup, given))
     .sort(newestFirst);
+
+/** The cluster from whose backup this one was restored, if the evidence shows it. */
+export function findOrigin({ evidence, cluster: { SourceBackupId } }: Case): string | undefined {
+  if (SourceBackupId === undefined) return undefined;
+  const source = evidence
+    .listKnown('backups', (unread) => isOther(unread['BackupId'], SourceBackupId))
+    .find(({ BackupId }) => BackupId === SourceBackupId);
+  return source?.SourceCluster ?? source?.ClusterId;
+}
 
 export const listStores = ({ evidence, cluster }: Case): Item<'keyStores'>[] =>
   evidence.listKnown('keyStores').filter((store) => store.CloudHsmClusterId === cluster.ClusterId);

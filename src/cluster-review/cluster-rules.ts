@@ -1,9 +1,10 @@
 // The rules about a cluster's state, its HSMs and its certificates.
 import { isChained, readRequest } from '../core/cryptography/hsm-identity.js';
+import { CLUSTER_STATES, HSM_STATES } from '../protocol/aws/cloudhsm.js';
 import { checkClaim } from '../protocol/cloudhsm/trust-anchor.js';
 import { isKeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { Unchecked } from './evidence.js';
+import { Unchecked, UnknownValue } from './evidence.js';
 import { countByZone, countSurvivors, findExpiry, parseCertificates, type Case } from './case.js';
 import { expiresSoon, listExpiries } from './expiry.js';
 import { activate, prepareForExpiry, signAgain, verifyAgain } from './remedies/certificates.js';
@@ -95,8 +96,15 @@ function* judgeExpiry({ cluster, certificates, atMs }: Case): Iterable<Issue> {
   for (const { about, text, hasExpired } of listExpiries(chains, atMs)) {
     yield { about, text, isFault: hasExpired, repair: replaceCertificate };
   }
-  if (findExpiry(own) === undefined) throw new Unchecked("it needs the cluster's certificate");
+  if (!own) throw new Unchecked("it needs the cluster's certificate");
+  if (findExpiry(own) === undefined)
+    throw new UnknownValue("the cluster's certificate cannot be read");
 }
+
+const isAmong = (known: readonly string[], state: string): boolean => known.includes(state);
+
+const hasUnknownState = ({ cluster: { State, Hsms } }: Case): boolean =>
+  !isAmong(CLUSTER_STATES, State) || Hsms.some((hsm) => !isAmong(HSM_STATES, hsm.State));
 
 export const CLUSTER_RULES = {
   'not-activated': {
@@ -129,8 +137,10 @@ export const CLUSTER_RULES = {
       'Unless AWS is replacing the degraded HSM, add a new HSM and then delete the degraded ' +
       "HSM. Never delete the cluster's last HSM.",
     source: "a user's report",
-    exempt: (given) => given.cluster.State !== 'DEGRADED' && unlessHsms(given),
-    *judge({ cluster }) {
+    exempt: (given) =>
+      given.cluster.State !== 'DEGRADED' && !hasUnknownState(given) && unlessHsms(given),
+    *judge(given) {
+      const { cluster } = given;
       const degraded = cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
       for (const hsm of degraded) {
         yield {
@@ -141,6 +151,8 @@ export const CLUSTER_RULES = {
       }
       if (cluster.State === 'DEGRADED')
         yield { text: 'The cluster is DEGRADED.', repair: watchDegradedCluster };
+      if (hasUnknownState(given))
+        throw new UnknownValue('the cluster or an HSM has an unknown state');
     },
   },
   'one-zone': {
@@ -176,6 +188,7 @@ export const CLUSTER_RULES = {
   },
   'certificate-expiry': {
     kind: 'advice',
+    hasFaults: true,
     title: 'a certificate that expires within a year',
     problem: 'A certificate of the cluster has expired, or expires within a year',
     expectation: "The cluster's certificate is valid for another year",

@@ -83,7 +83,7 @@ export function listFindings(
   const findings: ReviewFinding[] = [];
   let state = readState(given);
   for (const issue of issues.toSorted((a, b) => rank(a) - rank(b))) {
-    const { id, about, isFault, text, rule } = issue;
+    const { id, about, isFault, text, rule, wording = rule } = issue;
     const kind = findKind(issue);
     // accepting a certificate that will expire does not accept one that has
     const subject = [id, about, isFault && 'fault'].filter(Boolean).join(': ');
@@ -98,9 +98,9 @@ export function listFindings(
       rule: id,
       kind,
       subject,
-      title: rule.problem,
+      title: wording.problem,
       text,
-      harm: rule.harm,
+      harm: wording.harm,
       remedy,
       steps,
       accepted,

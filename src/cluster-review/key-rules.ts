@@ -1,6 +1,7 @@
 // The rules about keys. A crypto-user lists only its own keys and those shared with it.
-import { Unchecked } from './evidence.js';
+import { isOtherUser, Unchecked, UnknownValue, type IsIrrelevant } from './evidence.js';
 import type { Item } from './outputs.js';
+import { toFields, type Fields } from './pages.js';
 import { listApprovers, type Case } from './case.js';
 import { distrust, reachKeyQuorum, restrictExport } from './remedies/keys.js';
 import type { Plan } from './remedies/plan.js';
@@ -8,8 +9,25 @@ import { guide, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 
 type Key = Item<'keys'>;
 
+const listQuorums = (key: Fields): unknown[] =>
+  Object.values(toFields(toFields(key['key-info'])['key-quorum-values']));
+
 const findHighestQuorum = (key: Key): number =>
-  Math.max(0, ...Object.values(key['key-info']?.['key-quorum-values'] ?? {}));
+  Math.max(0, ...listQuorums(key).filter((value) => typeof value === 'number'));
+
+function hasNoQuorum(key: Fields): boolean {
+  const values = listQuorums(key);
+  return values.length > 0 && values.every((value) => value === 0 || value === 1);
+}
+
+function staysInside(key: Fields): boolean {
+  const is = toFields(key['attributes']);
+  const isOtherClass = is['class'] === 'secret-key' || is['class'] === 'public-key';
+  return isOtherClass || is['extractable'] === false || is['wrap-with-trusted'] === true;
+}
+
+const revealsNothing = (key: Fields): boolean =>
+  ['trusted', 'wrap', 'decrypt'].some((name) => toFields(key['attributes'])[name] === false);
 
 function listHolders({ 'key-info': info }: Key): string[] {
   if (!info) return [];
@@ -21,7 +39,9 @@ function describeQuorum(key: Key, { evidence }: Case): string | false {
   if (needed <= 1) return false;
   const names = listHolders(key);
   const { length } = listApprovers(
-    evidence.need('users').filter(({ username }) => names.includes(username)),
+    evidence
+      .need('users', isOtherUser(...names))
+      .filter(({ username }) => names.includes(username)),
   );
   return length < needed && `needs ${needed} approvals, and ${length} of its users can approve`;
 }
@@ -31,10 +51,10 @@ function describeQuorum(key: Key, { evidence }: Case): string | false {
  * @throws Unchecked if it is empty, or if a page has only the keys of users whom this cluster lacks
  */
 function requireKnownHolders({ evidence }: Case): void {
-  if (evidence.listKnown('keys').length === 0) {
+  if (evidence.listPages('keys').every(({ items, unread }) => items.length + unread.length === 0)) {
     throw new Unchecked('key list is empty. List the keys of a crypto-user who owns some');
   }
-  const users = evidence.find('users');
+  const users = !evidence.hasUnread('users') && evidence.find('users');
   if (!users) return;
   for (const { file, items } of evidence.listPages('keys')) {
     const holders = new Set(items.flatMap(listHolders));
@@ -46,22 +66,50 @@ function requireKnownHolders({ evidence }: Case): void {
   }
 }
 
-/** @param describe says what is wrong with a key, after its name */
-const judgeEach = (
-  describe: (key: Key, given: Case) => string | false | undefined,
-  repair: (plan: Plan, key: Key) => void,
-) =>
+interface KeyJudge {
+  /** says what is wrong with a key, after its name */
+  readonly describe: (key: Key, given: Case) => string | false | undefined;
+  /** whether a key is sound, even if some of its values are unknown */
+  readonly isSound: IsIrrelevant;
+  readonly repair: (plan: Plan, key: Key) => void;
+}
+
+const judgeEach = ({ describe, isSound, repair }: KeyJudge) =>
   function* (given: Case): Iterable<Issue> {
-    for (const key of given.evidence.listKnown('keys')) {
-      const [problem, { label = '' }] = [describe(key, given), key.attributes];
+    const keys = given.evidence.listKnown('keys', isSound);
+    for (const key of keys) {
+      const problem = describe(key, given);
       if (!problem) continue;
+      const { label = '' } = key.attributes;
       const text = `The key "${label}" (${key['key-reference']}) ${problem}.`;
       yield { about: label, text, repair: (plan) => repair(plan, key) };
     }
-    if (given.evidence.need('keys').some(({ attributes }) => attributes.class === undefined))
+    given.evidence.need('keys', isSound);
+    if (keys.some(({ attributes }) => attributes.class === undefined))
       throw new Unchecked('it needs key list with --verbose, as a crypto-user');
     requireKnownHolders(given);
   };
+
+/** A value on which the HSMs disagree is the dangerous one on some of them. */
+function describeExport(key: Key): string | false {
+  const { class: kind, extractable, 'wrap-with-trusted': needsTrust = false } = key.attributes;
+  if (kind !== 'private-key' || !extractable || staysInside(key)) return false;
+  return `has extractable=${extractable} and wrap-with-trusted=${needsTrust}`;
+}
+
+const judgeKnownExports = judgeEach({
+  describe: describeExport,
+  isSound: staysInside,
+  repair: restrictExport,
+});
+
+function* judgeExports(given: Case): Iterable<Issue> {
+  yield* judgeKnownExports(given);
+  const mayBePrivate = (key: Key): boolean =>
+    key.attributes.class !== 'private-key' && !!key.attributes.extractable && !staysInside(key);
+  if (given.evidence.listKnown('keys', staysInside).some(mayBePrivate))
+    throw new UnknownValue('an extractable key has an unknown class');
+}
 
 export const KEY_RULES = {
   'key-exportable': {
@@ -77,14 +125,7 @@ export const KEY_RULES = {
       'extractable=false.',
     source: guide('bp-hsm-key-management'),
     exempt: unlessRunning,
-    judge: judgeEach(
-      ({ attributes: is }) =>
-        is.class === 'private-key' &&
-        is.extractable &&
-        !is['wrap-with-trusted'] &&
-        'has extractable=true and wrap-with-trusted=false',
-      restrictExport,
-    ),
+    judge: judgeExports,
   },
   'trusted-key-decrypts': {
     kind: 'fault',
@@ -99,11 +140,12 @@ export const KEY_RULES = {
       'decrypt.',
     source: `inferred from the ${guide('bp-application-integration')}`,
     exempt: unlessRunning,
-    judge: judgeEach(
-      ({ attributes: is }) =>
-        is.trusted && is.wrap && is.decrypt && 'has trusted=true, wrap=true and decrypt=true',
-      distrust,
-    ),
+    judge: judgeEach({
+      describe: ({ attributes: { trusted, wrap, decrypt } }) =>
+        trusted && wrap && decrypt && `has trusted=${trusted}, wrap=${wrap} and decrypt=${decrypt}`,
+      isSound: revealsNothing,
+      repair: distrust,
+    }),
   },
   'key-quorum-unreachable': {
     kind: 'advice',
@@ -117,8 +159,10 @@ export const KEY_RULES = {
     remedy: "Have more of the key's users register an approval key.",
     source: `inferred from the ${guide('quorum-auth-chsm-cli-service-names')}`,
     exempt: unlessRunning,
-    judge: judgeEach(describeQuorum, (plan, key) =>
-      reachKeyQuorum(plan, key, findHighestQuorum(key)),
-    ),
+    judge: judgeEach({
+      describe: describeQuorum,
+      isSound: hasNoQuorum,
+      repair: (plan, key) => reachKeyQuorum(plan, key, findHighestQuorum(key)),
+    }),
   },
 } satisfies Record<string, ReviewRule>;

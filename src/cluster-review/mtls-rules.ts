@@ -1,5 +1,5 @@
 // The rules about mutual TLS between clients and HSMs.
-import { Unchecked } from './evidence.js';
+import { isOtherUser, UnknownValue } from './evidence.js';
 import {
   ANCHOR_MARGIN_MS,
   backsKeyStore,
@@ -29,8 +29,8 @@ export const MTLS_RULES = {
       const [level] = isOff ? ['none'] : evidence.need('enforcement');
       if (level === 'cluster') return;
       // enforcing it would cut off a key store
-      if (evidence.listKnown('users').some(({ username }) => username === 'kmsuser'))
-        evidence.need('keyStores');
+      const users = evidence.listKnown('users', isOtherUser('kmsuser'));
+      if (users.some(({ username }) => username === 'kmsuser')) evidence.need('keyStores');
       const text = isOff
         ? `${cluster.ClusterId} has no trust anchor, which mutual TLS needs.`
         : `${cluster.ClusterId} has the enforcement level "${level}" instead of "cluster".`;
@@ -53,7 +53,8 @@ export const MTLS_RULES = {
       (given.evidence.find('enforcement')?.[0] === 'none' && 'mutual TLS is not enforced'),
     *judge({ evidence, atMs }) {
       evidence.need('enforcement');
-      const admin = evidence.need('users').find(({ username }) => username === 'admin');
+      const users = evidence.need('users', isOtherUser('admin'));
+      const admin = users.find(({ username }) => username === 'admin');
       if (!admin || !(isAdmin(admin) || differs(admin.role)))
         yield {
           about: 'admin',
@@ -64,7 +65,7 @@ export const MTLS_RULES = {
         .need('anchors')
         .map(({ certificate }) => findExpiry(certificate) ?? NaN);
       const lastMs = Math.max(...ends);
-      if (Number.isNaN(lastMs)) throw new Unchecked('the trust anchors cannot be read');
+      if (Number.isNaN(lastMs)) throw new UnknownValue('the trust anchors cannot be read');
       if (lastMs >= atMs + ANCHOR_MARGIN_MS) return;
       const verb = lastMs < atMs ? 'expired' : 'expires';
       const text =

@@ -1,5 +1,5 @@
 // The rules about a cluster's network, and about the key store that depends on it.
-import { Unchecked } from './evidence.js';
+import { isOtherUser, Unchecked } from './evidence.js';
 import type { Item } from './outputs.js';
 import {
   backsKeyStore,
@@ -80,7 +80,7 @@ function* findObstacles(given: Case): Iterable<readonly [string, string]> {
     yield ['hsms', 'The key store is CONNECTED, but the cluster has no active HSM.'];
   if (evidence.find('enforcement')?.[0] === 'cluster')
     yield ['mtls', 'The cluster enforces mutual TLS, which KMS does not support.'];
-  const users = evidence.find('users');
+  const users = evidence.find('users', isOtherUser('kmsuser'));
   const user = users?.find((one) => one.username === 'kmsuser' && one.role === 'crypto-user');
   if (users && !user)
     yield ['kmsuser', 'The crypto-user kmsuser is missing. KMS logs in as this user.'];
@@ -105,7 +105,8 @@ function* judgeKeyStore(given: Case): Iterable<Issue> {
       `the key store is ${state}, and only a connection shows whether its password is right`,
     );
   }
-  for (const name of ['users', 'subnets'] as const) evidence.need(name);
+  evidence.need('users', isOtherUser('kmsuser'));
+  evidence.need('subnets');
   if (cluster.HsmType !== 'hsm1.medium') evidence.need('enforcement');
   needGroup(given);
 }
@@ -139,15 +140,19 @@ export const NETWORK_RULES = {
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge({ evidence, cluster }) {
-      const tables = evidence.need('routeTables');
-      if (tables.length === 0) throw new Unchecked(UNKNOWN_VPC);
-      const main = tables.find(
-        ({ VpcId, Associations }) =>
-          VpcId === cluster.VpcId && Associations.some((one) => one.Main),
-      );
+      const tables = evidence.need('routeTables', () => true);
+      if (tables.length === 0 && evidence.find('routeTables')) throw new Unchecked(UNKNOWN_VPC);
+      // an unread table may be the subnet's own
+      const findMain = (): Item<'routeTables'> | undefined =>
+        evidence
+          .find('routeTables')
+          ?.find(
+            ({ VpcId, Associations }) =>
+              VpcId === cluster.VpcId && Associations.some((one) => one.Main),
+          );
       const used = Object.entries(cluster.SubnetMapping).map(([zone, id]) => {
         const own = tables.find((one) => one.Associations.some(({ SubnetId }) => SubnetId === id));
-        return { zone, id, table: own ?? main };
+        return { zone, id, table: own ?? findMain() };
       });
       for (const { zone, id, table } of used) {
         if (

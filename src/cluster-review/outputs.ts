@@ -1,5 +1,7 @@
 // What the review reads of the output of AWS's tools. All other fields are dropped, so that a
 // secret such as PreCoPassword cannot reach a report.
+import { isIP } from 'node:net';
+import { BACKUP_STATES } from '../protocol/aws/cloudhsm.js';
 import {
   flag,
   list,
@@ -21,9 +23,13 @@ const pem = optional(text({ min: 0, max: 65_536 }));
 const all = <T>(schema: Schema<T>) => list(schema, { max: 100_000 });
 const orNone = <T>(schema: Schema<T>) => orElse(all(schema), []);
 
+/** What `cloudhsm-cli` prints in place of a value on which the HSMs disagree. */
+export const INCONSISTENT = 'inconsistent';
+
 /** Seconds or ISO 8601, depending on the AWS CLI. The result is in milliseconds. */
 const time: Schema<number> = (value) => {
-  const ms = Number.isNaN(Number(value)) ? Date.parse(String(value)) : Number(value) * 1_000;
+  const printed = typeof value === 'number' || typeof value === 'string' ? String(value) : '';
+  const ms = /^[\d.]+$/.test(printed) ? Number(printed) * 1_000 : Date.parse(printed);
   if (Number.isNaN(new Date(ms).getTime())) throw new SchemaError('must be a time');
   return ms;
 };
@@ -33,6 +39,8 @@ const cluster = open({
   State: word,
   HsmType: maybe,
   Mode: maybe,
+  NetworkType: maybe,
+  TagList: orNone(open({ Key: word, Value: maybe })),
   BackupRetentionPolicy: optional(open({ Value: maybe })),
   CreateTimestamp: optional(time),
   SourceBackupId: maybe,
@@ -54,7 +62,7 @@ const cluster = open({
 const backup = open({
   BackupId: word,
   BackupArn: maybe,
-  BackupState: word,
+  BackupState: oneOf<string>(...BACKUP_STATES),
   ClusterId: maybe,
   CreateTimestamp: time,
   DeleteTimestamp: optional(time),
@@ -63,13 +71,18 @@ const backup = open({
   SourceRegion: maybe,
 });
 
+const range: Schema<string> = (value) => {
+  if (isIP(word(value).replace(/\/\d+$/, '')) === 0) throw new SchemaError('must be a CIDR block');
+  return word(value);
+};
+
 const permissions = orNone(
   open({
-    IpProtocol: word,
+    IpProtocol: text({ max: 8, pattern: /^(?:-1|\d+|tcp|udp|icmp|icmpv6)$/ }),
     FromPort: optional(number),
     ToPort: optional(number),
-    IpRanges: orNone(open({ CidrIp: word })),
-    Ipv6Ranges: orNone(open({ CidrIpv6: word })),
+    IpRanges: orNone(open({ CidrIp: range })),
+    Ipv6Ranges: orNone(open({ CidrIpv6: range })),
     UserIdGroupPairs: orNone(open({ GroupId: maybe })),
   }),
 );
@@ -82,106 +95,130 @@ const route = open({
   State: maybe,
 });
 
-const strategies = optional(all(open({ status: word })));
+const coverage = optional(oneOf<string>('full', INCONSISTENT));
+const strategies = optional(
+  all(open({ status: oneOf<string>('enabled', 'disabled', INCONSISTENT) })),
+);
 const user = open({
   username: word,
-  role: word,
-  locked: oneOf<string | boolean>('true', 'false', 'inconsistent', true, false),
+  role: text({
+    max: 64,
+    pattern: /^(?:admin|crypto-user|unactivated-admin|inconsistent|internal.*)$/,
+  }),
+  locked: oneOf<string | boolean>('true', 'false', INCONSISTENT, true, false),
   mfa: strategies,
   quorum: strategies,
-  'cluster-coverage': maybe,
+  'cluster-coverage': coverage,
 });
 
+const orInconsistent =
+  <T>(schema: Schema<T>): Schema<T | typeof INCONSISTENT> =>
+  (value) =>
+    value === INCONSISTENT ? INCONSISTENT : schema(value);
+
 const holders = orNone(open({ username: word }));
-const key = open({
+const attribute = optional(orInconsistent(flag));
+const knownOfKey = open({
   'key-reference': word,
   'key-info': optional(
     open({
       'key-owners': holders,
       'shared-users': holders,
-      'key-quorum-values': optional(mapOf(number)),
+      'key-quorum-values': optional(mapOf(orInconsistent(number))),
       'cluster-coverage': maybe,
     }),
   ),
   attributes: open({
     label: maybe,
     class: maybe,
-    modifiable: optional(flag),
-    extractable: optional(flag),
-    'wrap-with-trusted': optional(flag),
-    trusted: optional(flag),
-    wrap: optional(flag),
-    decrypt: optional(flag),
+    modifiable: attribute,
+    extractable: attribute,
+    'wrap-with-trusted': attribute,
+    trusted: attribute,
+    wrap: attribute,
+    decrypt: attribute,
   }),
 });
 
-/** How AWS shows HSMs that disagree is unknown, so any text counts as that. */
-const quorumValue: Schema<number | 'inconsistent'> = (value) =>
-  typeof value === 'string' && !/^\d+$/.test(value) ? 'inconsistent' : number(Number(value));
+/** `disputed` names all attributes on which the HSMs disagree, also those that no rule reads. */
+const key: Schema<Infer<typeof knownOfKey> & { readonly disputed: string[] }> = (value) => {
+  const known = knownOfKey(value);
+  const { attributes } = value as { readonly attributes: object };
+  const disputed = Object.entries({ ...attributes, ...known['key-info']?.['key-quorum-values'] })
+    // a user may have chosen that word as the label
+    .filter(([name, shown]) => shown === INCONSISTENT && name !== 'label')
+    .map(([name]) => (/^[a-z\d-]{1,64}$/.test(name) ? name : 'another attribute'));
+  return { ...known, disputed };
+};
 
-const output = <T>(command: string, field: string, schema: Schema<readonly T[]>) => ({
-  command,
-  field,
-  schema,
+/** How AWS shows HSMs that disagree is unknown, so any text counts as that. */
+const quorumValue: Schema<number | typeof INCONSISTENT> = (value) => {
+  if (typeof value !== 'string') return number(value);
+  return /^\d+$/.test(value) ? Number(value) : INCONSISTENT;
+};
+
+const routeTable = open({
+  RouteTableId: maybe,
+  VpcId: maybe,
+  Associations: orNone(
+    open({ RouteTableAssociationId: maybe, Main: optional(flag), SubnetId: maybe }),
+  ),
+  Routes: orNone(route),
 });
-const one =
-  <T>(schema: Schema<T>): Schema<readonly T[]> =>
-  (value) => [schema(value)];
+
+const keyStore = open({
+  CustomKeyStoreId: word,
+  CloudHsmClusterId: maybe,
+  CreationDate: optional(time),
+  ConnectionState: oneOf('CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'),
+  ConnectionErrorCode: maybe,
+});
+
+/** Gives a list of all clusters a field of its own, because a plain one may have been filtered. */
+export const REGION_QUERY =
+  '{RegionClusters: Clusters[].{ClusterId: ClusterId, State: State, HsmCount: length(Hsms)}}';
+
+const output = <T>(command: string, field: string, item: Schema<T>) => ({ command, field, item });
 
 /** Each output is recognized by its `field`, which for `cloudhsm-cli` is in `data`. */
 export const OUTPUTS = {
-  clusters: output('describe-clusters', 'Clusters', all(cluster)),
-  backups: output('describe-backups', 'Backups', all(backup)),
+  clusters: output('describe-clusters', 'Clusters', cluster),
+  region: output(
+    "the list of the region's clusters",
+    'RegionClusters',
+    open({ ClusterId: word, State: word, HsmCount: number }),
+  ),
+  backups: output('describe-backups', 'Backups', backup),
   groups: output(
     'describe-security-groups',
     'SecurityGroups',
-    all(open({ GroupId: word, IpPermissions: permissions, IpPermissionsEgress: permissions })),
+    open({ GroupId: word, IpPermissions: permissions, IpPermissionsEgress: permissions }),
   ),
   subnets: output(
     'describe-subnets',
     'Subnets',
-    all(open({ SubnetId: word, AvailableIpAddressCount: optional(number) })),
+    open({ SubnetId: word, AvailableIpAddressCount: optional(number) }),
   ),
-  routeTables: output(
-    'describe-route-tables',
-    'RouteTables',
-    all(
-      open({
-        RouteTableId: maybe,
-        VpcId: maybe,
-        Associations: orNone(
-          open({ RouteTableAssociationId: maybe, Main: optional(flag), SubnetId: maybe }),
-        ),
-        Routes: orNone(route),
-      }),
-    ),
-  ),
-  keyStores: output(
-    'describe-custom-key-stores',
-    'CustomKeyStores',
-    all(
-      open({
-        CustomKeyStoreId: word,
-        CloudHsmClusterId: maybe,
-        ConnectionState: word,
-        ConnectionErrorCode: maybe,
-      }),
-    ),
-  ),
-  users: output('user list', 'users', all(user)),
+  routeTables: output('describe-route-tables', 'RouteTables', routeTable),
+  keyStores: output('describe-custom-key-stores', 'CustomKeyStores', keyStore),
+  users: output('user list', 'users', user),
   quorums: output(
     'list-quorum-values',
     'quorum',
-    one(open({ user: quorumValue, quorum: quorumValue, cluster: optional(quorumValue) })),
+    open({ user: quorumValue, quorum: quorumValue, cluster: optional(quorumValue) }),
   ),
   anchors: output(
     'list-trust-anchors',
     'trust_anchors',
-    all(open({ 'certificate-reference': word, certificate: pem, 'cluster-coverage': maybe })),
+    open({ 'certificate-reference': word, certificate: pem, 'cluster-coverage': coverage }),
   ),
-  enforcement: output('get-enforcement', 'mtls-enforcement-level', one(word)),
-  keys: output('key list --verbose', 'matched_keys', all(key)),
+  enforcement: output(
+    'get-enforcement',
+    'mtls-enforcement-level',
+    oneOf<string>('none', 'cluster', INCONSISTENT),
+  ),
+  keys: output('key list --verbose', 'matched_keys', key),
 };
 
 export type OutputName = keyof typeof OUTPUTS;
-export type Item<N extends OutputName> = Infer<(typeof OUTPUTS)[N]['schema']>[number];
+export type Item<N extends OutputName> = Infer<(typeof OUTPUTS)[N]['item']>;

@@ -3,7 +3,8 @@ import { KeyspanError } from '../core/errors.js';
 import type { EvidenceFile, Review, ReviewedRule } from '../protocol/cloudhsm/review.js';
 import { BACKUP_RULES } from './backup-rules.js';
 import { CLUSTER_RULES } from './cluster-rules.js';
-import { Evidence, Unchecked } from './evidence.js';
+import { Evidence, Unchecked, UnknownValue } from './evidence.js';
+import { dismissForeignItems } from './foreign-items.js';
 import { KEY_RULES } from './key-rules.js';
 import { MTLS_RULES } from './mtls-rules.js';
 import { NETWORK_RULES } from './network-rules.js';
@@ -25,7 +26,7 @@ export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {
   ...KEY_RULES,
 };
 
-const NEEDED = ['backups', 'users', 'quorums'] as const;
+const NEEDED = ['clusters', 'backups', 'users', 'quorums'] as const;
 
 export interface ReviewPlan {
   readonly files: readonly EvidenceFile[];
@@ -44,21 +45,41 @@ export interface ReviewPlan {
   readonly accepted?: ReadonlySet<string> | undefined;
 }
 
-async function apply(rule: ReviewRule, given: Case): Promise<[Issue[], Omit<ReviewedRule, 'id'>]> {
-  const { title, expectation, kind } = rule;
+interface Judgment extends Pick<ReviewedRule, 'result' | 'reason'> {
+  readonly issues: readonly Issue[];
+  /** whether an unknown value may hide a finding */
+  readonly isInDoubt: boolean;
+}
+
+async function judge(rule: ReviewRule, given: Case): Promise<Judgment> {
   const exemption = rule.exempt(given);
-  if (exemption) return [[], { title, expectation, result: 'not applicable', reason: exemption }];
+  if (exemption)
+    return { issues: [], result: 'not applicable', reason: exemption, isInDoubt: false };
   const issues: Issue[] = [];
-  let reason: string | undefined;
+  let gap: Unchecked | undefined;
   try {
     for await (const issue of rule.judge(given)) issues.push(issue);
   } catch (error) {
     if (!(error instanceof Unchecked)) throw error;
-    reason = error.message;
+    gap = error;
   }
-  const found = issues.some(({ isFault }) => isFault) ? 'fault' : kind;
-  const result = issues.length > 0 ? found : reason === undefined ? 'passed' : 'not checked';
-  return [issues, { title, expectation, result, reason }];
+  const found = issues.some(({ isFault }) => isFault) ? 'fault' : rule.kind;
+  const result = issues.length > 0 ? found : gap ? 'not checked' : 'passed';
+  return { issues, result, reason: gap?.message, isInDoubt: gap instanceof UnknownValue };
+}
+
+/** A rule that has asked about an unread item neither passes nor is exempt. */
+async function apply(rule: ReviewRule, given: Case): Promise<Judgment> {
+  given.evidence.takeDoubts();
+  const judgment = await judge(rule, given);
+  const commands = given.evidence.takeDoubts().map((name) => OUTPUTS[name].command);
+  if (commands.length === 0) return judgment;
+  return {
+    issues: judgment.issues,
+    result: judgment.issues.length > 0 ? judgment.result : 'not checked',
+    reason: `an unknown value in ${commands.join(' and ')} may hide a finding`,
+    isInDoubt: true,
+  };
 }
 
 /** Without these, `--production` would pass a cluster of which almost nothing is known. */
@@ -71,8 +92,10 @@ function listMissing(given: Case, rules: readonly ReviewedRule[]): string[] {
     );
   }
   if (unlessActive(given)) return State === 'INITIALIZED' ? [] : [`a cluster that is not ${State}`];
-  const names = unlessRunning(given) ? ['backups' as const] : NEEDED;
-  const outputs = names.flatMap((name) => (given.evidence.find(name) ? [] : OUTPUTS[name].command));
+  const { evidence } = given;
+  const outputs = (unlessRunning(given) ? (['clusters', 'backups'] as const) : NEEDED)
+    .filter((name) => evidence.hasUnread(name) || (name !== 'clusters' && !evidence.find(name)))
+    .map((name) => OUTPUTS[name].command);
   const isPending = rules.some((one) => one.id === 'no-recent-backup' && one.reason !== undefined);
   return outputs.length === 0 && isPending ? ['a READY backup'] : outputs;
 }
@@ -102,24 +125,29 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   }
   const rules: ReviewedRule[] = [];
   const found: FoundIssue[] = [];
+  const inDoubt: string[] = [];
+  dismissForeignItems(given);
   for (const [id, rule] of Object.entries(REVIEW_RULES)) {
-    const [issues, result] = await apply(rule, given);
-    rules.push({ id, ...result });
+    const { issues, result, reason, isInDoubt } = await apply(rule, given);
+    rules.push({ id, title: rule.title, expectation: rule.expectation, result, reason });
+    if (isInDoubt && (production || rule.kind === 'fault' || rule.hasFaults)) inDoubt.push(id);
     for (const issue of issues) found.push({ ...issue, id, rule });
   }
   const findings = listFindings(given, found, { production, accepted });
   const isTooPartial = strict && (rules.some(isUnchecked) || evidence.problems.length > 0);
   const missing = production ? listMissing(given, rules) : [];
+  const isSufficient = missing.length === 0 && inDoubt.length === 0 && !isTooPartial;
   return {
     version: 1,
     cluster: given.cluster.ClusterId,
     production,
     strict,
-    passed: missing.length === 0 && !isTooPartial && !findings.some(({ fails }) => fails),
+    passed: isSufficient && !findings.some(({ fails }) => fails),
     summary: summarize(given),
     findings,
     rules,
     missing,
+    inDoubt,
     problems: evidence.problems,
   };
 }

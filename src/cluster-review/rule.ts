@@ -7,11 +7,15 @@ export interface Issue {
   readonly about?: string;
   /** makes a fault of what is usually advice */
   readonly isFault?: boolean;
+  /** for a problem that the rule's own words do not describe */
+  readonly wording?: Pick<ReviewRule, 'problem' | 'harm'>;
   readonly repair: Repair;
 }
 
 export interface ReviewRule {
   readonly kind: 'fault' | 'advice';
+  /** whether a rule that gives advice can also find a fault */
+  readonly hasFaults?: boolean;
   /** its short name in JSON and JUnit reports */
   readonly title: string;
   /** the title of its findings */

@@ -1,6 +1,6 @@
 // The rules about HSM users and quorums.
 import { count } from '../run-analysis/record-text.js';
-import { Unchecked, type Evidence } from './evidence.js';
+import { Unchecked, type Evidence, type IsIrrelevant } from './evidence.js';
 import { differs, isAdmin, isLocked, listApprovers, type Case, type User } from './case.js';
 import {
   closeBypass,
@@ -11,6 +11,7 @@ import {
   restoreApprovers,
 } from './remedies/admins.js';
 import { repairAnyUser } from './remedies/key-store.js';
+import { settleKey } from './remedies/keys.js';
 import { liftEnforcement, repeatRegistration } from './remedies/mtls.js';
 import type { Repair } from './remedies/plan.js';
 import { guide, unlessRunning, type Issue, type ReviewRule } from './rule.js';
@@ -20,8 +21,11 @@ const adminsFirst = (users: readonly User[]): User[] =>
   users.toSorted((a, b) => Number(isAdmin(b)) - Number(isAdmin(a)));
 
 /** Without the service's own `app_user`. */
-const needUsers = (evidence: Evidence): User[] =>
-  evidence.need('users').filter(({ role }) => !role.startsWith('internal'));
+const listUsers = (evidence: Evidence, isIrrelevant?: IsIrrelevant): User[] =>
+  evidence.listKnown('users', isIrrelevant).filter(({ role }) => !role.startsWith('internal'));
+
+const needAdmins = (evidence: Evidence): User[] =>
+  evidence.need('users', (unread) => unread['role'] === 'crypto-user').filter(isAdmin);
 
 function needValues(evidence: Evidence): Readonly<Record<string, number>> {
   const values = { ...evidence.need('quorums')[0] };
@@ -37,7 +41,7 @@ const compareApprovers = (
   function* ({ evidence }: Case): Iterable<Issue> {
     const needed = Math.max(...Object.values(needValues(evidence)));
     if (needed <= 1) return;
-    const admins = needUsers(evidence).filter(isAdmin);
+    const admins = needAdmins(evidence);
     // too few admins are too few approvers, even if the list does not show their keys
     const isUnknown = admins.some(({ quorum }) => quorum === undefined);
     const { length } = isUnknown && admins.length < needed ? admins : listApprovers(admins);
@@ -57,18 +61,18 @@ const unlessQuorum = (given: Case): string | false => {
   return unlessRunning(given) || (hasNone && 'there is no quorum');
 };
 
+const DISPUTED_KEY = {
+  problem: 'The HSMs disagree on an attribute of a key',
+  harm: 'What the key may do depends on which HSM answers, and the key cannot be replicated.',
+};
+
 function* findDisagreements({ evidence, cluster }: Case): Iterable<Issue> {
   const disagreeOn = (about: string, repair: Repair): Issue => ({
     about,
     text: `The HSMs disagree on ${about}.`,
     repair,
   });
-  const users = evidence.listKnown('users').filter(({ role }) => !role.startsWith('internal'));
-  for (const user of adminsFirst(users)) {
-    const { username, ...fields } = user;
-    if (differs(fields))
-      yield disagreeOn(`the user ${username}`, (plan) => repairAnyUser(plan, user));
-  }
+  // settings come first, because an HSM that has missed one may refuse changes to users
   for (const [service, value] of Object.entries(evidence.listKnown('quorums')[0] ?? {})) {
     if (differs(value))
       yield disagreeOn(`the quorum for ${service}`, (plan) => repeatQuorumValue(plan, service));
@@ -82,6 +86,16 @@ function* findDisagreements({ evidence, cluster }: Case): Iterable<Issue> {
   }
   if (differs(evidence.listKnown('enforcement')))
     yield disagreeOn('the enforcement of mutual TLS', liftEnforcement);
+  for (const user of adminsFirst(listUsers(evidence))) {
+    const { username, ...fields } = user;
+    if (differs(fields))
+      yield disagreeOn(`the user ${username}`, (plan) => repairAnyUser(plan, user));
+  }
+  for (const key of evidence.listKnown('keys').filter(({ disputed }) => disputed.length > 0)) {
+    const { label = '' } = key.attributes;
+    const what = `${key.disputed.join(', ')} of the key "${label}" (${key['key-reference']})`;
+    yield { ...disagreeOn(what, settleKey), about: `the key ${label}`, wording: DISPUTED_KEY };
+  }
   evidence.need('users');
   evidence.need('quorums');
   if (cluster.HsmType !== 'hsm1.medium') evidence.need('anchors');
@@ -100,7 +114,7 @@ export const USER_RULES = {
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     *judge({ evidence }) {
-      const { length } = needUsers(evidence).filter((one) => isAdmin(one) && !isLocked(one));
+      const { length } = needAdmins(evidence).filter((admin) => !isLocked(admin));
       if (length < 2)
         yield {
           text: `The cluster has ${count(length, 'unlocked admin')}.`,
@@ -193,15 +207,16 @@ export const USER_RULES = {
     kind: 'fault',
     title: 'HSMs that disagree',
     problem: 'The HSMs disagree on a user or a setting',
-    expectation: 'The HSMs agree on the users and settings that were listed',
+    expectation: 'The HSMs agree on the users, settings and key attributes that were listed',
     harm:
       'Logins and commands fail at random, depending on which HSM answers. AWS does not repair ' +
       'such a difference.',
     example:
-      'a user was created while an HSM was joining the cluster, so the new HSM lacks the user.',
+      'a user was created while an HSM was joining the cluster, so the new HSM lacks the user. ' +
+      'A key with the value "inconsistent" in an attribute counts too.',
     remedy:
       'Depending on what differs, finish creating or deleting the user, reset the password, ' +
-      'create the user again, or repeat the setting.',
+      'create the user again, or repeat the setting or the change to the key.',
     source: guide('troubleshoot-sdk5-inconsistent-value'),
     exempt: unlessRunning,
     judge: findDisagreements,
@@ -217,11 +232,16 @@ export const USER_RULES = {
       'disconnect the key store first.',
     source: guide('cloudhsm_cli-login'),
     exempt: unlessRunning,
-    judge: ({ evidence }) =>
-      adminsFirst(needUsers(evidence).filter(isLocked)).map((user) => ({
-        about: user.username,
-        text: `The user ${user.username} is locked.`,
-        repair: (plan) => repairAnyUser(plan, user),
-      })),
+    *judge({ evidence }) {
+      const isUnlocked: IsIrrelevant = (unread) => unread['locked'] === 'false';
+      for (const user of adminsFirst(listUsers(evidence, isUnlocked).filter(isLocked))) {
+        yield {
+          about: user.username,
+          text: `The user ${user.username} is locked.`,
+          repair: (plan) => repairAnyUser(plan, user),
+        };
+      }
+      evidence.need('users', isUnlocked);
+    },
   },
 } satisfies Record<string, ReviewRule>;

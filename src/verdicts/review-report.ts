@@ -75,6 +75,9 @@ const failsForInput = ({ strict, problems }: Review): boolean => strict && probl
 const describeMissing = ({ missing }: Review): string =>
   line`--production also needs: ${missing.join('; ')}.`;
 
+const describeDoubts = ({ inDoubt }: Review): string =>
+  `An unknown value may hide a finding of ${inDoubt.join(', ')}, so the review fails.`;
+
 function describeUnchecked(review: Review): string[] {
   const reasons = review.rules.filter(isUnchecked).map(({ id, reason }) => `${id}: ${reason}`);
   return [...reasons, ...explainKeyCollection(review)].map((text) => line`${text}`);
@@ -110,6 +113,7 @@ function formatVerdict(review: Review): string {
     failsForInput(review) ? `\n${UNUSED_INPUT}` : '',
     advice > 0 && !production ? '\nAdvice fails the review only with --production.' : '',
     missing.length > 0 ? `\n${describeMissing(review)}` : '',
+    review.inDoubt.length > 0 ? `\n${describeDoubts(review)}` : '',
   ].join('');
 }
 
@@ -134,6 +138,7 @@ function explainFailure(review: Review): string {
   if (faults) reasons.push(`faults fail the review (${faults})`);
   if (advice) reasons.push(`advice fails the review with --production (${advice})`);
   if (review.missing.length > 0) reasons.push('an input that --production needs is missing');
+  if (review.inDoubt.length > 0) reasons.push('an unknown value may hide a finding');
   if (review.strict && review.rules.some(isUnchecked)) {
     reasons.push('--strict requires every rule to be checked');
   }
@@ -166,7 +171,8 @@ export function formatJunit(review: Review): string {
     const findings = listOf(review, name);
     const text = formatFindings(findings);
     if (findings.some(({ fails }) => fails)) return { name, failure: { message: title, text } };
-    if (review.strict && isUnchecked(rule)) return { name, failure: { message: reason, text } };
+    const failsUnchecked = review.strict ? isUnchecked(rule) : review.inDoubt.includes(name);
+    if (failsUnchecked) return { name, failure: { message: reason, text } };
     return result === 'passed' ? { name } : { name, skipped: reason, output: text || undefined };
   });
   const failure = { message: describeMissing(review), text: '' };

@@ -100,7 +100,7 @@ test.each([
   ],
   ['it is empty', ''],
   ['line 1', '{"users": hunter2'],
-  ['as user list', cli({ users: [{ username: 'a', locked: 'hunter2' }] })],
+  ['as user list', cli({ users: 'hunter2' })],
   ['no output that the review reads', { hunter2: 1 }],
 ])('a file is named, and not quoted: %s', async (problem, users) => {
   const result = await review({ users, ...withCluster({ PreCoPassword: 'hunter2' }) });

@@ -8,7 +8,7 @@ import {
   newestFirst,
   type Backup,
 } from '../case.js';
-import { findRegion } from '../evidence.js';
+import { findRegion } from '../pages.js';
 import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
 import { Obstacle, type Plan } from './plan.js';
 import { variable } from './shell.js';

@@ -9,8 +9,12 @@ type Key = Item<'keys'>;
 
 const select = (key: Key): string => sh`--filter key-reference=${key['key-reference']}`;
 
-const findManagementQuorum = (key: Key): number =>
-  key['key-info']?.['key-quorum-values']?.['manage-key-quorum-value'] ?? 0;
+/** @throws Obstacle if the HSMs disagree on it */
+function findManagementQuorum(key: Key): number {
+  const value = key['key-info']?.['key-quorum-values']?.['manage-key-quorum-value'] ?? 0;
+  if (typeof value === 'number') return value;
+  throw new Obstacle(settleKey);
+}
 
 /** @returns the key's owner, and then the users with whom it is shared */
 function listHolders(plan: Plan, { 'key-info': info }: Key): PlannedUser[] {
@@ -80,6 +84,15 @@ export function distrust(plan: Plan, key: Key): void {
     text,
     command: `key set-attribute ${select(key)} --name trusted --value false`,
   });
+}
+
+/** No output shows which HSM has which value, so no command is certain to be right. */
+export function settleKey(plan: Plan): void {
+  plan.add(
+    'List the key again, because a change may have been on its way. If the difference stays, ' +
+      "look up in the audit logs which value was meant, and follow AWS's page " +
+      '"Client SDK 5 key replicate failures". Delete neither the key nor an HSM until then.',
+  );
 }
 
 export function reachKeyQuorum(plan: Plan, key: Key, needed: number): void {

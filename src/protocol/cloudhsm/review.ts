@@ -58,7 +58,9 @@ export interface Review {
   readonly rules: readonly ReviewedRule[];
   /** what `--production` needs, and has not got */
   readonly missing: readonly string[];
-  /** the files that could not be used, and the lists that are incomplete */
+  /** the rules that fail the review because an unknown value may hide a finding of theirs */
+  readonly inDoubt: readonly string[];
+  /** the files and items that could not be used, and the lists that are incomplete */
   readonly problems: readonly string[];
 }
 

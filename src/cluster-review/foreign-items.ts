@@ -1,0 +1,29 @@
+// AWS's lists also have the resources of other clusters. If one of those cannot be read, no rule
+// is affected.
+import { findOrigin, type Case } from './case.js';
+import { isOther } from './evidence.js';
+
+export function dismissForeignItems(given: Case): void {
+  const { evidence, cluster } = given;
+  const { ClusterId, SourceBackupId, SecurityGroup, SubnetMapping, VpcId } = cluster;
+  const origin = findOrigin(given);
+  const isOriginKnown = SourceBackupId === undefined || origin !== undefined;
+  const isForeign = (id: unknown): boolean => isOriginKnown && isOther(id, ClusterId, origin);
+
+  evidence.dismiss('clusters', (other) => isForeign(other['ClusterId']));
+  evidence.dismiss('region', (other) => isForeign(other['ClusterId']));
+  evidence.dismiss('backups', (backup) => {
+    const owners = [backup['ClusterId'], backup['SourceCluster']].filter((id) => id !== undefined);
+    return owners.length > 0 && owners.every(isForeign);
+  });
+  evidence.dismiss(
+    'keyStores',
+    (store) =>
+      store['CustomKeyStoreType'] === 'EXTERNAL_KEY_STORE' || isForeign(store['CloudHsmClusterId']),
+  );
+  evidence.dismiss('groups', (group) => isOther(group['GroupId'], SecurityGroup));
+  evidence.dismiss('subnets', (subnet) =>
+    isOther(subnet['SubnetId'], ...Object.values(SubnetMapping)),
+  );
+  evidence.dismiss('routeTables', (table) => VpcId !== undefined && isOther(table['VpcId'], VpcId));
+}
