@@ -43,6 +43,7 @@ export async function ceremony({ client, home, folder }) {
   const begin = performance.now();
   const wanted = {
     HsmType: 'hsm2m.medium',
+    Mode: 'FIPS',
     SubnetIds: ['subnet-0000000a', 'subnet-0000000b', 'subnet-0000000c'],
   };
   const { Cluster } = await client.send(new sdk.CreateClusterCommand(wanted));

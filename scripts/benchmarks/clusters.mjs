@@ -15,7 +15,7 @@ async function makeClusters(endpoint) {
   const client = new CloudHSMV2Client({ endpoint, region: 'us-east-1', credentials });
   for (let made = 0; made < CLUSTERS; made += 1) {
     const SubnetIds = [`subnet-000000${made.toString().padStart(2, '0')}`];
-    const wanted = { HsmType: 'hsm2m.medium', SubnetIds };
+    const wanted = { HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds };
     const { Cluster } = await client.send(new sdk.CreateClusterCommand(wanted));
     const [AvailabilityZone] = Object.keys(Cluster.SubnetMapping);
     const { ClusterId } = Cluster;

@@ -35,8 +35,9 @@ export interface RuleBreach {
   readonly rule: string;
   /** baselines match it, so its spelling must not change */
   readonly subject: string;
-  /** present if it is more precise than the rule's */
+  /** these two are present if they are more precise than the rule's */
   readonly advice?: string;
+  readonly reason?: string;
   readonly isUncertain?: boolean;
   /** present if it differs from the rule's */
   readonly outcome?: 'different' | 'uncertain';

@@ -188,6 +188,15 @@ const CERTAIN_RULES = {
     advice: 'Correct the policy, or export it from AWS again.',
     source: 'the API references of IAM, KMS and S3',
   },
+  'cluster-mode': {
+    kind: 'request',
+    title: 'creating a cluster of hsm2m.medium without Mode',
+    problem: 'CloudHSM requires Mode for a new cluster of hsm2m.medium',
+    error: 'CloudHsmInvalidRequestException',
+    reason: 'AWS has no default mode for this HSM type, whereas Keyspan assumes FIPS',
+    advice: 'Pass Mode to CreateCluster, with the value FIPS or NON_FIPS.',
+    source: '[measurements](https://github.com/RadiumGu/pix-proxy-samples)',
+  },
   'token-attribute': {
     ...CLIENT,
     title: 'token among the attributes of a new key',

@@ -427,14 +427,4 @@ export const UNCERTAIN_RULES = {
     advice: 'Try it on a real cluster, or decrypt through PKCS #11.',
     source: "inferred from the guide's list of the provider's mechanisms",
   },
-  'cluster-mode': {
-    kind: 'call',
-    clients: ['api'],
-    outcome: 'uncertain',
-    title: 'creating a cluster of hsm2m.medium without Mode',
-    problem: 'AWS may refuse to create a cluster without a mode',
-    reason: 'Keyspan creates it in FIPS mode, but AWS may require the parameter',
-    advice: 'Pass Mode to CreateCluster, with the value FIPS or NON_FIPS.',
-    source: "the page of Terraform's `aws_cloudhsm_v2_cluster`",
-  },
 } as const satisfies RuleTable;

@@ -1,7 +1,7 @@
 import type { CKR } from '../core/pkcs11.js';
 
-/** `cli` is `cloudhsm-cli` and the JavaScript client, and `api` is the CloudHSM API. */
-export type Client = 'pkcs11' | 'jce' | 'openssl' | 'cli' | 'api';
+/** `cli` is `cloudhsm-cli` and the JavaScript client. */
+export type Client = 'pkcs11' | 'jce' | 'openssl' | 'cli';
 
 export const LIBRARY = ['pkcs11'] as const;
 /** The components of AWS's client that reach the daemon through PKCS #11. */

@@ -29,7 +29,6 @@ const CLIENTS: Readonly<Record<Client, string>> = {
   jce: 'JCE',
   openssl: 'OpenSSL',
   cli: 'the CLI',
-  api: 'the CloudHSM API',
 };
 
 function formatRule([id, rule]: [string, Rule]): string {

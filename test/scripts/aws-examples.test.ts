@@ -45,6 +45,13 @@ test('every cluster of hsm2m.medium is created with a mode', () => {
   expect(commands.filter((command) => !command.includes(' --mode '))).toEqual([]);
 });
 
+test("so is every cluster in Terraform's files", () => {
+  const pattern = /resource "aws_cloudhsm_v2_cluster" [^]*?\n\}/g;
+  const resources = files.flatMap(({ text }) => text.match(pattern) ?? []);
+  expect(resources).not.toEqual([]);
+  expect(resources.filter((resource) => !/^ +mode += /m.test(resource))).toEqual([]);
+});
+
 test('every CA is created as keyspan status advises', () => {
   const commands = findCommands(/openssl req .*-x509 .*-out \S*ca\.crt/i);
   expect(commands).not.toEqual([]);

@@ -39,7 +39,8 @@ export function noteBreach(call: RuledRequest['call'], breach: AwsBreach): void 
   const breaches = (call.breaches ??= []);
   const subject = breach.subject.slice(0, LIMITS.aws_check_subject_max_chars);
   if (breaches.some((one) => one.subject === subject)) return;
-  breaches.push({ ...breach, subject, isUncertain: AWS_RULES[breach.rule].outcome !== undefined });
+  const outcome = breach.outcome ?? AWS_RULES[breach.rule].outcome;
+  breaches.push({ ...breach, subject, isUncertain: outcome !== undefined });
 }
 
 /**
@@ -47,7 +48,7 @@ export function noteBreach(call: RuledRequest['call'], breach: AwsBreach): void 
  * @param refuse creates AWS's error, given a reason for the audit record
  */
 export function applyRule(
-  identities: Identities,
+  identities: Identities | undefined,
   { call, isSeeded }: RuledRequest,
   breach: AwsBreach,
   refuse: (reason: string) => Error,

@@ -12,6 +12,7 @@ import { list, oneOf, required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { noteMissedChanges, sourceBackup } from './backups.js';
 import { describeClusterWithTags } from './clusters.js';
+import { applyModeRule } from './mode-rule.js';
 import { readTags } from './request-tags.js';
 import {
   action,
@@ -42,6 +43,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
     access: { ...on.backup(...TAGS), tagging: 'TagResource' },
     reason: (error, { HsmType }) => explainRefusedType(error, HsmType),
     run: async (parts, params, caller, call) => {
+      applyModeRule(parts, { caller, call }, params);
       const { account } = caller.principal;
       const tags = params.TagList && readTags(params.TagList);
       const { SourceBackupId } = params;

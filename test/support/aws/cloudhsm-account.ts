@@ -49,7 +49,9 @@ export class CloudHsmAccount implements AsyncDisposable {
   }
 
   async create(input: Partial<sdk.CreateClusterCommandInput> = {}): Promise<sdk.Cluster> {
-    const wanted = { HsmType: 'hsm2m.medium', SubnetIds: SUBNETS, ...input };
+    const { HsmType = 'hsm2m.medium' } = input;
+    const Mode = HsmType === 'hsm2m.medium' ? ('FIPS' as const) : undefined;
+    const wanted = { HsmType, Mode, SubnetIds: SUBNETS, ...input };
     return (await this.client.send(new sdk.CreateClusterCommand(wanted))).Cluster ?? {};
   }
 
