@@ -80,6 +80,8 @@ export interface ApiCallEvent {
   readonly denial?: unknown;
   /** the rules of AWS that the request breaks, if Keyspan has accepted it */
   readonly breaches?: readonly RuleBreach[] | undefined;
+  /** see `CallOutcome` */
+  readonly wasBlocked?: boolean | undefined;
   /** the enclave for which the response is encrypted */
   readonly recipient?: Fields | undefined;
   readonly keyStore?: UsedKeyStore | undefined;

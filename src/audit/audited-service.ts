@@ -213,6 +213,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,
       denial,
       breaches: code === undefined || code === DRY_RUN ? call.breaches : undefined,
+      wasBlocked: call.wasBlocked,
       hsm,
       refusedBy: call.refusedBy,
       entry: call.entry,

@@ -137,11 +137,19 @@ export interface BreachEvent {
   readonly requestId: string;
 }
 
+/** A `cluster activate` that has succeeded, or that has come before the initialization ended. */
+export interface ActivationEvent {
+  readonly cluster: string;
+  readonly requestId: string;
+  readonly isPremature: boolean;
+}
+
 /** Sees every AWS request. It must be quick and not throw. */
 export interface CallWatcher {
   noteArrival?(requestId: string, socket: ClientSocket): void;
   noteRequest(event: ApiCallEvent): void;
   noteBreach?(event: BreachEvent): void;
+  noteActivation?(event: ActivationEvent): void;
   noteUnserved?(requestId: string, name: string): void;
   /** a request that has reached no service, for example because of its signature */
   noteRefusal?(call: RefusedCall, code: string): void;
@@ -363,6 +371,11 @@ export class Events {
   /** Only a check mentions it, so it has no audit line. */
   breachEvent(event: BreachEvent): void {
     for (const watcher of this.#callWatchers) watcher.noteBreach?.(event);
+  }
+
+  /** Lets a check find a missing wait. It has no audit line either. */
+  activationEvent(event: ActivationEvent): void {
+    for (const watcher of this.#callWatchers) watcher.noteActivation?.(event);
   }
 
   /** @param place the part of a seed that was checked, which a later seed may have corrected */

@@ -49,7 +49,7 @@ import { Mtls } from './trust/mtls.js';
 import { LeaderObjects } from './users/leader-objects.js';
 import { UserKeys } from './users/user-keys.js';
 import { WriteGate } from './write-gate.js';
-import type { RequiredWaits, SlowStep } from '../core/tasks/required-waits.js';
+import { markPremature, type RequiredWaits, type SlowStep } from '../core/tasks/required-waits.js';
 import { KeyspanError } from '../core/errors.js';
 
 export interface RunningClusterOptions extends ServedClusterOptions {
@@ -213,7 +213,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     await waits?.attempt({ identity: ['activate', this.id], findObstacles }, async () => {
       if (shownState(this.record, steady()) !== 'INITIALIZE_IN_PROGRESS') return;
       const message = 'Cluster is not initialized yet. Wait until its state is INITIALIZED';
-      throw new KeyspanError('KeyspanRefused', message);
+      throw markPremature(new KeyspanError('KeyspanRefused', message));
     });
   }
 

@@ -88,6 +88,8 @@ export interface CallOutcome {
   attempts?: Attempt[];
   /** why AWS would refuse the request, although Keyspan does not */
   breaches?: RuleBreach[];
+  /** set under `--require-waits` if a slow step may have caused the request's refusal */
+  wasBlocked?: boolean;
 }
 
 /**
@@ -105,6 +107,7 @@ const IS_FORWARDED = {
   hsmMs: false,
   attempts: false,
   breaches: false,
+  wasBlocked: false,
 } as const satisfies Record<keyof CallOutcome, boolean>;
 
 const OUTCOME_FIELDS = Object.keys(IS_FORWARDED) as (keyof CallOutcome)[];

@@ -28,7 +28,10 @@ import { userActions } from './user-actions.js';
 import type { HsmSessionHandlers, LoginContext, UserContext } from './user-context.js';
 
 export interface DataPlaneOptions extends Omit<UserContext, 'sessions' | 'events'> {
-  readonly events: Pick<Events, 'breachEvent' | 'loginEvent' | 'operatorEvent' | 'requestEvent'>;
+  readonly events: Pick<
+    Events,
+    'activationEvent' | 'breachEvent' | 'loginEvent' | 'operatorEvent' | 'requestEvent'
+  >;
   readonly sessions?: LoginSessions | undefined;
   readonly rules?: RuleSettings;
 }

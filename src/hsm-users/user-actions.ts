@@ -1,8 +1,9 @@
+import type { ActivationEvent } from '../audit/events.js';
 import { ClusterUsers } from '../cluster/users/cluster-users.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { changePassword, createUser, deleteUser } from '../cluster/users/user-changes.js';
-import { KeyspanError } from '../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { TaskQueue } from '../core/tasks/queue.js';
@@ -10,6 +11,22 @@ import { isTestName } from '../core/ids.js';
 import type { AwsBreach } from '../rule-books/aws-rules.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 import { storeShownPassword, refuseKmsUser, userChange } from './user-change.js';
+
+/** Tells a check whether an activation has succeeded, or has come too early. */
+async function observeActivation(
+  events: UserContext['events'],
+  request: Omit<ActivationEvent, 'isPremature'>,
+  activation: Promise<void>,
+): Promise<void> {
+  try {
+    await activation;
+    events.activationEvent({ ...request, isPremature: false });
+  } catch (error) {
+    const isPremature = isKeyspanError(error) && error.detail?.kind === 'premature';
+    if (isPremature) events.activationEvent({ ...request, isPremature });
+    throw error;
+  }
+}
 
 /** The actions on HSM users, including those that need no login. */
 export function userActions(options: UserContext) {
@@ -60,9 +77,15 @@ export function userActions(options: UserContext) {
       return {};
     },
     ...userChanges(options),
-    ClusterActivate: async ({ cluster: id, password }) => {
+    ClusterActivate: async ({ cluster: id, password }, { requestId }) => {
       const cluster = findCluster(id);
-      await activations.run(() => getUsers(cluster).activate(password));
+      await activations.run(() =>
+        observeActivation(
+          events,
+          { cluster: cluster.id, requestId },
+          getUsers(cluster).activate(password),
+        ),
+      );
       await storeShownPassword({ cluster, secrets }, USERS.admin, password);
       events.operatorEvent({ action: 'cluster activate', target: cluster.id });
       return {};

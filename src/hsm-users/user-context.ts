@@ -33,7 +33,7 @@ export interface LoginContext<C extends ServedCluster> {
    * @throws KeyspanError for an unknown cluster
    */
   readonly findCluster: (id: string | undefined) => C;
-  readonly events: Pick<Events, 'breachEvent' | 'loginEvent' | 'operatorEvent'>;
+  readonly events: Pick<Events, 'activationEvent' | 'breachEvent' | 'loginEvent' | 'operatorEvent'>;
   readonly sessions: LoginSessions<C>;
 }
 

@@ -93,6 +93,10 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
     this.#publishNews();
   }
 
+  noteActivation(): void {
+    this.#publishNews();
+  }
+
   noteRefusal(): void {
     this.#publishNews();
   }
@@ -160,6 +164,8 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
     this.#file?.update(record);
     const findings = [...record.requests.findings, ...(record.calls?.findings ?? [])];
     for (const { rule, kind, subject } of findings) {
+      // a retry would withdraw this finding, and the log cannot take it back
+      if (rule === 'missing-wait') continue;
       if (kind === 'token' || this.#announced.has(subject)) continue;
       this.#announced.add(subject);
       this.#parts.announce(line`Finding: ${subject} [${rule}]. keyspan report says why.`);

@@ -1,5 +1,5 @@
 import type { ApiCallEvent, RefusedCall } from '../audit/api-call.js';
-import type { BreachEvent, CallWatcher } from '../audit/events.js';
+import type { ActivationEvent, BreachEvent, CallWatcher } from '../audit/events.js';
 import { UNSIGNED } from '../auth/callers/caller-keys.js';
 import { SEED_ACTION, type RuleBreach } from '../core/call.js';
 import { sum, sumCounts } from '../core/counts.js';
@@ -36,6 +36,7 @@ import {
   nameAction,
 } from './caller-counts.js';
 import { discloseDenial, shortenName } from './disclosure.js';
+import { lacksWait, MissingWaits } from './missing-waits.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
 import { findSocketOwner } from './socket-owner.js';
@@ -65,6 +66,7 @@ export class RequestLog implements CallWatcher {
   readonly #programs: ProgramFilter | undefined;
   readonly #target: CheckTarget | undefined;
   readonly #findings = new FindingList<RequestFinding>();
+  readonly #waits = new MissingWaits();
   readonly #callers = new CallerCounter();
   /** the ids of the newest requests of the programs that `--program` leaves out */
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
@@ -94,22 +96,30 @@ export class RequestLog implements CallWatcher {
     const requests = sum(Object.values(actions));
     const counts = { requests, failedRequests: this.#failed, setUpRequests: this.#setUp };
     const failures = [...this.#failures.values()];
-    return { ...counts, failures, actions, callers, ...this.#findings.content };
+    const [lasting, waits] = [this.#findings.content, this.#waits.content];
+    const findings = [...lasting.findings, ...waits.findings];
+    const notes = [...lasting.notes, ...waits.notes];
+    const omitted = lasting.omitted + waits.omitted;
+    return { ...counts, failures, actions, callers, findings, notes, omitted };
   }
 
   /** grows whenever the record gains more than a count */
   get size(): number {
     const entries = this.#findings.size + this.#callers.size + this.#denials.size;
     const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#unlistedDenials);
-    return entries + gaps + this.#namedCallers + this.#failures.size + this.#answered.size;
+    const outcomes = this.#failures.size + this.#answered.size + this.#waits.changes;
+    return entries + gaps + this.#namedCallers + outcomes;
   }
 
   get callersOfFindings(): Record<string, string[]> {
-    return Object.fromEntries([...this.#callersOfFindings].map(([key, all]) => [key, [...all]]));
+    const lasting = [...this.#callersOfFindings].map(
+      ([key, all]) => [key, Array.from(all)] as const,
+    );
+    return { ...Object.fromEntries(lasting), ...this.#waits.callersOfFindings };
   }
 
   get omittedNotes(): number {
-    return this.#findings.omittedNotes;
+    return this.#findings.omittedNotes + this.#waits.omittedNotes;
   }
 
   get denials(): Denial[] {
@@ -130,7 +140,13 @@ export class RequestLog implements CallWatcher {
 
   noteRequest(event: ApiCallEvent): void {
     this.hasLastingChange ||= !event.isReadOnly && LASTING.test(nameAction(event));
+    // the work is done, even if a program that `--program` leaves out has done it
+    if (event.code === undefined) this.#waits.noteSuccess(event);
     if (this.#isSelected(event)) this.#list(event);
+  }
+
+  noteActivation(event: ActivationEvent): void {
+    this.#waits.noteActivation(event, this.#tests.findName());
   }
 
   noteUnserved(requestId: string, name: string): void {
@@ -178,6 +194,10 @@ export class RequestLog implements CallWatcher {
         this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
       if (isDenied(event)) this.#addDenial(event);
       if (error) this.#failed += 1;
+      if (error && lacksWait(event)) {
+        const test = this.#tests.findNameByAccount(account);
+        this.#waits.noteRefusal(event, { caller, resource, requestId, test });
+      }
     }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];
     for (const breach of [...breaches, ...uncertainties]) {

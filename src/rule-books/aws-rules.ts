@@ -197,6 +197,17 @@ const CERTAIN_RULES = {
     advice: 'Pass Mode to CreateCluster, with the value FIPS or NON_FIPS.',
     source: '[measurements](https://github.com/RadiumGu/pix-proxy-samples)',
   },
+  'missing-wait': {
+    kind: 'request',
+    title: 'a request that came before a slow operation had ended, and never succeeded',
+    problem: 'AWS refuses a request that does not wait for a slow operation',
+    error: "the action's error for a resource that is not ready",
+    reason: 'the operation takes minutes on AWS, so the request has no effect',
+    advice:
+      'Poll until the cluster, HSM, backup or key store is ready, or retry the request. Make ' +
+      'the script stop if a request fails.',
+    source: `${MEASURED}; inferred for most actions`,
+  },
   'token-attribute': {
     ...CLIENT,
     title: 'token among the attributes of a new key',

@@ -73,7 +73,8 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
 
 function attempt(parts: CloudHsmParts, { parsed, caller, call }: Request): Promise<object> {
   const run = (): Promise<object> => parsed.run(parts, parsed.params, caller, call);
-  return parts.waits ? parts.waits.attempt(toBlockableRequest(parts, parsed, caller), run) : run();
+  if (!parts.waits) return run();
+  return parts.waits.attempt({ ...toBlockableRequest(parts, parsed, caller), call }, run);
 }
 
 async function authorize(parts: CloudHsmParts, { parsed, caller, call }: Request): Promise<void> {

@@ -138,13 +138,16 @@ function parse(name: string, given: QueryParameters, caller: AwsCaller): Request
 }
 
 /** A script may wait for a cluster's deletion by retrying the deletion of its network. */
-function attempt(options: Ec2Options, request: Request): Promise<Ec2Result> {
+function attempt(
+  options: Ec2Options,
+  request: Request & { readonly call: Call },
+): Promise<Ec2Result> {
   const { waits, listSlowSteps, finishDeletions } = options;
   if (!waits || !listSlowSteps) return run(options, request);
-  const { name, resource = '' } = request;
+  const { name, resource = '', call } = request;
   const findObstacles = (error: unknown): SlowStep[] =>
     isKeyspanError(error, 'DependencyViolation') ? listSlowSteps(lastPart(resource)) : [];
-  return waits.attempt({ identity: [name, resource], findObstacles }, async () => {
+  return waits.attempt({ identity: [name, resource], call, findObstacles }, async () => {
     await finishDeletions();
     return await run(options, request);
   });

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isActivated, shownState } from '../records/cluster-states.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
@@ -40,6 +41,14 @@ export async function prepareClaim(cluster: RunningCluster, secrets: Secrets): P
   } finally {
     wipe(privateKey);
   }
+}
+
+/** Whether the API shows no CSR yet, because the cluster or its first HSM is being created. */
+export function isCsrPending({ record, members }: RunningCluster, nowMs: number): boolean {
+  if (isActivated(record)) return false;
+  const state = shownState(record, nowMs);
+  const isCreatingHsm = members.some((member) => (member.record.readyMs ?? 0) > nowMs);
+  return state === 'CREATE_IN_PROGRESS' || (state === 'UNINITIALIZED' && isCreatingHsm);
 }
 
 /** The PEM certificates with which an operator claims a cluster. */

@@ -1,9 +1,9 @@
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { isClusterId, type BackupId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import { claim, prepareClaim, type Claim } from './claiming.js';
+import { claim, isCsrPending, prepareClaim, type Claim } from './claiming.js';
 import {
   dueAt,
   findPendingRollback,
@@ -23,7 +23,7 @@ import { wrongState } from './refusals.js';
 import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clusters.js';
 import { changeHsmType } from './migration.js';
 import { finishRollback } from './rollback.js';
-import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
+import { markPremature, waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
 import { listHsmSteps } from './hsm-steps.js';
 import { readSourceBackup } from './source-backup.js';
 
@@ -70,14 +70,19 @@ export class ControlPlane implements AsyncDisposable {
     const nowMs = steady();
     const { record } = cluster;
     const state = shownState(record, nowMs);
-    if (state !== 'UNINITIALIZED') throw wrongState(record, state);
+    const isEarly = isCsrPending(cluster, nowMs);
+    const markIfEarly = (error: unknown): unknown =>
+      isEarly && isKeyspanError(error) ? markPremature(error) : error;
+    if (state !== 'UNINITIALIZED') throw markIfEarly(wrongState(record, state));
     const dueMs = dueAt('initialize', nowMs, timeScale);
     const initialized = (now: ClusterRecord): ClusterRecord => ({
       ...now,
       state: 'INITIALIZE_IN_PROGRESS',
       dueMs,
     });
-    await claim(cluster, signed, initialized, this.#options.simulated());
+    await claim(cluster, signed, initialized, this.#options.simulated()).catch((error: unknown) => {
+      throw markIfEarly(error);
+    });
     this.#options.claimed(cluster.id);
   }
 

@@ -1,4 +1,5 @@
 import { newClusterId, type BackupId } from '../../core/ids.js';
+import { markPremature } from '../../core/tasks/required-waits.js';
 import { retryOnConflict } from '../../store/change.js';
 import { shownBackupState, type BackupRecord } from '../backups/backup-record.js';
 import { dueAt, HSM1 } from '../records/cluster-states.js';
@@ -71,7 +72,10 @@ async function openSourceBackup(
 ): Promise<{ readonly id: BackupId; readonly backup: OpenedBackup }> {
   const { id } = source;
   const state = shownBackupState(source, context.steady());
-  if (state !== 'READY') throw refused(`Backup '${id}' is in state ${state}.`);
+  if (state !== 'READY') {
+    const error = refused(`Backup '${id}' is in state ${state}.`);
+    throw state === 'CREATE_IN_PROGRESS' ? markPremature(error) : error;
+  }
   if (mode !== undefined && mode !== source.mode) {
     throw refused(`Backup '${id}' can be restored in mode ${source.mode} only.`);
   }

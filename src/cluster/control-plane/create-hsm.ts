@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
+import { markPremature } from '../../core/tasks/required-waits.js';
 import { retryOnConflict } from '../../store/change.js';
-import { dueAt, shownState } from '../records/cluster-states.js';
+import { dueAt, isActivated, shownState } from '../records/cluster-states.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { Member } from '../records/member.js';
 import { newHsm } from '../records/new-hsm.js';
@@ -66,18 +67,24 @@ function checkCapacity(cluster: RunningCluster, context: CreationContext): void 
   const { clusters, quotas, steady } = context;
   const { record, members } = cluster;
   const state = shownState(record, steady());
-  if (isChangingType(state)) throw wrongState(record, state);
+  if (isChangingType(state) || state === 'CREATE_IN_PROGRESS') {
+    throw markPremature(wrongState(record, state));
+  }
+  const leaving = members.filter((member) => member.record.leaveMs !== null).length;
   if (state !== 'ACTIVE' && members.length > 0) {
     const message = 'already contains an HSM but has not yet been fully activated';
-    throw refused(`Cluster '${record.id}' ${message}`);
+    const error = refused(`Cluster '${record.id}' ${message}`);
+    throw isActivated(record) || leaving === members.length ? markPremature(error) : error;
   }
   if (state !== 'ACTIVE' && state !== 'UNINITIALIZED') throw wrongState(record, state);
   if (members.length >= LIMITS.hsms_per_cluster_max) {
-    throw refused(`A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`);
+    const error = refused(`A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`);
+    throw leaving > 0 ? markPremature(error) : error;
   }
   const counted = listCounted(record, context).flatMap((other) => other.members).length;
   if (record.origin === 'caller' && counted >= quotas.hsms) {
-    throw refused(`The account has reached its quota of ${quotas.hsms} HSMs in ${record.region}.`);
+    const message = `The account has reached its quota of ${quotas.hsms} HSMs in ${record.region}.`;
+    throw counted - leaving < quotas.hsms ? markPremature(refused(message)) : refused(message);
   }
   clusters.checkCapacity();
 }

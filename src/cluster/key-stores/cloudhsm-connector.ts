@@ -11,11 +11,12 @@ import type {
   KeyStoreOpener,
   KeyStoreSecrets,
 } from '../../core/key-stores/connector.js';
+import { markPremature } from '../../core/tasks/required-waits.js';
 import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
 import { getFamily } from '../records/cluster.js';
-import { shownState } from '../records/cluster-states.js';
+import { isActivated, shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
@@ -101,7 +102,10 @@ export class CloudHsmConnector
     if (!cluster && step === 'connect') return;
     if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
     const state = shownState(cluster.record, this.#options.steady());
-    if (state !== 'ACTIVE') throw refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
+    if (state !== 'ACTIVE') {
+      const error = refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
+      throw isActivated(cluster.record) ? markPremature(error) : error;
+    }
     if (cluster.mtls.isEnforced) {
       const message = explainEnforcement(cluster.id);
       throw new KeyspanError('CloudHsmClusterInvalidConfigurationException', message);
@@ -111,7 +115,7 @@ export class CloudHsmConnector
       if (cluster.members.length === 0) throw tooFewHsms(cluster.id, 1);
       return;
     }
-    if (this.#zones(cluster) < ZONES_MIN) throw tooFewHsms(cluster.id, ZONES_MIN);
+    this.#requireZones(cluster);
     if (former && !this.#isRelated(cluster, former)) {
       throw refusal('NotRelated', `${cluster.id} shares no backups with ${former.cluster}.`);
     }
@@ -136,23 +140,28 @@ export class CloudHsmConnector
       const state = shownState(cluster.record, this.#options.steady());
       if (isChangingType(state) || cluster.gate.isClosed) {
         const when = isChangingType(state) ? `in the state ${state}` : 'until its backup is taken';
-        throw new KeyspanError(
-          'CloudHsmClusterInvalidConfigurationException',
-          `Cluster ${id} takes no new keys ${when}.`,
+        const message = `Cluster ${id} takes no new keys ${when}.`;
+        throw markPremature(
+          new KeyspanError('CloudHsmClusterInvalidConfigurationException', message),
         );
       }
-      if (this.#zones(cluster) < ZONES_MIN) throw tooFewHsms(id, ZONES_MIN);
+      this.#requireZones(cluster);
     };
     return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate });
   }
 
-  /** Counts the zones that have an active HSM according to DescribeClusters. */
-  #zones(cluster: RunningCluster): number {
+  /** Requires enough zones that have an active HSM according to DescribeClusters. */
+  #requireZones(cluster: RunningCluster): void {
     const { record, members } = toClusterView(cluster);
     const nowMs = this.#options.steady();
     const hsms = members.map((member) => describeHsm(record, member, nowMs));
-    const active = hsms.filter(({ State }) => State === 'ACTIVE');
-    return new Set(active.map(({ AvailabilityZone }) => AvailabilityZone)).size;
+    const hasZones = (...states: string[]): boolean => {
+      const counted = hsms.filter(({ State = '' }) => states.includes(State));
+      return new Set(counted.map(({ AvailabilityZone }) => AvailabilityZone)).size >= ZONES_MIN;
+    };
+    if (hasZones('ACTIVE')) return;
+    const error = tooFewHsms(cluster.id, ZONES_MIN);
+    throw hasZones('ACTIVE', 'CREATE_IN_PROGRESS') ? markPremature(error) : error;
   }
 
   /** Whether two clusters share a backup history, and therefore a certificate. */

@@ -23,6 +23,8 @@ type PlainKind =
   | 'seed-needs-cluster'
   /** the cluster's state does not allow the request, and the status has its next step */
   | 'cluster-state'
+  /** the request has come too early: its obstacle ends with a slow step that is in progress */
+  | 'premature'
   | 'no-hsm-started'
   /** systemd runs the installation, and it is not running */
   | 'stopped-service'

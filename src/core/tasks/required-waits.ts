@@ -1,4 +1,7 @@
+import type { Call } from '../call.js';
 import { deadlineIn, within } from '../deadline.js';
+import type { KeyspanError } from '../errors.js';
+import { attachDetail } from '../errors/detail.js';
 import { LIMITS } from '../limits.js';
 import { BoundedMap } from '../memo.js';
 
@@ -16,6 +19,8 @@ export interface SlowStep {
 export interface BlockableRequest {
   /** the action and its resources, by which a retry is recognized */
   readonly identity: readonly unknown[];
+  /** present if the request has an audit record, which then shows that a step was in its way */
+  readonly call?: Pick<Call, 'wasBlocked'>;
   /** lists the steps that may have caused an error */
   findObstacles(error: unknown): readonly SlowStep[];
 }
@@ -52,7 +57,10 @@ export class RequiredWaits {
     } catch (error) {
       const obstacles = request.findObstacles(error);
       this.#markSeen(obstacles);
-      if (obstacles.length > 0) this.#obstacles.set(name, obstacles);
+      if (obstacles.length > 0) {
+        this.#obstacles.set(name, obstacles);
+        if (request.call) request.call.wasBlocked = true;
+      }
       throw error;
     }
   }
@@ -60,6 +68,12 @@ export class RequiredWaits {
   #markSeen(steps: readonly SlowStep[]): void {
     for (const step of steps) this.#seen.set(nameStep(step), true);
   }
+}
+
+/** Marks a refusal that waiting would have avoided, so that a check can report the missing wait. */
+export function markPremature(error: KeyspanError): KeyspanError {
+  if (!error.detail) attachDetail(error, { kind: 'premature' });
+  return error;
 }
 
 /** Gives the work that follows a step a moment, so that the request at hand sees its result. */

@@ -57,7 +57,7 @@ async function conclude(
       if (plan.junit !== undefined) writeOutputFile(plan.junit, formatLostJunit(message));
       return failed;
     }
-    const report = keepPatterns(toReport(record), demands.baseline);
+    const report = keepPatterns(toReport(record, demands), demands.baseline);
     const verdict = judgeRecord(record, demands);
     const ending = explainEnding(plan.fails ? listCauses(verdict) : [], failure);
     if (hasContent(report)) await printReport(verdict, ending, plan);

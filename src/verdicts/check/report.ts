@@ -3,6 +3,7 @@ import { assert } from '../../core/assert.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
+import type { Expectations } from '../../run-analysis/evidence.js';
 
 type Lists = 'findings' | 'notes';
 
@@ -17,8 +18,23 @@ export interface WholeReport
   readonly coversSeeds: true;
 }
 
-export function toReport(record: RunRecord): WholeReport {
-  const { calls, requests, selection, running, denials, gaps } = record;
+/** A program that expects errors may provoke a refusal on purpose. */
+function excuseMissingWaits(requests: RequestReport): RequestReport {
+  const waits = requests.findings.filter(({ rule }) => rule === 'missing-wait');
+  const notes = waits.map((finding) => ({ ...finding, outcome: 'uncertain' as const }));
+  return {
+    ...requests,
+    findings: requests.findings.filter((finding) => !waits.includes(finding)),
+    notes: [...requests.notes, ...notes],
+  };
+}
+
+export function toReport(
+  record: RunRecord,
+  { expectErrors }: Pick<Expectations, 'expectErrors'> = {},
+): WholeReport {
+  const { calls, selection, running, denials, gaps } = record;
+  const requests = expectErrors ? excuseMissingWaits(record.requests) : record.requests;
   assert(calls, "a check's record has its calls");
   return {
     ...calls,

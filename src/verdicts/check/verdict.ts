@@ -30,7 +30,7 @@ export interface Demands extends Expectations {
 }
 
 export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demands): Verdict {
-  const { findings, ...rest } = toReport(record);
+  const { findings, ...rest } = toReport(record, expected);
   const setup = findings.filter(({ kind }) => kind === 'token');
   const isCovered = (one: Finding): boolean =>
     (baseline?.coversRequests !== false || !isAboutRequest(one)) &&

@@ -51,7 +51,7 @@ export async function reportFindings(plan: ReportPlan): Promise<number> {
   clearReports(plan, records);
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   const { record } = await readRecords(plan);
-  const report = keepPatterns(toReport(record), baseline);
+  const report = keepPatterns(toReport(record, plan), baseline);
   const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
   const verdict = judgeRecord(record, { baseline, expectsCalls, expectErrors: plan.expectErrors });
   if (plan.json) printJson(report);

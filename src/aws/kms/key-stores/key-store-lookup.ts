@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../../core/errors.js';
 import { isKeyStoreId, type HsmKeyId } from '../../../core/ids.js';
+import { markPremature } from '../../../core/tasks/required-waits.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import {
   connectionState,
@@ -26,6 +27,12 @@ export function findKeyStore(
   return store;
 }
 
+/** The state that each slow step leads to, if it succeeds. */
+const OUTCOMES: Partial<Record<ConnectionState, ConnectionState>> = {
+  CONNECTING: 'CONNECTED',
+  DISCONNECTING: 'DISCONNECTED',
+};
+
 /** @throws CustomKeyStoreInvalidStateException */
 export function requireConnection(
   { clock }: Pick<KmsContext, 'clock'>,
@@ -37,7 +44,9 @@ export function requireConnection(
   const must = `It must be ${allowed.join(' or ')}.`;
   const next = findNextCall(state, allowed);
   const message = `The custom key store ${store.id} is ${state}. ${must} ${next}`;
-  throw new KeyspanError('CustomKeyStoreInvalidStateException', message);
+  const error = new KeyspanError('CustomKeyStoreInvalidStateException', message);
+  const outcome = OUTCOMES[state];
+  throw outcome && allowed.includes(outcome) ? markPremature(error) : error;
 }
 
 function findNextCall(state: ConnectionState, allowed: readonly ConnectionState[]): string {

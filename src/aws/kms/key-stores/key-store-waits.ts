@@ -30,7 +30,8 @@ export function toBlockableRequest(kms: KmsContext, request: KmsRequest): Blocka
         return [];
     }
   };
-  return { identity: [request.action, KeyId, CustomKeyStoreId, CloudHsmClusterId], findObstacles };
+  const identity = [request.action, KeyId, CustomKeyStoreId, CloudHsmClusterId];
+  return { identity, call: request.call, findObstacles };
 }
 
 const findStore = ({ records }: KmsContext, id: string | undefined): StoredKeyStore | undefined =>
