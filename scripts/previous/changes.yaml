@@ -41,3 +41,11 @@ changes:
     why: >-
       It looks up the commands in today's messages among those of 0.9.0, which has neither
       `cluster recover-lost` nor `up --recover`.
+
+  - file: test/review/states.slow.test.ts
+    test: the review finds each mistake in the life of a cluster
+    failure: restoring a backup to a cluster of hsm2m.medium without Mode
+    reason: corrected
+    why: >-
+      The test restores a backup without Mode, and expects an exact list of notes. The rule
+      `cluster-mode` was documented, but never raised. It now adds a note, which fails no check.
