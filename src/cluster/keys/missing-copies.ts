@@ -11,6 +11,7 @@ export class MissingCopies {
   readonly #creating = new Set<HsmKeyId>();
   /** keys for which some HSM was found unfit, as opposed to a copy still being on its way */
   readonly #marked = new Set<HsmKeyId>();
+  readonly #listeners = new Set<() => void>();
 
   constructor(ledger: KeyLedger, members: () => readonly Member[]) {
     this.#ledger = ledger;
@@ -41,6 +42,16 @@ export class MissingCopies {
     return new Map(all.filter(([, keys]) => keys.length > 0));
   }
 
+  /** @param listener called whenever an HSM may have gained a copy. It must not throw. */
+  onGain(listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  #reportGain(): void {
+    // a repair clears an HSM's marks and then sets them again, so wait for the result
+    for (const listener of this.#listeners) queueMicrotask(listener);
+  }
+
   /** Records that an HSM now has these keys. */
   markPresent(member: HsmId, ids: readonly HsmKeyId[]): void {
     for (const id of ids) {
@@ -50,6 +61,7 @@ export class MissingCopies {
       this.#missing.delete(id);
       this.#marked.delete(id);
     }
+    this.#reportGain();
   }
 
   /** Records that an HSM lacks these keys, so that it is not used for them. */
@@ -72,6 +84,7 @@ export class MissingCopies {
     this.#missing.clear();
     this.#marked.clear();
     for (const [member, ids] of missing) this.markMissing(member, ids);
+    this.#reportGain();
   }
 
   /** Forgets an HSM that left the cluster. */

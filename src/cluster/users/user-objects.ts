@@ -22,6 +22,7 @@ import {
   type UnnamedKey,
   type UnnamedPair,
 } from './object-plans.js';
+import { SearchScope } from './search-scope.js';
 import type { SessionKeys } from '../sessions/session-keys.js';
 
 /** A change to an existing key. */
@@ -61,11 +62,13 @@ const NONE: ObjectPage = { objects: [], more: false };
 export abstract class UserObjects<O extends ServedState = ServedState> {
   protected readonly options: O;
   readonly #references: KeyReferences;
+  readonly #scope: SearchScope;
   readonly #listeners = new Set<(id: HsmKeyId) => void>();
 
   constructor(options: O) {
     this.options = options;
     this.#references = new KeyReferences(options.store, options.id, options.record);
+    this.#scope = new SearchScope(options, (ids) => this.settled(ids));
   }
 
   protected abstract createOnTokens(plan: ObjectPlan, call: Call): Promise<ObjectIds[]>;
@@ -101,12 +104,10 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
 
   /**
    * Finds the user's objects on one HSM. Objects that this HSM lacks, and session objects held
-   * elsewhere, are fetched from other HSMs.
+   * elsewhere, are fetched from other HSMs. Lost objects are left out.
    */
   async find(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage> {
-    const { limit } = page;
-    // a deleted key may be known to be missing from every HSM
-    const ids = page.ids?.filter((id) => this.#isLive(session, id));
+    const { ids, limit } = page;
     let { after } = page;
     for (;;) {
       const request = { after, limit };
@@ -124,6 +125,11 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
   #isLive(session: OperationRunner, id: HsmKeyId): boolean {
     if (sessionKeys(session)?.has(id)) return true;
     return this.options.ledger.get(id)?.state === 'live';
+  }
+
+  #isInScope(session: OperationRunner, id: HsmKeyId): boolean {
+    if (!(session instanceof ClusterSession)) return this.#scope.includes(id, undefined);
+    return session.sessionKeys.has(id) || this.#scope.includes(id, session.username);
   }
 
   async #findAll(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage[]> {
@@ -150,6 +156,7 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
     const parts: HsmKeyId[][] = [];
     const open = new Map<string, HsmKeyId[]>();
     for (const id of new Set(ids)) {
+      if (!this.#isInScope(session, id)) continue;
       const place = this.#getLocationKey(session, id);
       const part = open.get(place);
       if (part && part.length < LIMITS.p11_object_page_max) part.push(id);
@@ -181,6 +188,8 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
     } catch (error) {
       // session objects are lost with their HSM
       if (isOwn && isGone(error)) return NONE;
+      // an HSM that was starting may have turned out to lack them too
+      if (!ids.some((id) => this.#isInScope(session, id))) return NONE;
       throw error;
     }
   }
