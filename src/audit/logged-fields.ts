@@ -89,7 +89,11 @@ export function selectLoggedFields(
       const loggedName = logs?.includes(name) ? toLoggedName(name) : LOGGED_NAMES.get(name);
       if (loggedName === undefined || source[name] === undefined) continue;
       logged ??= {};
-      if (logged[loggedName] === undefined) logged[loggedName] = toLoggedValue(source[name], name);
+      if (logged[loggedName] !== undefined) continue;
+      // a default does not apply if the request has the field under its second name
+      const secondName = source === defaults ? secondNames?.[name] : undefined;
+      const given = secondName === undefined ? undefined : logged[secondName];
+      logged[loggedName] = given ?? toLoggedValue(source[name], name);
     }
   }
   if (logged && secondNames) addSecondNames(logged, secondNames);

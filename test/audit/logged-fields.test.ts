@@ -75,6 +75,13 @@ test('the defaults of omitted fields are logged, as in AWS', () => {
   });
 });
 
+test.each(['KeySpec', 'CustomerMasterKeySpec'])('%s is logged under both names', (name) => {
+  expect(shown({ [name]: 'ECC_NIST_P256' }, 'CreateKey')).toMatchObject({
+    keySpec: 'ECC_NIST_P256',
+    customerMasterKeySpec: 'ECC_NIST_P256',
+  });
+});
+
 test('nested fields are renamed, dates are formatted, and secrets are omitted', () => {
   const at = (text: string): number => Date.parse(text) / 1_000;
   expect(
