@@ -242,7 +242,8 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
 
   /** Waits until the HSMs are active; see `waitUntilReady`. */
   ready(options: ReadyOptions): Promise<void> {
-    return waitUntilReady(this, this.#progress, options);
+    const isStoreShared = this.state.store.isShared;
+    return waitUntilReady(this, this.#progress, { ...options, isStoreShared });
   }
 
   /**

@@ -32,11 +32,12 @@ export function repairHandlers(parts: RepairParts) {
   async function describe(cluster: RunningCluster, lost: readonly LostKey[]): Promise<LostKey[]> {
     const wanted = lost.map(({ key }) => key as HsmKeyId);
     const { holders } = await search.search(askFor(cluster, wanted));
+    const byAge = search.sortByAge(holders);
     return nameLost(lost).map((entry) => {
       const key = entry.key as HsmKeyId;
       const exact = holders.find(({ keys }) => keys.has(key));
       if (exact) return { ...entry, backup: toHolding(exact) };
-      const outdated = holders.find(({ earlier }) => earlier.has(key));
+      const outdated = byAge.find(({ earlier }) => earlier.has(key));
       return outdated ? { ...entry, earlierIn: toHolding(outdated) } : entry;
     });
   }

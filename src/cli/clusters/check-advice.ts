@@ -77,10 +77,9 @@ export function adviseOnLost(lost: readonly LostKey[], cluster: string | undefin
       `Bring those back, and then repeat the later changes: ${revert}`,
     ];
   }
-  const discardLost = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
   return [
     "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
-    ...new Set(lost.map((key) => `Otherwise, ${giveUp(key, discardLost)}`)),
+    ...adviseGivingUp(lost, cluster),
   ];
 }
 
@@ -99,10 +98,26 @@ export function nameLostKey({ key, kind, token, kmsKeys = [] }: LostKey): string
   return line`${key}, ${part} of the token ${token.label}`;
 }
 
-function giveUp({ kind, token }: LostKey, discard: string): string {
-  if (kind === 'kms-material') return 'see what to do about each KMS key: keyspan key show KEY';
-  if (kind !== 'token') return `give up the lost keys and objects: ${discard}`;
-  return line`delete the token ${token?.label ?? ''} with all its objects: ` + discard;
+/** A daemon of an earlier release does not count the objects. */
+export function nameWholeToken({ token, objects }: LostKey): string {
+  const count = objects === undefined ? '' : ` (${objects})`;
+  return line`the token ${token?.label ?? ''} with all its objects` + count;
+}
+
+function adviseGivingUp(lost: readonly LostKey[], cluster: string | undefined): string[] {
+  const has = (wanted: LostKey['kind']): boolean => lost.some(({ kind }) => kind === wanted);
+  const tokens = lost.filter(({ kind }) => kind === 'token').map(nameWholeToken);
+  const effects = [
+    ...(has('key') || has('token-object') ? ['give up the lost keys and objects'] : []),
+    ...(tokens.length > 0 ? [`delete ${tokens.join(' and ')}`] : []),
+  ];
+  const forKms = 'see what to do about each KMS key: keyspan key show KEY';
+  if (effects.length === 0) return [`Otherwise, ${forKms}`];
+  const discard = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
+  return [
+    `Otherwise, ${effects.join(', and ')}: ${discard}`,
+    ...(has('kms-material') ? [`Then ${forKms}`] : []),
+  ];
 }
 
 const differs = (hsm: HsmCheck, { lost, lostKeys }: ClusterCheck): boolean =>

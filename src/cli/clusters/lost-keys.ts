@@ -7,11 +7,25 @@ import { listClusters } from '../../installation/cluster-selection.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
 import type { KeyTrouble } from '../../protocol/keyspan/key-actions.js';
-import { nameBackup, type LostKey, type Recovery } from '../../protocol/keyspan/repair-actions.js';
+import {
+  nameBackup,
+  type HoldingBackup,
+  type LostKey,
+  type Recovery,
+} from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { EXIT, note, printError, printResult } from '../../terminal/output.js';
 import { formatTrouble } from '../kms/trouble-text.js';
-import { adviseOnLost, adviseRestart, nameLostKey, nameWithBackup } from './check-advice.js';
+import {
+  adviseOnLost,
+  adviseRestart,
+  nameLostKey,
+  nameWholeToken,
+  nameWithBackup,
+} from './check-advice.js';
+
+const REPEAT_CHANGES =
+  'The old PINs and attributes of the earlier versions are back. Repeat your later changes.';
 
 export async function recoverLost(
   options: ClusterOptions & { readonly backup?: string; readonly earlierVersions?: boolean },
@@ -22,6 +36,7 @@ export async function recoverLost(
   const outcome = await callLongRunning(home, 'ClusterRecoverLost', params);
   const troubles = await listLossesOfKms(home);
   const { lines, isComplete } = describeRecovery(outcome, troubles, cluster);
+  if (outcome.recovered.some(({ earlierIn }) => earlierIn)) lines.push(REPEAT_CHANGES);
   printResult(options, outcome, lines.join('\n'));
   const others = new Set(troubles.flatMap((trouble) => trouble.cluster ?? []));
   for (const other of others) {
@@ -100,7 +115,11 @@ export async function discardLost(options: ClusterOptions): Promise<number> {
   const params = { cluster: options.cluster };
   const home = findHome(options.home);
   const outcome = await callLongRunning(home, 'ClusterDiscardLost', params);
-  const lines = outcome.discarded.map((key) => `discarded ${nameLostKey(key)}`);
+  const tokens = outcome.discarded.filter(({ kind }) => kind === 'token');
+  const lines = [
+    ...outcome.discarded.map((key) => `discarded ${nameLostKey(key)}`),
+    ...tokens.map((token) => `deleted ${nameWholeToken(token)}`),
+  ];
   if (!options.json) {
     noteBackups(outcome.discarded);
     await noteKeptMaterial(options);
@@ -108,14 +127,24 @@ export async function discardLost(options: ClusterOptions): Promise<number> {
   return printResult(options, outcome, lines.join('\n') || 'Nothing was discarded.');
 }
 
-/** A discarded key counts as deleted, so it can return only in another cluster. */
+/**
+ * A discarded key counts as deleted, so it can return only in another cluster. That is no way back
+ * for tokens, because applications see only those of one cluster.
+ */
 function noteBackups(discarded: readonly LostKey[]): void {
-  const holders = discarded.flatMap(({ backup, earlierIn }) => backup ?? earlierIn ?? []);
-  const backups = new Map(holders.map((backup) => [backup.id, backup]));
-  for (const backup of backups.values()) {
+  for (const backup of listHolders(discarded.filter(({ token }) => !token))) {
     const restore = sh`keyspan cluster create --from-backup ${backup.id}`;
     note(line`${nameBackup(backup)} still has discarded keys. To use them elsewhere: ${restore}`);
   }
+  for (const backup of listHolders(discarded.filter(({ token }) => token))) {
+    const name = nameBackup(backup);
+    note(line`${name} still has discarded tokens or objects, but they can no longer be recovered.`);
+  }
+}
+
+function listHolders(keys: readonly LostKey[]): HoldingBackup[] {
+  const holders = keys.flatMap(({ backup, earlierIn }) => backup ?? earlierIn ?? []);
+  return [...new Map(holders.map((backup) => [backup.id, backup])).values()];
 }
 
 async function noteKeptMaterial({ home, cluster }: ClusterOptions): Promise<void> {

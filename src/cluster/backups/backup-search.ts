@@ -78,6 +78,12 @@ export class BackupSearch {
     }
   }
 
+  /** Sorts the newest first, even if it is being deleted. That has the latest earlier version. */
+  sortByAge(holders: readonly Holder[]): Holder[] {
+    const records = this.#backups.present().toSorted(newestFirst);
+    return records.flatMap((record) => holders.filter(({ id }) => id === record.id));
+  }
+
   /**
    * Like `search`, but from memory, for the diagnosis of a failed request. It starts a search to
    * bring that memory up to date.

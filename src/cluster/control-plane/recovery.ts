@@ -13,7 +13,8 @@ import type { Member } from '../records/member.js';
 import { describeLost } from '../repair/lost-keys.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
-import { newestFirst, type BackupRecord } from '../backups/backup-record.js';
+import { RECOVERY_WITH_ETCD } from '../startup/readiness.js';
+import type { BackupRecord } from '../backups/backup-record.js';
 import type { BackupSearch, Question } from '../backups/backup-search.js';
 import type { Backups } from '../backups/backups.js';
 import type { OpenedBackup } from '../backups/restoring.js';
@@ -75,7 +76,7 @@ export class Recovery {
     await cluster.requireCurrentStore();
     await this.#requireRecorded(cluster);
     await cluster.repair();
-    const serving = requireServing(cluster);
+    const serving = requireServing(cluster, this.#options.store);
     const live = listLive(cluster);
     const examined = await Promise.all(serving.map((member) => cluster.copier.examine(member)));
     const lost = live.filter((key) => !examined.some(({ held }) => held.has(key)));
@@ -186,8 +187,9 @@ export class Recovery {
     const reverted = new Map<string, LostKey>();
     const isOpen = (key: HsmKeyId): boolean =>
       !reverted.has(key) && !holders.some(({ keys }) => keys.has(key));
-    for (const { id } of candidates.toSorted(newestFirst)) {
-      const keys = [...(holders.find((holder) => holder.id === id)?.earlier ?? [])].filter(isOpen);
+    for (const { id, earlier } of search.sortByAge(holders)) {
+      if (!candidates.some((candidate) => candidate.id === id)) continue;
+      const keys = [...earlier].filter(isOpen);
       const opened = keys.length > 0 && (await this.#open(cluster, id));
       if (!opened) continue;
       for (const key of await restoreEarlierVersions({ cluster, store }, opened, keys)) {
@@ -236,13 +238,14 @@ function findGenuine(
     : undefined;
 }
 
-function requireServing({ id, members }: RunningCluster): Member[] {
+function requireServing({ id, members }: RunningCluster, { isShared }: Store): Member[] {
   const serving = members.filter(({ channel }) => channel);
   if (serving.length > 0) return serving;
   const list = inlineSh`keyspan hsm list --cluster ${id}`;
-  const message =
-    `${id} has no HSM in service. Start or add one; ${list} shows them. ` +
-    'If every token is gone, run `keyspan down`, and then `keyspan up --recover`.';
+  const ifAllGone = isShared
+    ? `If every token is gone, run \`keyspan down\`. ${RECOVERY_WITH_ETCD}`
+    : 'If every token is gone, run `keyspan down`, and then `keyspan up --recover`.';
+  const message = `${id} has no HSM in service. Start or add one; ${list} shows them. ${ifAllGone}`;
   throw new KeyspanError('KeyspanRefused', message);
 }
 

@@ -32,16 +32,19 @@ export function describeLost(
   ledger: ReadonlyMap<HsmKeyId, LedgerEntry>,
 ): LostKey[] {
   const labels = new Map<string, string>();
+  const objectCounts = new Map<string, number>();
   for (const { state, purpose } of keys.length > 0 ? ledger.values() : []) {
     const file = state === 'live' ? parsePurpose(purpose) : undefined;
     if (file?.info) labels.set(file.serial, file.info.label);
+    else if (file) objectCounts.set(file.serial, (objectCounts.get(file.serial) ?? 0) + 1);
   }
   return keys.map((key) => {
     const purpose = ledger.get(key)?.purpose ?? '';
     const file = parsePurpose(purpose);
     if (!file) return { key, kind: purpose === KMS_PURPOSE ? 'kms-material' : 'key' };
     const token = { serial: file.serial, label: labels.get(file.serial) ?? '' };
-    return { key, kind: file.info ? 'token' : 'token-object', token };
+    if (!file.info) return { key, kind: 'token-object', token };
+    return { key, kind: 'token', token, objects: objectCounts.get(file.serial) ?? 0 };
   });
 }
 

@@ -13,15 +13,25 @@ const TOO_FEW_HSMS_WAIT_FACTOR = 3;
 /** After this many consecutive failures, startup no longer waits for an HSM. */
 const HOPELESS_FAILURES = 3;
 
-const NO_NEW_KEYS =
+/** What to do when every token is gone and the store is shared, which rules out `up --recover`. */
+export const RECOVERY_WITH_ETCD =
+  'If this is the only machine, run `keyspan store move --to sqlite`, and then ' +
+  '`keyspan up --recover`. Otherwise, put back a copy of the folder hsms on one machine, ' +
+  'however old, start it, and run `keyspan cluster recover-lost`.';
+
+const explainNoNewKeys = ({ isStoreShared }: ReadyOptions): string =>
   'Keyspan will not regenerate the masking keys of an existing cluster. ' +
-  'If all its tokens are damaged, restore a copy of the home, or run `keyspan up --recover` to ' +
-  'set them aside and restore the backups.';
+  'If all its tokens are damaged, restore a copy of the home, or ' +
+  (isStoreShared
+    ? `restore the backups. ${RECOVERY_WITH_ETCD}`
+    : 'run `keyspan up --recover` to set them aside and restore the backups.');
 
 export interface ReadyOptions {
   readonly timeoutMs: number;
   readonly settleMs: number;
   readonly signal: AbortSignal;
+  /** decides which way of recovery an error names */
+  readonly isStoreShared?: boolean;
 }
 
 /** Whether an HSM is alive and merely slow. Copying keys is not waited for, as they may be many. */
@@ -38,8 +48,9 @@ const isOnItsWay = ({ supervisor: { state, failures, pid }, copied }: Member): b
 export async function waitUntilReady(
   cluster: { readonly members: readonly Member[]; readonly record: ClusterRecord },
   progress: Condition,
-  { timeoutMs, settleMs, signal }: ReadyOptions,
+  options: ReadyOptions,
 ): Promise<void> {
+  const { timeoutMs, settleMs, signal } = options;
   const deadline = deadlineIn(timeoutMs);
   let settled = Infinity;
   for (;;) {
@@ -63,7 +74,7 @@ export async function waitUntilReady(
       const isNew = cluster.record.clusterKey === null;
       throw new KeyspanError(
         'KeyspanRefused',
-        isNew ? message : `${message} ${NO_NEW_KEYS}`,
+        isNew ? message : `${message} ${explainNoNewKeys(options)}`,
         withKind('no-hsm-started'),
       );
     }

@@ -1,7 +1,7 @@
 // `keyspan up --recover`: what a start does about a cluster of which no HSM can be started.
 import type { Recovery } from '../../cluster/control-plane/recovery.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import type { ReadyOptions } from '../../cluster/startup/readiness.js';
+import { RECOVERY_WITH_ETCD, type ReadyOptions } from '../../cluster/startup/readiness.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { findDetail } from '../../core/errors/released-wording.js';
 import type { DaemonConfig } from '../config.js';
@@ -12,10 +12,7 @@ export function requireRecoverable({ recover, adoptStore }: DaemonConfig, isShar
   if (adoptStore && !recover)
     throw new KeyspanError('KeyspanConfig', '--adopt-store needs --recover.');
   if (!recover || !isShared) return;
-  const message =
-    '--recover does not work with etcd. If this is the only machine, run ' +
-    '`keyspan store move --to sqlite` first. Otherwise, put back a copy of the folder hsms on ' +
-    'one machine, however old, start it, and run `keyspan cluster recover-lost`.';
+  const message = `--recover does not work with etcd. ${RECOVERY_WITH_ETCD}`;
   throw new KeyspanError('KeyspanConfig', message);
 }
 

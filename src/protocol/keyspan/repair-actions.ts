@@ -51,11 +51,13 @@ export interface LostKey {
   /** `token` is the file with a token's label and PINs, and `key` any other key or object */
   readonly kind: 'kms-material' | 'token' | 'token-object' | 'key';
   readonly token?: { readonly serial: string; readonly label: string };
+  /** for a `token`: the number of its objects, whether intact or lost */
+  readonly objects?: number;
   /** the KMS keys whose material it is */
   readonly kmsKeys?: readonly NamedKey[];
   /** the best of the cluster's backups that have it */
   readonly backup?: HoldingBackup;
-  /** for a token or an object that no backup has as it was last: one with an earlier version */
+  /** if no backup has a token or an object as it was last: the newest with an earlier version */
   readonly earlierIn?: HoldingBackup;
 }
 

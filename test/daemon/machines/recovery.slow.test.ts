@@ -38,3 +38,17 @@ test("one machine's old tokens are enough to recover all keys", MANY_STEPS, asyn
   await expect.poll(async () => (await b.run('cluster', 'recover-lost')).code).toBe(0);
   expect(await text(a, 'call', 'Decrypt', JSON.stringify({ CiphertextBlob }))).toContain('aGk=');
 });
+
+test('a start without tokens names a procedure that works with etcd', MANY_STEPS, async () => {
+  await using machines = await Machines.open({ hsms: 1, leaseSeconds: 3 });
+  const only = machines.add('a');
+  await only.up(...machines.options(only));
+  await text(only, 'backup', 'create');
+  await text(only, 'down');
+  rmSync(join(only.home, 'hsms'), { recursive: true });
+  const { stderr } = await only.run('up', '--detach', ...machines.options(only));
+  expect(stderr).toMatch(/keyspan store move --to sqlite.*keyspan cluster recover-lost/);
+  await text(only, 'store', 'move', '--to', 'sqlite');
+  await only.up('--recover', '--port', '0');
+  await text(only, 'cluster', 'check');
+});
