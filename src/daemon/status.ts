@@ -11,7 +11,10 @@ import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 import { listRemoteListeners } from './remote-listeners.js';
 import { tryOr } from '../core/fallback.js';
+import { deadlineIn, within } from '../core/deadline.js';
+import { LIMITS } from '../core/limits.js';
 import {
+  listConnectionObstacles,
   listKeyTroubles,
   type DiagnosedKms,
   type DiagnosisParts,
@@ -45,8 +48,9 @@ export async function collectStatus(
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
   // HSMs are expected to be down while the daemon starts or stops
-  const keyTroubles = kms && state === 'READY' ? findKeyTroubles(kms, hsms) : [];
-  const keyStores = kms ? summarizeKeyStores(kms, hsms, context, keyTroubles) : [];
+  const troubles = kms && state === 'READY' ? await searchTroubles(kms, hsms) : NO_TROUBLES;
+  const { keyTroubles } = troubles;
+  const keyStores = kms ? summarizeKeyStores(kms, hsms, context, troubles) : [];
   const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,
@@ -105,17 +109,35 @@ async function clusterStatus(
   return { ...status, ...(nextStep && { nextStep }) };
 }
 
+interface Troubles {
+  readonly keyTroubles: readonly KeyTrouble[];
+  /** of the key stores that are not connected */
+  readonly obstacles: readonly KeyTrouble[];
+}
+
+const NO_TROUBLES: Troubles = { keyTroubles: [], obstacles: [] };
+
+type DiagnosedClusters = Omit<DiagnosisParts, 'kms'>;
+
 /** The status must also work on a machine that is cut off, or with a record that is unreadable. */
-const findKeyTroubles = (
-  kms: KeyStoreSource,
-  { control, search }: Omit<DiagnosisParts, 'kms'>,
-): KeyTrouble[] => tryOr(() => listKeyTroubles({ kms, control, search }), []);
+const findTroubles = (kms: KeyStoreSource, { control, search }: DiagnosedClusters): Troubles => ({
+  keyTroubles: tryOr(() => listKeyTroubles({ kms, control, search }), []),
+  obstacles: tryOr(() => listConnectionObstacles({ kms, control, search }), []),
+});
+
+/** Like `findTroubles`, but waits briefly for the backups that the advice should name. */
+async function searchTroubles(kms: KeyStoreSource, hsms: DiagnosedClusters): Promise<Troubles> {
+  const find = (): Troubles => findTroubles(kms, hsms);
+  if (!hsms.search) return find();
+  const deadline = deadlineIn(LIMITS.status_search_wait_ms);
+  return await within(hsms.search.diagnose(find), deadline, 'searching the backups').catch(find);
+}
 
 export function summarizeKeyStores(
   kms: KeyStoreSource,
   hsms: Pick<ServedClusters, 'control'>,
   { steady, proxies }: Pick<DaemonContext, 'steady' | 'proxies'>,
-  keyTroubles = findKeyTroubles(kms, hsms),
+  { keyTroubles, obstacles } = findTroubles(kms, hsms),
 ): KeyStoreSummary[] {
   const nowMs = steady();
   const present = new Set<string>(hsms.control.present().map(({ record }) => record.id));
@@ -131,7 +153,7 @@ export function summarizeKeyStores(
       };
     }
     const { cluster } = place;
-    const troubles = keyTroubles.filter(({ keyStore }) => keyStore === id);
+    const troubles = [...keyTroubles, ...obstacles].filter(({ keyStore }) => keyStore === id);
     return {
       ...summary,
       cluster,

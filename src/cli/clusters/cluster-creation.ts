@@ -46,6 +46,8 @@ export async function buildCluster(
     backup,
     mode: options.mode && MODES[options.mode],
     subnets: options.subnet,
+  }).catch((error: unknown) => {
+    throw withHint(error, backup && adviseUndeleting(backup));
   });
   const remove = inlineSh`keyspan cluster delete ${id}`;
   const hint = `\`keyspan status\` shows its state; ${remove} removes it.`;
@@ -84,6 +86,13 @@ async function findBackup(home: Home, id: string | undefined): Promise<BackupSta
   if (found) return found;
   const error = new KeyspanError('KeyspanUsage', `there is no backup ${id}`);
   throw withHint(error, '`keyspan backup list` shows the backups.');
+}
+
+function adviseUndeleting({ id, region, state }: BackupStatus): string | undefined {
+  if (state !== 'PENDING_DELETION') return undefined;
+  const restore = inlineSh`keyspan aws cloudhsmv2 restore-backup --backup-id ${id}
+    --region ${region}`;
+  return `Run ${restore} first.`;
 }
 
 const fetchCluster = async (home: Home, id: string): Promise<ClusterStatus> =>

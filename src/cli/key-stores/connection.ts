@@ -1,9 +1,11 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { inlineSh } from '../../core/text/shell-words.js';
+import { summarizeTrouble } from '../../protocol/keyspan/key-actions.js';
 import {
   describeProxyTrouble,
   findRepair,
+  findTrouble,
   type KeyStoreSummary,
 } from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -40,7 +42,11 @@ export const waitUntilSettled = (steps: AwsSteps, id: string): Promise<KeyStoreS
 
 /** @throws KeyspanError KeyspanRefused, with the repair, if the connection fails */
 export async function connect(steps: AwsSteps, id: string): Promise<KeyStoreSummary> {
-  await steps.kms('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+  try {
+    await steps.kms('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+  } catch (error) {
+    throw withHint(error, await explainMissingHsms(steps.home, id));
+  }
   const store = await waitUntilSettled(steps, id);
   if (store.state === 'CONNECTED') return store;
   const repair = findRepair(store);
@@ -49,6 +55,13 @@ export async function connect(steps: AwsSteps, id: string): Promise<KeyStoreSumm
   const error = new KeyspanError('KeyspanRefused', `${store.name} is ${store.state}${how ?? '.'}`);
   const show = inlineSh`keyspan key-store show ${id}`;
   throw withHint(error, `${show} shows this again.`);
+}
+
+/** KMS refuses to connect to a cluster without HSMs, and does not say how to add them. */
+async function explainMissingHsms(home: Home, id: string): Promise<string | undefined> {
+  const store = await fetchKeyStore(home, id).catch(() => undefined);
+  const trouble = store && findTrouble(store, 'not-connected');
+  return trouble && summarizeTrouble(trouble);
 }
 
 export async function disconnect(steps: AwsSteps, id: string): Promise<KeyStoreSummary> {

@@ -17,6 +17,8 @@ export const CLUSTER_LIMITS = {
   key_troubles_logged_max: 1_024,
   /** remembered answers to which of some keys a backup has */
   backup_answers_cached_max: 1_024,
+  /** how long the status waits for a search of the backups, before it gives general advice */
+  status_search_wait_ms: 1_000,
   hsm_state_message_max_chars: 1_000,
   discard_keys_max: 1_000,
   /** in a check's note about an outdated backup */

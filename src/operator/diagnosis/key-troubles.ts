@@ -47,8 +47,15 @@ export function findBacking(
   return cluster && { cluster, store, search };
 }
 
-/** Finds what keeps KMS from using any key of a vault. */
-function diagnoseVault(parts: DiagnosisParts, vault: string, call?: Call): KeyTrouble | undefined {
+/**
+ * Finds what keeps KMS from using any key of a vault.
+ * @param keys the KMS keys that the advice has to help, if the question is about certain ones
+ */
+function diagnoseVault(
+  parts: DiagnosisParts,
+  vault: string,
+  { call, keys = [] }: { readonly call?: Call; readonly keys?: readonly StoredKey[] } = {},
+): KeyTrouble | undefined {
   const backing = findBacking(parts, vault);
   if (backing) {
     const cause = diagnoseKey(backing.cluster, undefined, call?.attempts);
@@ -64,7 +71,11 @@ function diagnoseVault(parts: DiagnosisParts, vault: string, call?: Call): KeyTr
     wanted,
     isCandidate: (backup) => backup.account === store.account,
   });
-  return describeDeletedCluster(store, cluster, found);
+  const needed = keys
+    .filter(({ keyStore }) => keyStore === vault)
+    .flatMap((key) => parts.kms.inventory.listHeldMaterials(key))
+    .map(({ hsmKey }) => hsmKey);
+  return describeDeletedCluster(store, cluster, { wanted, needed, found });
 }
 
 /** @returns one trouble for each cause that affects any of the materials */
@@ -91,10 +102,10 @@ export function diagnoseRequest(
 ): KeyTrouble | undefined {
   // after a restart, a key store whose cluster was deleted has no vault that could report this
   if (!call.vaultFailure)
-    return call.keyStore && diagnoseVault(parts, call.keyStore.customKeyStoreId);
+    return call.keyStore && diagnoseVault(parts, call.keyStore.customKeyStoreId, { keys });
   const { inventory } = parts.kms;
   const { vault, hsmKeys } = call.vaultFailure;
-  const ofVault = diagnoseVault(parts, vault, call);
+  const ofVault = diagnoseVault(parts, vault, { call, keys });
   const backing = findBacking(parts, vault);
   if (ofVault || !backing) return ofVault;
   const used = keys
@@ -110,7 +121,7 @@ export function diagnoseKmsKey(parts: DiagnosisParts, key: StoredKey): KeyTroubl
   const store = parts.kms.listKeyStores().find(({ id }) => id === key.keyStore);
   if (store && store.connection !== 'CONNECTED') {
     const cluster = findBacking(parts, store.id)?.cluster;
-    const ofDeleted = cluster ? undefined : diagnoseVault(parts, store.id);
+    const ofDeleted = cluster ? undefined : diagnoseVault(parts, store.id, { keys: [key] });
     return ofDeleted ?? describeDisconnected(store, cluster);
   }
   const materials = inventory.listHeldMaterials(key);
@@ -121,7 +132,7 @@ export function diagnoseKmsKey(parts: DiagnosisParts, key: StoredKey): KeyTroubl
     return own.find(({ ledger }) => ledger.get(material.hsmKey))?.id ?? material.vault;
   };
   const troubles = [...new Set(materials.map(findVault))].flatMap((vault) => {
-    const ofVault = diagnoseVault(parts, vault);
+    const ofVault = diagnoseVault(parts, vault, { keys: [key] });
     const backing = findBacking(parts, vault);
     if (ofVault || !backing) return ofVault ?? [];
     const inVault = materials.filter((material) => findVault(material) === vault);
@@ -142,6 +153,18 @@ export function listKeyTroubles(parts: DiagnosisParts): KeyTrouble[] {
     const backing = findBacking(parts, id);
     if (ofVault || !backing) return ofVault ?? [];
     return diagnoseMaterials(backing, listSuspects(kms, backing), findWanted);
+  });
+}
+
+/** Finds what is wrong with the clusters of the CloudHSM key stores that are not connected. */
+export function listConnectionObstacles(parts: DiagnosisParts): KeyTrouble[] {
+  const stores = parts.kms.listKeyStores().filter(({ connection }) => connection !== 'CONNECTED');
+  return stores.flatMap((store) => {
+    const cluster = findBacking(parts, store.id)?.cluster;
+    if (!cluster) return diagnoseVault(parts, store.id) ?? [];
+    // an attempt to connect ends with an error code, which says the same
+    if (store.connection === 'FAILED' || store.connection === 'CONNECTING') return [];
+    return cluster.members.some(isInService) ? [] : describeDisconnected(store, cluster);
   });
 }
 

@@ -155,10 +155,12 @@ function adviseOnLoss({ cluster, store, search }: Backing, keys: readonly Affect
   }
   if (store) {
     const isCandidate = ({ account }: BackupRecord): boolean => account === cluster.record.account;
-    const [holder] = search?.recall({ wanted: listHsmKeys(keys), isCandidate })?.holders ?? [];
+    const wanted = listHsmKeys(keys);
+    const { names, hasAll } = nameSources(wanted, search?.recall({ wanted, isCandidate }));
+    const subject = hasAll ? 'Lost material' : 'Only some of the lost material';
     return {
-      advice: holder
-        ? `Lost material is in ${nameBackup(holder)}. Look up the steps.`
+      advice: names
+        ? `${subject} is in ${names}. Look up the steps.`
         : 'Look for a backup or a related cluster that has it.',
       commands: [sh`keyspan key-store show ${store.id}`],
     };
@@ -173,6 +175,19 @@ function adviseOnLoss({ cluster, store, search }: Backing, keys: readonly Affect
 const listHsmKeys = (keys: readonly AffectedKey[]): HsmKeyId[] =>
   keys.flatMap(({ materials }) => materials.map(({ hsmKey }) => hsmKey));
 
+/** Names the best backup for each key. `names` is empty if no backup has any of them. */
+function nameSources(
+  wanted: readonly HsmKeyId[],
+  found: SearchResult | undefined,
+): { names: string; hasAll: boolean } {
+  const sources = wanted.map((key) => found?.holders.find(({ keys }) => keys.has(key)));
+  const holders = new Set(sources.filter((source) => source !== undefined));
+  return {
+    names: [...holders].map(nameBackup).join(' and '),
+    hasAll: !sources.includes(undefined),
+  };
+}
+
 /**
  * @param found undefined if the backups have not been searched yet
  * @returns undefined if it is certain that no backup helps
@@ -184,14 +199,8 @@ function adviseRecovery(
 ): Remedy | undefined {
   const commands = [sh`keyspan cluster recover-lost --cluster ${cluster.id}`];
   if (!found) return { advice: 'A backup may have it.', commands };
-  const sources = listHsmKeys(keys).map((key) =>
-    found.holders.find((holder) => holder.keys.has(key)),
-  );
-  const names = [...new Set(sources.filter((source) => source !== undefined))].map(nameBackup);
-  if (names.length > 0) {
-    const subject = sources.includes(undefined) ? 'Some of it' : 'It';
-    return { advice: `${subject} is in ${names.join(' and ')}.`, commands };
-  }
+  const { names, hasAll } = nameSources(listHsmKeys(keys), found);
+  if (names) return { advice: `${hasAll ? 'It' : 'Some of it'} is in ${names}.`, commands };
   const canImport = keys.every(({ key }) => key.origin === 'EXTERNAL');
   if (found.unreadable.length === 0 || canImport) return undefined;
   const putBack = 'Put intact copies of their files back. If you have none, it is lost for good.';
@@ -237,20 +246,42 @@ function adviseReimport({ key, materials, hasOthers }: AffectedKey): Remedy {
   };
 }
 
-/** @param found the backups with the store's material; undefined if they are not known yet */
+/** The search for the material of a key store whose cluster was deleted. */
+interface StoreSearch {
+  /** all of the store's material */
+  readonly wanted: readonly HsmKeyId[];
+  /** the part that a backup must have to be of use, if the question is about certain keys */
+  readonly needed: readonly HsmKeyId[];
+  /** undefined if the backups have not been searched yet */
+  readonly found: SearchResult | undefined;
+}
+
 export function describeDeletedCluster(
   store: NamedStore,
   cluster: string,
-  found: SearchResult | undefined,
+  search: StoreSearch,
 ): KeyTrouble {
   const reason = `${nameSubject(store, [])} cannot be used: ${cluster} was deleted.`;
-  const trouble = { cause: 'cluster-deleted', cluster, keyStore: store.id, reason } as const;
-  const [best] = (found ? preferRegion(found, store) : []).sort(
-    (a, b) => b.keys.size - a.keys.size,
-  );
-  if (!best) return { ...trouble, commands: listRestoreCommands(store.id) };
-  const { advice, commands } = adviseRestore(store, best, 'CLUSTER');
-  return { ...trouble, advice: `The best backup is ${best.id}. ${advice}`, commands };
+  const remedy = adviseNewCluster(store, search);
+  return { cause: 'cluster-deleted', cluster, keyStore: store.id, reason, ...remedy };
+}
+
+function adviseNewCluster(store: NamedStore, { wanted, needed, found }: StoreSearch): Remedy {
+  const [best] = (found ? preferRegion(found, store) : [])
+    .filter(({ keys }) => needed.every((key) => keys.has(key)))
+    .sort((a, b) => b.keys.size - a.keys.size);
+  if (best) {
+    const { advice, commands } = adviseRestore(store, best, 'CLUSTER');
+    const gap =
+      best.keys.size < wanted.length ? ", although it lacks some of the store's keys" : '';
+    return { advice: `The best backup is ${best.id}${gap}. ${advice}`, commands };
+  }
+  if (!found || needed.length === 0) return { commands: listRestoreCommands(store.id) };
+  const doubt = found.unreadable.length > 0 ? ` ${describeUnreadable(found.unreadable)}` : '';
+  return {
+    advice: `This key's material was not found in a backup.${doubt} Look up what can be restored.`,
+    commands: [sh`keyspan key-store show ${store.id}`],
+  };
 }
 
 /** @param cluster absent for an external key store */

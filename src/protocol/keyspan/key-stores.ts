@@ -18,7 +18,10 @@ export interface KeyStoreSummary {
   readonly clusterDeleted?: true;
   /** of the proxy, as this machine last saw it */
   readonly health?: ProxyHealth | undefined;
-  /** why keys of a connected CloudHSM key store do not work; absent if they do */
+  /**
+   * why keys of a connected CloudHSM key store do not work, or why its cluster is not fit for a
+   * connection; absent if nothing is wrong
+   */
   readonly troubles?: readonly KeyTrouble[] | undefined;
 }
 
@@ -161,6 +164,11 @@ export const needsNewCluster = (error: string): boolean =>
 export const findCause = ({ error, clusterDeleted }: KeyStoreSummary): string | undefined =>
   error !== undefined && clusterDeleted ? 'CLUSTER_NOT_FOUND' : error;
 
+export const findTrouble = (
+  { troubles }: KeyStoreSummary,
+  wanted: KeyTrouble['cause'],
+): KeyTrouble | undefined => troubles?.find(({ cause }) => cause === wanted);
+
 /** @returns undefined unless the store has failed */
 export function findRepair(store: KeyStoreSummary): AdviceStep | undefined {
   const [{ id, proxy }, error] = [store, findCause(store)];
@@ -172,6 +180,9 @@ export function findRepair(store: KeyStoreSummary): AdviceStep | undefined {
   if (findKmsUserChange(error))
     return { text, commands: [sh`keyspan key-store connect ${id} --reset-password`] };
   if (!needsNewCluster(error)) return { text, commands: [connect] };
+  // the daemon gives advice if it has found a backup with the store's keys
+  const { advice, commands = [] } = findTrouble(store, 'cluster-deleted') ?? {};
+  if (advice !== undefined) return { text: `The cluster was deleted. ${advice}`, commands };
   return { text, commands: listRestoreCommands(id) };
 }
 

@@ -93,7 +93,9 @@ function AllStores() {
         <>
           <FailedStores stores={data.stores} />
           <KeyTroubles
-            troubles={data.stores.flatMap((store) => store.troubles ?? diagnoseProxy(store) ?? [])}
+            troubles={data.stores
+              .filter(({ error }) => error === undefined)
+              .flatMap((store) => store.troubles ?? diagnoseProxy(store) ?? [])}
           />
           {isCreating && <CreateStore stores={data.stores} onDone={show} />}
           <List

@@ -2,11 +2,13 @@ import {
   findCause,
   findKmsUserChange,
   findRepair,
+  findTrouble,
   needsNewCluster,
   type KeyStoreSummary,
 } from '../../../protocol/keyspan/key-stores.js';
 import { changeHsm } from '../cluster/cluster-actions.js';
 import { ActionForm } from '../components/action-button.js';
+import { Command } from '../components/command.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Notice, Panel } from '../components/layout.js';
 import { explainMtls } from '../state/callers.js';
@@ -92,8 +94,10 @@ function ChangeCluster({ store }: { store: KeyStoreSummary }) {
     .filter(({ id, isForKms, state }) => !isForKms && state === 'ACTIVE' && id !== store.cluster)
     .map(({ id }) => id);
   const chosen = choices.find((id) => id === field.value) ?? choices[0];
+  const deletion = findTrouble(store, 'cluster-deleted');
   return (
     <>
+      {deletion?.advice && <Command text={deletion.commands.join('\n')} />}
       <a href={link('backups', { 'backups.filter': store.cluster })}>
         Restore a backup of {store.cluster}
       </a>

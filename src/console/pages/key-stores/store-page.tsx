@@ -64,7 +64,8 @@ export function StorePage({ store }: { store: KeyStoreSummary }) {
       actions={actions}
     >
       {store.error && <Repair key={store.error} store={store} error={store.error} />}
-      {store.cluster && <Findings store={store} />}
+      {/* the repair of a failed store already has its trouble */}
+      {store.cluster && <Findings store={store.error ? { ...store, troubles: [] } : store} />}
       {isCreating && <CreateKey store={store} />}
       <Overview store={store} />
       {store.proxy && <Proxy store={store} />}
