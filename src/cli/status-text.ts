@@ -11,7 +11,8 @@ import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
 import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 import { warnOfFipsMode } from '../installation/softhsm/fips-warning.js';
-import { formatTroubles } from './kms/trouble-text.js';
+import { describeTokenLosses, TOKEN_LOSS_REMEDY } from '../protocol/keyspan/token-loss.js';
+import { formatRemedy, formatTroubles } from './kms/trouble-text.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
 export function hsmTable(hsms: readonly (HsmStatus & { readonly cluster?: string })[]): string {
@@ -56,9 +57,10 @@ export const machineTable = (machines: readonly MachineStatus[]): string =>
     }),
   );
 
+/** Formats the tokens as a table, followed by what they have lost. */
 export function tokenTable(tokens: readonly TokenStatus[]): string {
   if (tokens.length === 0) return 'There are no tokens yet; slot 0 is free.';
-  return table(
+  const rows = table(
     ['TOKEN', 'SLOT', 'SERIAL', 'OBJECTS', 'HSM'],
     tokens.map((one) => [
       one.label,
@@ -68,6 +70,9 @@ export function tokenTable(tokens: readonly TokenStatus[]): string {
       one.hsm ?? (one.isUnavailable ? 'none available' : '-'),
     ]),
   );
+  const losses = describeTokenLosses(tokens);
+  if (losses.length === 0) return rows;
+  return [rows, '', ...losses, ...formatRemedy(TOKEN_LOSS_REMEDY)].join('\n');
 }
 
 /** Collapses a reason to one line, because it may contain another program's output. */

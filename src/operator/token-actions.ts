@@ -67,6 +67,8 @@ export const describeToken = ({
   objectCount,
   host,
   isAvailable,
+  isLost,
+  lostObjectCount,
 }: Partition): TokenStatus => ({
   label: info?.label ?? '',
   serial,
@@ -75,6 +77,8 @@ export const describeToken = ({
   objects: objectCount,
   hsm: host ?? null,
   ...(!isAvailable && { isUnavailable: true }),
+  ...(isLost && { isLost }),
+  ...(lostObjectCount > 0 && { lostObjects: lostObjectCount }),
 });
 
 /** Validates a label and removes its trailing spaces, which PKCS #11 treats as padding. */

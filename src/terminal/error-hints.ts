@@ -18,6 +18,9 @@ const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
   'login-refused': '`keyspan user list` shows whether the user is locked or was deleted.',
   'user-outdated': 'Start an HSM that has the change, or repeat the change to the user.',
   'key-not-on-active-hsm': 'Start all HSMs. `keyspan cluster check` then shows if the key is lost.',
+  'token-lost':
+    '`keyspan cluster check` shows whether a backup has them, and ' +
+    '`keyspan cluster recover-lost` brings them back.',
   'writes-limited': 'Try again once `keyspan cluster list` shows the cluster as ACTIVE.',
   'cluster-changed': 'Repeat the command.',
   'last-hsm-leaving': 'Add an HSM once the deletion has finished.',

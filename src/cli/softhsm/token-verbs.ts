@@ -114,7 +114,8 @@ export async function showToken(options: OneToken): Promise<number> {
     (pin === undefined && (await readWithKnownPin(home, token))) ||
     (await callLongRunning(home, 'TokenShow', { serial: token.serial, pin }));
   printResult(options, contents, formatContents(contents));
-  const hidden = contents.token.objects - contents.total;
+  const { objects, lostObjects = 0 } = contents.token;
+  const hidden = objects - lostObjects - contents.total;
   if (pin === undefined && hidden > 0) note(`Private objects: ${hidden}. --pin shows them.`);
   return EXIT.ok;
 }

@@ -1,5 +1,6 @@
 import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { toUnavailableDetail } from '../../core/errors/unavailable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TOKEN_FILE } from '../../protocol/hsm/partition-frames.js';
@@ -46,9 +47,24 @@ export class Hosts {
     const lost = this.#findLost(result).filter((id) => id !== files.get(TOKEN_FILE));
     if (lost.length > 0) result = await this.#mountOnAny({ serial, files }, lost, deadline);
     if (result instanceof Mount) return result;
-    throw new KeyspanError('VaultUnavailable', 'no HSM can serve the token', {
-      cause: result.cause,
+    const { cause, lacking } = result;
+    const tokenFile = files.get(TOKEN_FILE);
+    const lacksTokenFile = (member: Member): boolean =>
+      tokenFile !== undefined && lacking.get(member)?.includes(tokenFile) === true;
+    const isTokenLost = lacking.size > 0 && this.#options.members().every(lacksTokenFile);
+    const message = 'no HSM can serve the token';
+    if (!isTokenLost) throw new KeyspanError('VaultUnavailable', message, { cause });
+    throw new KeyspanError('VaultUnavailable', `${message}, because its label and PINs are lost`, {
+      detail: toUnavailableDetail('token-lost'),
     });
+  }
+
+  /** Whether every HSM is in service and lacks a file, as far as the repairs have found out. */
+  isLost(file: HsmKeyId): boolean {
+    const { members, missingCopies } = this.#options;
+    const lacking = missingCopies.hsmsWithout(file);
+    if (!lacking) return false;
+    return members().every(({ id, channel }) => channel && lacking.has(id));
   }
 
   /** Predicts whether `mount` would succeed now, without asking an HSM. */

@@ -87,6 +87,17 @@ export abstract class Partition<O extends PartitionOptions = PartitionOptions> {
     return this.host !== undefined || this.options.hosts.canMount(this.files);
   }
 
+  /** whether no HSM has the file with the label and PINs */
+  get isLost(): boolean {
+    const { tokenFileId } = this;
+    return tokenFileId !== undefined && this.options.hosts.isLost(tokenFileId);
+  }
+
+  get lostObjectCount(): number {
+    const { hosts } = this.options;
+    return [...this.files].filter(([file, id]) => file !== TOKEN_FILE && hosts.isLost(id)).length;
+  }
+
   protected get files(): ReadonlyMap<string, HsmKeyId> {
     return this.options.catalog.get(this.serial)?.files ?? new Map();
   }

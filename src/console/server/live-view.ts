@@ -2,6 +2,7 @@ import type { ClusterSet } from '../../cluster/clusters.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { describeTokenLosses } from '../../protocol/keyspan/token-loss.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import type {
   LiveCluster,
@@ -52,7 +53,7 @@ export class LiveView {
   takeFrame(): LiveFrame | undefined {
     if (!this.#status) return undefined;
     const { state, version, home, region, account, cluster: own, clusters } = this.#status;
-    const { machine, machines, warnings, keyStores = [], endpoints } = this.#status;
+    const { machine, machines, warnings, keyStores = [], tokens, endpoints } = this.#status;
     const failed = keyStores.filter((store) => store.state === 'FAILED');
     const reading = this.#sources.readTraffic();
     const all = own ? [own, ...clusters] : clusters;
@@ -71,6 +72,7 @@ export class LiveView {
       clusters: all.flatMap((one) => this.#describe({ ...one, isOwn: one === own }, reading)),
       failedKeyStores: failed.slice(0, LIMITS.console_recent_max),
       keyTroubles: this.#status.keyTroubles?.slice(0, LIMITS.console_recent_max),
+      tokenLosses: tokens && describeTokenLosses(tokens).slice(0, LIMITS.console_recent_max),
       xksProxy: endpoints.xks,
       changes: this.#changes,
       load: this.#sources.load(),

@@ -67,6 +67,7 @@ export type UnavailableCause =
   | 'login-refused'
   | 'user-outdated'
   | 'key-not-on-active-hsm'
+  | 'token-lost'
   | 'writes-limited'
   | 'cluster-changed'
   | 'last-hsm-leaving'

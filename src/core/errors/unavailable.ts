@@ -13,6 +13,7 @@ export const UNAVAILABLE_MESSAGES: Readonly<Record<UnavailableCause, string>> = 
   'login-refused': 'The active HSMs do not accept the login of the HSM user.',
   'user-outdated': 'The active HSMs have missed a change to this HSM user.',
   'key-not-on-active-hsm': 'No active HSM has the key.',
+  'token-lost': "No HSM has the token's label and PINs.",
   'writes-limited': 'The cluster takes no new keys while its HSM type changes.',
   'cluster-changed': 'The cluster changed during the request. Try again.',
   'last-hsm-leaving': "The cluster's last HSM is being deleted.",

@@ -20,6 +20,8 @@ export interface LiveFrame extends Pick<
   /** at most `console_recent_max` of them */
   readonly failedKeyStores: readonly KeyStoreSummary[];
   readonly keyTroubles?: readonly KeyTrouble[] | undefined;
+  /** a sentence for each token that has lost something */
+  readonly tokenLosses?: readonly string[] | undefined;
   /** the URL of this machine's XKS proxy, if it has one */
   readonly xksProxy?: string | undefined;
   /** newest first */

@@ -71,6 +71,10 @@ export interface TokenStatus {
   readonly hsm: string | null;
   /** set while no HSM can serve it */
   readonly isUnavailable?: true;
+  /** set if no HSM has the file with its label and PINs */
+  readonly isLost?: true;
+  /** how many of its `objects` no HSM has; absent if there are none */
+  readonly lostObjects?: number;
 }
 
 export interface TokenObject {

@@ -1,81 +1,17 @@
 // Keys get lost in different ways, and come back from the backups of the default cluster.
-import { cpSync, existsSync, readdirSync, rmSync, truncateSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CloudHSMV2Client, DeleteBackupCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { findRunning } from '../../../src/core/processes/process-identity.js';
 import { keyspan } from '../../support/daemon/command.js';
-import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
-import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { signal } from '../../support/daemon/daemon-fixture.js';
+import { deleteBackup, openScene } from '../../support/daemon/recovery-scene.js';
 import { unpackHome } from '../../support/daemon/released-home.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { sample } from '../../support/sample.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-
-const Plaintext = 'aGk=';
-
-async function deleteBackup(endpoint: string, BackupId: string): Promise<void> {
-  const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-  const client = new CloudHSMV2Client({ endpoint, region: 'us-east-1', credentials });
-  await client.send(new DeleteBackupCommand({ BackupId }));
-  client.destroy();
-}
-
-async function openScene(options = {}, daemon = DaemonFixture.ofTest()) {
-  const { home } = daemon;
-  const up = (more = {}) => daemon.up({ hsms: 1, port: 0, ...options, ...more });
-  await up();
-  const run = async (line: string, env = {}) => {
-    const { code, stdout, stderr } = await quickKeyspan(line.split(' '), { home: home.root, env });
-    return { code, stdout: stdout.toString().trim(), said: stdout.toString() + stderr };
-  };
-  const text = async (line: string, env = {}): Promise<string> => {
-    const { code, stdout, said } = await run(line, env);
-    expect(code, said).toBe(0);
-    return stdout;
-  };
-  const kms = (action: string, params: object) => callOperator(home, 'KmsCall', { action, params });
-  return {
-    daemon,
-    home,
-    up,
-    run,
-    text,
-    kms,
-    /** Creates a key. @returns a function that says whether its ciphertext still decrypts */
-    createKey: async (alias: string): Promise<() => Promise<boolean>> => {
-      const KeyId = await text(`key create --alias ${alias}`);
-      const { CiphertextBlob } = await kms('Encrypt', { KeyId, Plaintext });
-      const decrypt = () => kms('Decrypt', { CiphertextBlob });
-      return async () => (await decrypt().catch(() => undefined))?.Plaintext === Plaintext;
-    },
-    /** Copies a folder of the home. @returns a function that stops the daemon and puts it back */
-    async save(folder: 'hsms' | 'store'): Promise<() => Promise<void>> {
-      const copy = join(temporaryDirectory(), folder);
-      await daemon.down();
-      cpSync(home[folder], copy, { recursive: true });
-      await up();
-      return async () => {
-        await daemon.down();
-        rmSync(home[folder], { recursive: true, force: true });
-        cpSync(copy, home[folder], { recursive: true });
-      };
-    },
-    async loseEveryToken(): Promise<void> {
-      await daemon.down();
-      for (const hsm of readdirSync(home.hsms)) {
-        rmSync(join(home.hsms, hsm, 'tokens'), { recursive: true, force: true });
-      }
-    },
-    /** Keeps only these backups intact, because the daemon also takes some by itself. */
-    damageAllBut(...kept: string[]): void {
-      const others = readdirSync(home.backups).filter((name) => !kept.includes(name.split('.')[0]));
-      for (const name of others) truncateSync(join(home.backups, name), 100);
-    },
-  };
-}
 
 test('recover-lost brings back what the backups have, and no more', MANY_STEPS, async () => {
   const scene = await openScene({ hsms: 2 });

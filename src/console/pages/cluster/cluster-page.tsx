@@ -18,6 +18,7 @@ import { ClusterReview } from './review.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 import { KeyTroubles } from '../components/key-troubles.js';
+import { TokenLosses } from '../components/token-losses.js';
 
 export function ClusterPage() {
   const latest = frame.value as LiveFrame;
@@ -58,6 +59,7 @@ export function ClusterPage() {
     >
       <FailedStores stores={failedKeyStores} />
       <KeyTroubles troubles={latest.keyTroubles} />
+      <TokenLosses losses={latest.tokenLosses} />
       <ClusterTabs
         clusters={clusters}
         current={cluster.id}

@@ -1,11 +1,13 @@
 import { printableName } from '../../../core/text/printable-text.js';
 import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
+import { describeTokenLosses } from '../../../protocol/keyspan/token-loss.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command } from '../components/command.js';
 import { HsmName } from '../components/hsm-name.js';
 import { Details, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { NotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
+import { TokenLosses } from '../components/token-losses.js';
 import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
 import { useQuery } from '../state/query.js';
@@ -51,6 +53,7 @@ export function TokenPage({ serial }: { serial: string }) {
         </ActionButton>
       }
     >
+      <TokenLosses losses={describeTokenLosses([token])} />
       <div class="columns">
         <About {...token} />
         <UseIt slot={token.slot} label={label} />

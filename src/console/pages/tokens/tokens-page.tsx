@@ -1,9 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { ApplicationList } from '../../../protocol/console/application-views.js';
 import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
+import { describeTokenLosses } from '../../../protocol/keyspan/token-loss.js';
 import { Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { Mark } from '../components/status.js';
+import { TokenLosses } from '../components/token-losses.js';
 import { Table, type Column } from '../components/table.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { formatCount } from '../state/format.js';
@@ -83,21 +85,24 @@ function Tokens() {
   const { data, error } = useQuery('TokenList', {});
   if (!data) return <ErrorNotice error={error} />;
   return (
-    <List
-      title="Tokens"
-      noun="token"
-      name="tokens"
-      // slot ids ascend, so the newest comes first
-      sort="-Slot"
-      columns={TOKEN_COLUMNS}
-      rows={data.tokens}
-      rowKey={({ serial }) => serial}
-      empty={
-        <Empty title="No tokens yet">
-          Create one here, or let your application initialize the free slot.
-        </Empty>
-      }
-    />
+    <>
+      <TokenLosses losses={describeTokenLosses(data.tokens)} />
+      <List
+        title="Tokens"
+        noun="token"
+        name="tokens"
+        // slot ids ascend, so the newest comes first
+        sort="-Slot"
+        columns={TOKEN_COLUMNS}
+        rows={data.tokens}
+        rowKey={({ serial }) => serial}
+        empty={
+          <Empty title="No tokens yet">
+            Create one here, or let your application initialize the free slot.
+          </Empty>
+        }
+      />
+    </>
   );
 }
 
