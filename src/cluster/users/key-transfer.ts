@@ -2,6 +2,7 @@ import type { Call } from '../../core/call.js';
 import { KeyspanError, isErrorCode, isKeyspanError } from '../../core/errors.js';
 import { type ClusterRecord, getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
+import { KMS_PURPOSE, USER_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
 import type { KeyView } from '../keys/key-views.js';
 import type { LeaderObjects } from './leader-objects.js';
 import type { UserKeys } from './user-keys.js';
@@ -10,6 +11,7 @@ import type { UserKeys } from './user-keys.js';
 export interface ClusterLogin {
   readonly cluster: {
     readonly record: ClusterRecord;
+    readonly ledger: KeyLedger;
     readonly keys: UserKeys;
     readonly objects: LeaderObjects;
   };
@@ -45,7 +47,10 @@ export async function replicateKey(
   if (answers.length === 0) throw new KeyspanError('VaultUnavailable');
   if (refusals.length > 0) throw combineRefusals(refusals, answers.length);
   const isHere = answers.every((one) => one.status === 'fulfilled' && one.value.isHere);
-  if (!isHere) await to.cluster.objects.importKey(known.id, made, call);
+  // the material of a KMS key must count as such in the destination too
+  const isMaterial = from.cluster.ledger.get(known.id)?.purpose === KMS_PURPOSE;
+  const purpose = isMaterial ? KMS_PURPOSE : USER_PURPOSE;
+  if (!isHere) await to.cluster.objects.importKey({ id: known.id, purpose }, made, call);
   return await to.cluster.keys.describe(to.session, reference);
 }
 

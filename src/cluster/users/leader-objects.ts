@@ -111,7 +111,11 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
    * Imports a key from a cluster of the same family.
    * @throws KeyspanError KeyspanRefused for a key that was deleted here
    */
-  async importKey(id: HsmKeyId, made: HsmResults['generate'], call: Call): Promise<void> {
+  async importKey(
+    { id, purpose }: { readonly id: HsmKeyId; readonly purpose: string },
+    made: HsmResults['generate'],
+    call: Call,
+  ): Promise<void> {
     const { ledger, replicator } = this.options;
     await ledger.refresh();
     const state = ledger.get(id)?.state;
@@ -121,8 +125,8 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
       throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
     }
     this.options.requireWritable();
-    const prepared = await replicator.importKey(id, made, USER_PURPOSE, call);
-    await this.#admit(prepared, USER_PURPOSE);
+    const prepared = await replicator.importKey(id, made, purpose, call);
+    await this.#admit(prepared, purpose);
     await this.#commit(prepared);
   }
 

@@ -27,7 +27,7 @@ export function exportKey(
   if (as) return exportCopy(hsm, session, { keyId, as });
   const { record, entry, sealed } = heldKey(hsm, undefined, keyId);
   enforce(checkTransfer(session, record));
-  if (!record.object)
+  if (!getKeyObject(record))
     throw new KeyspanError('HsmUsageRefused', 'keys without attributes cannot leave the cluster');
   const context = hsm.masking;
   const first = withFirstRevision(record);
@@ -87,7 +87,7 @@ function findSameKey(hsm: Hsm, record: KeyRecord): KeyRecord | undefined {
   const { keyring, secrets } = hsm.member;
   const same = keyring.get(record.id)?.record ?? secrets.get(record.id)?.record;
   if (same) return same;
-  const reference = record.object?.reference;
+  const reference = getKeyObject(record)?.reference;
   let found: KeyRecord | undefined;
   const visit = (other: KeyRecord): void => {
     if (getKeyObject(other)?.reference === reference) found = other;
