@@ -14,21 +14,16 @@ import {
   type Case,
 } from './case.js';
 import { Unchecked, UnknownValue } from './evidence.js';
-import {
-  copyToOtherRegion,
-  refreshCopy,
-  repairBackups,
-  restoreNewerBackup,
-} from './remedies/backups.js';
+import { copyToOtherRegion, refreshCopy, repairBackups } from './remedies/backups.js';
+import { restoreNewerBackup } from './remedies/replacement.js';
 import { guide, unlessActive, unlessTypeHasMtls, type Issue, type ReviewRule } from './rule.js';
+import { findStore } from './stores.js';
 
 /** AWS promises one a day. */
 const MAX_AGE_MS = 2 * DAY_MS;
 
 /** A backup cannot have a trust anchor whose certificate was issued after it. */
-function* judgeCopyAge(given: Case): Iterable<Issue> {
-  const [copy] = listCopies(given);
-  if (!copy) return;
+function* compareWithAnchors(given: Case, copy: Backup): Iterable<Issue> {
   if (given.cluster.Hsms.length === 0 && !given.evidence.find('anchors')) {
     const [final] = listOwn(given.evidence.need('backups'), given.cluster.ClusterId);
     if (final && copy.CreateTimestamp >= final.CreateTimestamp) return;
@@ -52,6 +47,28 @@ function* judgeCopyAge(given: Case): Iterable<Issue> {
   if (starts.some(Number.isNaN)) throw new UnknownValue('the trust anchors cannot be read');
 }
 
+const OLDER_THAN_STORE = {
+  problem: 'The backup in another region is older than the key store',
+  harm: "The copy holds the material of none of the store's KMS keys.",
+};
+
+function* judgeCopyAge(given: Case): Iterable<Issue> {
+  const [copy] = listCopies(given);
+  if (!copy) return;
+  const { CustomKeyStoreId, CreationDate = 0 } = findStore(given) ?? {};
+  if (copy.CreateTimestamp < CreationDate) {
+    yield {
+      about: 'key store',
+      text:
+        `The newest copy, ${copy.BackupId} of ${formatTime(copy.CreateTimestamp)}, is older ` +
+        `than ${CustomKeyStoreId}, which was created at ${formatTime(CreationDate)}.`,
+      wording: OLDER_THAN_STORE,
+      repair: (plan) => refreshCopy(plan, copy),
+    };
+  }
+  if (!unlessAnchor(given)) yield* compareWithAnchors(given, copy);
+}
+
 /** Without an active HSM, only the newest backup has all keys. */
 function findDoomedBackup(backups: readonly Backup[], cluster: string): Backup | undefined {
   const [newest] = backups
@@ -60,11 +77,13 @@ function findDoomedBackup(backups: readonly Backup[], cluster: string): Backup |
   return newest?.BackupState === 'PENDING_DELETION' ? newest : undefined;
 }
 
-function unlessCopyAndAnchor(given: Case): string | false {
+const unlessAnchor = (given: Case): string | false =>
+  unlessTypeHasMtls(given) ||
+  (given.evidence.find('anchors')?.length === 0 && 'there is no trust anchor to compare it with');
+
+function unlessComparable(given: Case): string | false {
   if (listCopies(given).length === 0) return 'no copy was listed';
-  return (
-    given.evidence.find('anchors')?.length === 0 && 'there is no trust anchor to compare it with'
-  );
+  return findStore(given)?.CreationDate === undefined && unlessAnchor(given);
 }
 
 export const BACKUP_RULES = {
@@ -144,19 +163,20 @@ export const BACKUP_RULES = {
   },
   'stale-remote-backup': {
     kind: 'advice',
-    title: 'a copy in another region that is older than a trust anchor',
+    title: 'a copy in another region that is older than a trust anchor or the key store',
     problem: 'The backup in another region is older than a trust anchor of mutual TLS',
-    expectation: "The copy in another region is not older than the trust anchors' certificates",
+    expectation:
+      "The copy in another region is not older than the trust anchors' certificates, or than a " +
+      'listed key store',
     harm:
       'A cluster that is restored from this backup refuses the clients of the newer trust ' +
       'anchor. It also gets back the users and passwords that the backup has.',
     example:
       'you copied a backup in March, and moved the clients to a new CA in June. The copy trusts ' +
-      'only the old CA.',
+      'only the old CA. A copy that is older than the key store counts too.',
     remedy: 'Copy a new backup to the other region, and test the copy by restoring it.',
     source: `inferred from the ${guide('backups')}`,
-    exempt: (given) =>
-      unlessActive(given) || unlessTypeHasMtls(given) || unlessCopyAndAnchor(given),
+    exempt: (given) => unlessActive(given) || unlessComparable(given),
     judge: judgeCopyAge,
   },
   'stale-restore': {
@@ -169,8 +189,8 @@ export const BACKUP_RULES = {
       'have intended this.',
     example: "on Wednesday you restored Monday's backup, although Tuesday's backup was ready.",
     remedy:
-      'Restore the newer backup into a new cluster. Then replicate the keys and users that only ' +
-      'the present cluster has.',
+      'Restore the newest backup into a new cluster. Then replicate the keys and users that only ' +
+      'the present cluster has, and move its key store.',
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) ||
@@ -180,7 +200,8 @@ export const BACKUP_RULES = {
       const used = backups.find(({ BackupId }) => BackupId === SourceBackupId);
       const original = backups.find(({ BackupId }) => BackupId === used?.SourceBackup) ?? used;
       const ofSource = listOwn(backups, original?.SourceCluster ?? original?.ClusterId);
-      if (!original || ofSource.length === 0)
+      const [newest] = ofSource;
+      if (!original || !newest)
         throw new Unchecked('it needs describe-backups with the backups of the source cluster');
       const newer = ofSource.find(
         ({ CreateTimestamp: ms }) => ms > original.CreateTimestamp && ms <= restoredMs,
@@ -188,7 +209,7 @@ export const BACKUP_RULES = {
       if (newer)
         yield {
           text: `The cluster was restored from ${SourceBackupId}, but ${newer.BackupId} was newer.`,
-          repair: (plan) => restoreNewerBackup(plan, newer),
+          repair: (plan) => restoreNewerBackup(plan, newest),
         };
     },
   },

@@ -93,11 +93,6 @@ export function findOrigin({ evidence, cluster: { SourceBackupId } }: Case): str
   return source?.SourceCluster ?? source?.ClusterId;
 }
 
-export const listStores = ({ evidence, cluster }: Case): Item<'keyStores'>[] =>
-  evidence.listKnown('keyStores').filter((store) => store.CloudHsmClusterId === cluster.ClusterId);
-
-export const backsKeyStore = (given: Case): boolean => listStores(given).length > 0;
-
 /** Whether the HSMs disagree on any part of a value. */
 export const differs = (value: unknown): boolean =>
   JSON.stringify([value]).includes('"inconsistent"');

@@ -1,7 +1,15 @@
 // Turns the issues of all rules into findings, in an order in which their remedies are safe.
 import type { ReviewFinding } from '../protocol/cloudhsm/review.js';
 import type { Case } from './case.js';
-import { Obstacle, Plan, readState, type PlannedState, type Repair } from './remedies/plan.js';
+import {
+  DeadEnd,
+  Obstacle,
+  Plan,
+  readState,
+  type PlannedState,
+  type Repair,
+} from './remedies/plan.js';
+import { leaveDeadEnd } from './remedies/replacement.js';
 import type { Issue, ReviewRule } from './rule.js';
 
 /** Faults come before advice, so no fault's remedy relies on a step that a user may skip. */
@@ -53,6 +61,10 @@ interface Demands {
 const findKind = ({ isFault, rule }: FoundIssue): ReviewFinding['kind'] =>
   isFault ? 'fault' : rule.kind;
 
+/** Accepting a certificate that will expire does not accept one that has. */
+const formatSubject = ({ id, about, isFault }: FoundIssue): string =>
+  [id, about, isFault && 'fault'].filter(Boolean).join(': ');
+
 const rank = (issue: FoundIssue): number =>
   REPAIR_ORDER.indexOf(issue.id) + (findKind(issue) === 'fault' ? 0 : REPAIR_ORDER.length);
 
@@ -62,6 +74,8 @@ function planRepair(given: Case, state: PlannedState, repair: Repair): Plan {
     repair(plan);
   } catch (error) {
     if (error instanceof Obstacle) return planRepair(given, state, error.instead);
+    if (error instanceof DeadEnd)
+      return planRepair(given, state, (anew) => leaveDeadEnd(anew, error));
     throw error;
   }
   if (plan.steps.length === 0) plan.add('The steps above also repair this.');
@@ -81,13 +95,15 @@ export function listFindings(
   demands: Demands,
 ): ReviewFinding[] {
   const findings: ReviewFinding[] = [];
-  let state = readState(given);
+  const open = new Set(
+    issues.map(formatSubject).filter((subject) => !demands.accepted?.has(subject)),
+  );
+  let state = readState(given, open);
   for (const issue of issues.toSorted((a, b) => rank(a) - rank(b))) {
-    const { id, about, isFault, text, rule, wording = rule } = issue;
+    const { id, text, rule, wording = rule } = issue;
     const kind = findKind(issue);
-    // accepting a certificate that will expire does not accept one that has
-    const subject = [id, about, isFault && 'fault'].filter(Boolean).join(': ');
-    const accepted = demands.accepted?.has(subject) ?? false;
+    const subject = formatSubject(issue);
+    const accepted = !open.has(subject);
     const fails = !accepted && (demands.production || kind === 'fault');
     const repair = state.isReplaced ? referToNewCluster : issue.repair;
     const { steps, state: after } = planRepair(given, state, repair);

@@ -3,12 +3,15 @@
 import { findOrigin, type Case } from './case.js';
 import { isOther } from './evidence.js';
 
+const hasPrefix = (id: unknown, prefix: string): boolean => String(id).startsWith(prefix);
+
 export function dismissForeignItems(given: Case): void {
   const { evidence, cluster } = given;
   const { ClusterId, SourceBackupId, SecurityGroup, SubnetMapping, VpcId } = cluster;
   const origin = findOrigin(given);
   const isOriginKnown = SourceBackupId === undefined || origin !== undefined;
-  const isForeign = (id: unknown): boolean => isOriginKnown && isOther(id, ClusterId, origin);
+  const isForeign = (id: unknown): boolean =>
+    isOriginKnown && hasPrefix(id, 'cluster-') && isOther(id, ClusterId, origin);
 
   evidence.dismiss('clusters', (other) => isForeign(other['ClusterId']));
   evidence.dismiss('region', (other) => isForeign(other['ClusterId']));
@@ -21,7 +24,10 @@ export function dismissForeignItems(given: Case): void {
     (store) =>
       store['CustomKeyStoreType'] === 'EXTERNAL_KEY_STORE' || isForeign(store['CloudHsmClusterId']),
   );
-  evidence.dismiss('groups', (group) => isOther(group['GroupId'], SecurityGroup));
+  evidence.dismiss(
+    'groups',
+    ({ GroupId: id }) => hasPrefix(id, 'sg-') && isOther(id, SecurityGroup),
+  );
   evidence.dismiss('subnets', (subnet) =>
     isOther(subnet['SubnetId'], ...Object.values(SubnetMapping)),
   );

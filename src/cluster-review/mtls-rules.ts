@@ -1,15 +1,9 @@
 // The rules about mutual TLS between clients and HSMs.
 import { isOtherUser, UnknownValue } from './evidence.js';
-import {
-  ANCHOR_MARGIN_MS,
-  backsKeyStore,
-  differs,
-  findExpiry,
-  formatDate,
-  isAdmin,
-} from './case.js';
-import { addAnchor, enforceMtls, ensureDefaultAdmin } from './remedies/mtls.js';
+import { ANCHOR_MARGIN_MS, differs, findExpiry, formatDate, isAdmin } from './case.js';
+import { addAnchor, enforceMtls, ensureDefaultAdmin, whileEnforced } from './remedies/mtls.js';
 import { guide, unlessMtlsSupported, type ReviewRule } from './rule.js';
+import { backsKeyStore } from './stores.js';
 
 export const MTLS_RULES = {
   'mtls-off': {
@@ -59,7 +53,7 @@ export const MTLS_RULES = {
         yield {
           about: 'admin',
           text: 'The cluster has no admin with the name "admin".',
-          repair: ensureDefaultAdmin,
+          repair: whileEnforced(ensureDefaultAdmin),
         };
       const ends = evidence
         .need('anchors')
@@ -72,7 +66,7 @@ export const MTLS_RULES = {
         ends.length === 0
           ? 'There is no trust anchor.'
           : `The last trust anchor ${verb} on ${formatDate(lastMs)}.`;
-      yield { about: 'anchors', text, repair: addAnchor };
+      yield { about: 'anchors', text, repair: whileEnforced(addAnchor) };
     },
   },
 } satisfies Record<string, ReviewRule>;

@@ -1,25 +1,22 @@
 // The rules about a cluster's network, and about the key store that depends on it.
+import { sh } from '../core/text/shell-words.js';
 import { isOtherUser, Unchecked } from './evidence.js';
-import type { Item } from './outputs.js';
-import {
-  backsKeyStore,
-  countByZone,
-  hasStrategy,
-  isLocked,
-  listStores,
-  type Case,
-} from './case.js';
+import { REGION_QUERY, type Item } from './outputs.js';
+import { countByZone, hasStrategy, isLocked, type Case } from './case.js';
 import {
   findGroup,
   listDeletedSubnets,
   listFullSubnets,
   listLostRules,
+  listPublicSubnets,
+  listRoutedSubnets,
   reachesHsms,
   type Permission,
 } from './network.js';
 import { repairKeyStore } from './remedies/key-store.js';
-import { closeGroup, makePrivate } from './remedies/network.js';
+import { closeGroup, makePrivate, restoreOwnRules } from './remedies/network.js';
 import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from './rule.js';
+import { backsKeyStore, findStore, findStoreOfOrigin, judgeOrigin } from './stores.js';
 
 /** Each list covers all addresses. */
 const EVERYONE = [['0.0.0.0/0'], ['::/0'], ['0.0.0.0/1', '128.0.0.0/1'], ['::/1', '8000::/1']];
@@ -52,9 +49,19 @@ function narrowRule(
   return { IpProtocol, FromPort, ToPort, ...ranges };
 }
 
+const CLOSED_GROUP = {
+  problem: "The cluster's security group admits nobody",
+  harm: 'No client can reach an HSM, so nobody can use the keys or manage the users.',
+};
+
 function* judgeGroup(given: Case): Iterable<Issue> {
   const { GroupId, IpPermissions } = needGroup(given);
   const rules = IpPermissions.filter(reachesHsms);
+  // key-store-unfit reports the same for a cluster with a store of its own
+  if (rules.length === 0 && findStore(given)?.CloudHsmClusterId !== given.cluster.ClusterId) {
+    const text = `${GroupId} has no inbound rule for the HSMs' ports, not even for its members.`;
+    yield { about: 'nobody', text, wording: CLOSED_GROUP, repair: restoreOwnRules };
+  }
   const ranges = rules.flatMap(listRanges);
   const open = EVERYONE.filter((parts) => parts.every((part) => ranges.includes(part))).flat();
   if (open.length === 0) return;
@@ -69,15 +76,28 @@ function* judgeGroup(given: Case): Iterable<Issue> {
   };
 }
 
-/** Yields pairs of a short name and a sentence. */
-function* findObstacles(given: Case): Iterable<readonly [string, string]> {
-  const { evidence, cluster } = given;
-  for (const { ConnectionState, ConnectionErrorCode = 'no error code' } of listStores(given))
-    if (ConnectionState === 'FAILED')
-      yield ['state', `The key store is FAILED with ${ConnectionErrorCode}.`];
-  const isConnected = listStores(given).some((store) => store.ConnectionState === 'CONNECTED');
-  if (isConnected && countByZone(cluster).size === 0)
+type Store = Item<'keyStores'>;
+
+/** A short name, and a message. */
+type Obstacle = readonly [string, string];
+
+function* judgeConnection(given: Case, store: Store): Iterable<Obstacle> {
+  const { CloudHsmClusterId, ConnectionState, ConnectionErrorCode = 'no error code' } = store;
+  if (CloudHsmClusterId !== given.cluster.ClusterId) {
+    yield [
+      'cluster',
+      `The key store ${store.CustomKeyStoreId} uses ${CloudHsmClusterId}, which ` +
+        `${judgeOrigin(given, store)}. This cluster was restored from a backup of it.`,
+    ];
+  } else if (ConnectionState === 'FAILED') {
+    yield ['state', `The key store is FAILED with ${ConnectionErrorCode}.`];
+  } else if (ConnectionState === 'CONNECTED' && countByZone(given.cluster).size === 0) {
     yield ['hsms', 'The key store is CONNECTED, but the cluster has no active HSM.'];
+  }
+}
+
+function* findObstacles(given: Case): Iterable<Obstacle> {
+  const { evidence } = given;
   if (evidence.find('enforcement')?.[0] === 'cluster')
     yield ['mtls', 'The cluster enforces mutual TLS, which KMS does not support.'];
   const users = evidence.find('users', isOtherUser('kmsuser'));
@@ -97,10 +117,23 @@ function* findObstacles(given: Case): Iterable<readonly [string, string]> {
 
 function* judgeKeyStore(given: Case): Iterable<Issue> {
   const { evidence, cluster } = given;
-  if (!backsKeyStore(given)) evidence.need('keyStores');
-  for (const [about, text] of findObstacles(given)) yield { about, text, repair: repairKeyStore };
-  for (const { ConnectionState: state } of listStores(given)) {
-    if (state === 'CONNECTED' || state === 'FAILED') continue;
+  const store = findStore(given);
+  const doubtful = store ? undefined : findDoubtfulStore(given);
+  if (doubtful) {
+    const list = sh`aws cloudhsmv2 describe-clusters --query ${REGION_QUERY}`;
+    throw new Unchecked(
+      `this cluster was restored from ${doubtful.CloudHsmClusterId}, which backs ` +
+        `${doubtful.CustomKeyStoreId} and may be gone. It needs the output of: ${list}`,
+    );
+  }
+  if (!store) return void evidence.need('keyStores');
+  // a cluster that may be only a copy need not be fit for the store
+  const isOwn = store.CloudHsmClusterId === cluster.ClusterId;
+  const obstacles = [...judgeConnection(given, store), ...(isOwn ? findObstacles(given) : [])];
+  for (const [about, text] of obstacles) yield { about, text, repair: repairKeyStore };
+  if (!isOwn) return;
+  const { ConnectionState: state } = store;
+  if (state !== 'CONNECTED' && state !== 'FAILED') {
     throw new Unchecked(
       `the key store is ${state}, and only a connection shows whether its password is right`,
     );
@@ -111,15 +144,31 @@ function* judgeKeyStore(given: Case): Iterable<Issue> {
   needGroup(given);
 }
 
+/** The store of this cluster's origin, if no evidence shows whether the origin still serves it. */
+function findDoubtfulStore(given: Case): Store | undefined {
+  const store = findStoreOfOrigin(given);
+  return store && judgeOrigin(given, store) === undefined ? store : undefined;
+}
+
+function unlessStore(given: Case): string | false {
+  if (backsKeyStore(given) || findDoubtfulStore(given)) return false;
+  return (
+    unlessRunning(given) || (!!given.evidence.find('keyStores') && 'the cluster backs no key store')
+  );
+}
+
 export const NETWORK_RULES = {
   'open-group': {
     kind: 'fault',
-    title: 'a security group that admits every address',
+    title: 'a security group that admits every address, or nobody',
     problem: "The cluster's security group admits every IP address",
-    expectation: "The security group does not open the HSMs' ports to every address",
+    expectation: "The security group opens the HSMs' ports to some hosts, but not to every address",
     harm:
       'Any host that can reach an HSM can lock its users with wrong passwords, or erase the HSM ' +
       'without logging in.',
+    example:
+      'a rule admits 0.0.0.0/0 to port 2223. This rule also reports the opposite: a group that ' +
+      "admits nobody to the HSMs' ports.",
     remedy:
       "Admit your clients, and revoke the open range. Keep the group's rule for its own members.",
     source: guide('configure-sg'),
@@ -139,35 +188,20 @@ export const NETWORK_RULES = {
       'a route table without the gateway.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
-    *judge({ evidence, cluster }) {
-      const tables = evidence.need('routeTables', () => true);
-      if (tables.length === 0 && evidence.find('routeTables')) throw new Unchecked(UNKNOWN_VPC);
-      // an unread table may be the subnet's own
-      const findMain = (): Item<'routeTables'> | undefined =>
-        evidence
-          .find('routeTables')
-          ?.find(
-            ({ VpcId, Associations }) =>
-              VpcId === cluster.VpcId && Associations.some((one) => one.Main),
-          );
-      const used = Object.entries(cluster.SubnetMapping).map(([zone, id]) => {
-        const own = tables.find((one) => one.Associations.some(({ SubnetId }) => SubnetId === id));
-        return { zone, id, table: own ?? findMain() };
-      });
-      for (const { zone, id, table } of used) {
-        if (
-          table?.Routes.some(
-            (one) => one.GatewayId?.startsWith('igw-') && one.State !== 'blackhole',
-          )
-        )
-          yield {
-            about: zone,
-            text: `${id} in ${zone} routes to an internet gateway.`,
-            repair: (plan) => makePrivate(plan, id, table),
-          };
+    *judge(given) {
+      const { evidence, cluster } = given;
+      for (const { zone, id, table } of listPublicSubnets(given)) {
+        yield {
+          about: zone,
+          text: `${id} in ${zone} routes to an internet gateway.`,
+          repair: (plan) => makePrivate(plan, id, table),
+        };
       }
-      if (used.length === 0 || used.some(({ table }) => !table))
-        throw new Unchecked("it needs describe-route-tables with the cluster's VPC");
+      evidence.need('routeTables', () => true);
+      const { length } = Object.keys(cluster.SubnetMapping);
+      if (length > 0 && listRoutedSubnets(given).length === length) return;
+      if (evidence.need('routeTables').length === 0) throw new Unchecked(UNKNOWN_VPC);
+      throw new Unchecked("it needs describe-route-tables with the cluster's VPC");
     },
   },
   'key-store-unfit': {
@@ -180,17 +214,14 @@ export const NETWORK_RULES = {
       'disconnection.',
     example:
       'the key store is CONNECTED, but a subnet of the cluster has been deleted. The next ' +
-      'attempt to connect will fail.',
+      'attempt to connect will fail. A restored cluster also answers for the key store of its ' +
+      'original, if the original is gone or has no HSMs.',
     remedy:
       'Repair the cause. Disconnect the key store only if it has failed, or before you change ' +
-      'kmsuser.',
+      'kmsuser or move the store.',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
-    exempt: (given) =>
-      backsKeyStore(given)
-        ? false
-        : unlessRunning(given) ||
-          (!!given.evidence.find('keyStores') && 'the cluster backs no key store'),
+    exempt: unlessStore,
     judge: judgeKeyStore,
   },
 } satisfies Record<string, ReviewRule>;

@@ -49,3 +49,36 @@ export function listFullSubnets({ evidence, cluster }: Case): Subnet[] {
     full.some(({ SubnetId }) => SubnetId === id),
   );
 }
+
+interface RoutedSubnet {
+  readonly zone: string;
+  readonly id: string;
+  readonly table: Item<'routeTables'>;
+}
+
+/** The cluster's subnets whose route table is known. */
+export function listRoutedSubnets({ evidence, cluster }: Case): RoutedSubnet[] {
+  const tables = evidence.listKnown('routeTables', () => true);
+  // a subnet is known to use the main table only if no other table is missing or unread
+  const findMain = (): Item<'routeTables'> | undefined =>
+    evidence
+      .find('routeTables')
+      ?.find(
+        ({ VpcId, Associations }) =>
+          VpcId === cluster.VpcId && Associations.some(({ Main }) => Main),
+      );
+  return Object.entries(cluster.SubnetMapping).flatMap(([zone, id]) => {
+    const own = tables.find(({ Associations }) =>
+      Associations.some(({ SubnetId }) => SubnetId === id),
+    );
+    const table = own ?? findMain();
+    return table ? { zone, id, table } : [];
+  });
+}
+
+export const listPublicSubnets = (given: Case): RoutedSubnet[] =>
+  listRoutedSubnets(given).filter(({ table }) =>
+    table.Routes.some(
+      ({ GatewayId, State }) => GatewayId?.startsWith('igw-') && State !== 'blackhole',
+    ),
+  );

@@ -26,6 +26,17 @@ const orNone = <T>(schema: Schema<T>) => orElse(all(schema), []);
 /** What `cloudhsm-cli` prints in place of a value on which the HSMs disagree. */
 export const INCONSISTENT = 'inconsistent';
 
+/** For `cloudhsm-cli`, which never prints null. In AWS's API, null stands for an absent field. */
+const withoutNulls: typeof open = (fields) => {
+  const schema = open(fields);
+  return (value) => {
+    const known = schema(value);
+    const name = Object.keys(fields).find((field) => Reflect.get(value as object, field) === null);
+    if (name !== undefined) throw new SchemaError('must not be null', [name]);
+    return known;
+  };
+};
+
 /** Seconds or ISO 8601, depending on the AWS CLI. The result is in milliseconds. */
 const time: Schema<number> = (value) => {
   const printed = typeof value === 'number' || typeof value === 'string' ? String(value) : '';
@@ -87,7 +98,7 @@ const permissions = orNone(
   }),
 );
 
-const route = open({
+const knownOfRoute = open({
   DestinationCidrBlock: maybe,
   DestinationIpv6CidrBlock: maybe,
   DestinationPrefixListId: maybe,
@@ -95,17 +106,28 @@ const route = open({
   State: maybe,
 });
 
+/** Its target is in one of many fields, such as `GatewayId` or `CoreNetworkArn`. */
+const route: typeof knownOfRoute = (value) => {
+  const known = knownOfRoute(value);
+  const hasTarget = Object.entries(value as object).some(
+    ([name, target]) => /^(?!Destination).*(?:Id|Arn|IpAddress)$/.test(name) && Boolean(target),
+  );
+  if (!hasTarget && known.State !== 'blackhole') throw new SchemaError('must have a target');
+  return known;
+};
+
+const lockState = oneOf('true', 'false', INCONSISTENT);
 const coverage = optional(oneOf<string>('full', INCONSISTENT));
 const strategies = optional(
   all(open({ status: oneOf<string>('enabled', 'disabled', INCONSISTENT) })),
 );
-const user = open({
+const user = withoutNulls({
   username: word,
   role: text({
     max: 64,
     pattern: /^(?:admin|crypto-user|unactivated-admin|inconsistent|internal.*)$/,
   }),
-  locked: oneOf<string | boolean>('true', 'false', INCONSISTENT, true, false),
+  locked: (value: unknown) => lockState(typeof value === 'boolean' ? String(value) : value),
   mfa: strategies,
   quorum: strategies,
   'cluster-coverage': coverage,
@@ -118,17 +140,17 @@ const orInconsistent =
 
 const holders = orNone(open({ username: word }));
 const attribute = optional(orInconsistent(flag));
-const knownOfKey = open({
+const knownOfKey = withoutNulls({
   'key-reference': word,
   'key-info': optional(
-    open({
+    withoutNulls({
       'key-owners': holders,
       'shared-users': holders,
       'key-quorum-values': optional(mapOf(orInconsistent(number))),
       'cluster-coverage': maybe,
     }),
   ),
-  attributes: open({
+  attributes: withoutNulls({
     label: maybe,
     class: maybe,
     modifiable: attribute,
@@ -166,13 +188,20 @@ const routeTable = open({
   Routes: orNone(route),
 });
 
-const keyStore = open({
+const knownOfStore = open({
   CustomKeyStoreId: word,
-  CloudHsmClusterId: maybe,
+  CustomKeyStoreType: maybe,
+  CloudHsmClusterId: optional(text({ max: 1_024, pattern: /^cluster-/ })),
   CreationDate: optional(time),
   ConnectionState: oneOf('CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'),
   ConnectionErrorCode: maybe,
 });
+
+const keyStore: typeof knownOfStore = (value) => {
+  const known = knownOfStore(value);
+  if (known.CloudHsmClusterId || known.CustomKeyStoreType === 'EXTERNAL_KEY_STORE') return known;
+  throw new SchemaError('is missing', ['CloudHsmClusterId']);
+};
 
 /** Gives a list of all clusters a field of its own, because a plain one may have been filtered. */
 export const REGION_QUERY =
@@ -192,7 +221,11 @@ export const OUTPUTS = {
   groups: output(
     'describe-security-groups',
     'SecurityGroups',
-    open({ GroupId: word, IpPermissions: permissions, IpPermissionsEgress: permissions }),
+    open({
+      GroupId: text({ max: 1_024, pattern: /^sg-/ }),
+      IpPermissions: permissions,
+      IpPermissionsEgress: permissions,
+    }),
   ),
   subnets: output(
     'describe-subnets',
@@ -205,12 +238,12 @@ export const OUTPUTS = {
   quorums: output(
     'list-quorum-values',
     'quorum',
-    open({ user: quorumValue, quorum: quorumValue, cluster: optional(quorumValue) }),
+    withoutNulls({ user: quorumValue, quorum: quorumValue, cluster: optional(quorumValue) }),
   ),
   anchors: output(
     'list-trust-anchors',
     'trust_anchors',
-    open({ 'certificate-reference': word, certificate: pem, 'cluster-coverage': coverage }),
+    withoutNulls({ 'certificate-reference': word, certificate: pem, 'cluster-coverage': coverage }),
   ),
   enforcement: output(
     'get-enforcement',

@@ -4,6 +4,7 @@ import { formatName } from '../core/x509.js';
 import { count } from '../run-analysis/record-text.js';
 import {
   countByZone,
+  DAY_MS,
   findExpiry,
   formatDate,
   formatTime,
@@ -13,6 +14,7 @@ import {
   listCopies,
   listOwn,
   parseCertificates,
+  type Backup,
   type Case,
 } from './case.js';
 
@@ -23,6 +25,11 @@ function describeCertificate(pem: string | undefined): string | undefined {
   const [[first], endMs] = [parseCertificates(pem), findExpiry(pem) ?? 0];
   const issuer = formatName(first?.issuer);
   return first && `until ${formatDate(endMs)}, from ${issuer}, SHA-256 ${first.fingerprint256}`;
+}
+
+function describeAge({ CreateTimestamp }: Backup, atMs: number): string {
+  const days = Math.floor((atMs - CreateTimestamp) / DAY_MS);
+  return days < 1 ? 'less than a day old' : `${count(days, 'day')} old`;
 }
 
 function findEnforcement({ evidence }: Case): string | undefined {
@@ -40,7 +47,7 @@ export function summarize(given: Case): Record<string, string> {
   const backups = evidence.find('backups');
   const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
     join(all.slice(0, 1).map((one) => `${one.BackupId} of ${formatTime(one.CreateTimestamp)}`));
-  const copies = listCopies(given);
+  const [copy] = listCopies(given);
   const keys = evidence.find('keys');
   const entries = {
     cluster: [ClusterId, HsmType, State].filter(Boolean).join(', '),
@@ -60,7 +67,9 @@ export function summarize(given: Case): Record<string, string> {
       : join(evidence.find('anchors') && []),
     certificate: describeCertificate(Certificates?.ClusterCertificate ?? certificates.signedCert),
     'latest backup': backups && describeBackups(listOwn(backups, ClusterId)),
-    'remote copy': copies.length > 0 ? describeBackups(copies) : 'none was listed',
+    'remote copy': copy
+      ? `${describeBackups([copy])}, ${describeAge(copy, atMs)}`
+      : 'none was listed',
     keys: keys && `${keys.length} listed; other crypto-users may have more`,
   };
   return Object.fromEntries(

@@ -127,6 +127,7 @@ describe('an active cluster', MANY_STEPS, () => {
     await cluster.shell(
       `${AS_ADMIN.replace('admin:', 'carol:')} user delete --username admin --role admin`,
     );
+    Object.assign(cluster.variables, { CLIENT_CA: 'clients.crt', CLIENT_CA_KEY: 'clients.key' });
     const subjects = ['mtls-lockout: admin', 'mtls-lockout: anchors', 'stale-remote-backup'];
     await cluster.acceptAdviceExcept(subjects);
     await cluster.repair(subjects);

@@ -205,9 +205,9 @@ describe('remedies', () => {
     const values = cli({ user: 2, quorum: 1 });
     const ofOlderClient = ['admin', 'carol'].map((name) => admin(name, { quorum: undefined }));
     for (const users of [undefined, cli({ users: ofOlderClient })]) {
-      expect(listCommands(await review({ users, values }))).toEqual([
-        `cloudhsm-cli user list --cluster-id ${ID}`,
-      ]);
+      const commands = listCommands(await review({ users, values }));
+      expect(commands).toContain(`cloudhsm-cli user list --cluster-id ${ID}`);
+      expect(commands.join()).not.toContain('set-quorum-value');
     }
   });
 
@@ -253,7 +253,13 @@ describe('remedies', () => {
   test('disconnect no key store without knowing that it can connect again', async () => {
     const store = { CustomKeyStoreId: 'a', CloudHsmClusterId: ID, ConnectionState: 'CONNECTED' };
     const result = await review({ stores: { CustomKeyStores: [store] } });
-    expect(listCommands(result)).toEqual(['aws ec2 describe-security-groups --region r-1']);
+    expect(listCommands(result).map((command) => command.replace(/ --.*/, ''))).toEqual([
+      'aws ec2 describe-security-groups',
+      'aws ec2 describe-subnets',
+      'aws ec2 describe-route-tables',
+      'cloudhsm-cli cluster mtls list-trust-anchors',
+      'cloudhsm-cli cluster mtls get-enforcement',
+    ]);
   });
 
   test('never delete the user admin', async () => {

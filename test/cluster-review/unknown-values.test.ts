@@ -51,7 +51,11 @@ const isInItem = (path: readonly string[]): boolean =>
   (/^(?:values|enforcement)$/.test(path[0]) && path.length > 2);
 
 /** Another id or name is no damage, but describes another cluster. */
-const IS_NAME = /(?:Id|Arn|SourceCluster|SecurityGroup|username|reference|Zone|r-1.)$/;
+const IS_NAME =
+  /(?<!\.0\.Group|HsmCluster)Id$|(?:Arn|Cluster|Group|name|reference|Zone|r-1.)$|Pairs/;
+
+/** Elsewhere, null stands for an absent field, as in the JSON of some SDKs. */
+const IS_NEVER_NULL = /^(?:users|values|enforcement|keys)\.|(?:GatewayId|CloudHsmClusterId)$/;
 
 function listDamages(outputs: object): [path: string, value: unknown][] {
   return listPaths(outputs)
@@ -60,10 +64,9 @@ function listDamages(outputs: object): [path: string, value: unknown][] {
       const path = names.join('.');
       const value = names.reduce((inner, name) => inner[name], outputs);
       const others = [[[]], Number.isNaN(Number(value)) || typeof value === 'boolean' ? 7 : true];
-      return [...others, ...(IS_NAME.test(path) ? [] : ['unheard-of'])].map((other) => [
-        path,
-        other,
-      ]);
+      if (!IS_NAME.test(path)) others.push('unheard-of');
+      if (IS_NEVER_NULL.test(path)) others.push(null);
+      return others.map((other) => [path, other]);
     });
 }
 

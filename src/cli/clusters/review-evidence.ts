@@ -1,6 +1,7 @@
 // The evidence of a review as a folder, and the commands that fill one for a real cluster.
 import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
+import { REGION_QUERY } from '../../cluster-review/outputs.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputBytes, toFileError, withFile } from '../../core/text/input-file.js';
@@ -95,6 +96,11 @@ for name in security-groups subnets route-tables; do
   aws ec2 "describe-$name" --filters Name=vpc-id,Values="$vpc" --output json > "$name.json" || true
 done
 aws kms describe-custom-key-stores --output json > key-stores.json || true
+# A restored cluster must take over the key store of its original, if that is gone.
+if grep -q '"SourceBackupId"' clusters.json; then
+  aws cloudhsmv2 describe-clusters --output json > region.json \\
+    --query '${REGION_QUERY}' || true
+fi
 
 state=$(describe --query 'Clusters[0].[State, length(Hsms)]' --output text)
 case $state in *INITIALIZE* | CREATE_IN* | DELETE* | *[!0-9]0)

@@ -1,17 +1,17 @@
 // Steps that an admin takes, and those that give a cluster enough admins and approvers.
 import { count } from '../../run-analysis/record-text.js';
 import { isAdmin } from '../case.js';
-import { lockedOut } from './backups.js';
 import { listNames, registerApprovalKey, runApproved, runAs, type Change } from './logins.js';
-import { needsLookup, type Plan, type PlannedUser, type Service } from './plan.js';
+import { formatLookup, needsLookup } from './lookups.js';
+import { DeadEnd, Obstacle, type Plan, type PlannedUser, type Service } from './plan.js';
 import { sh } from '../../core/text/shell-words.js';
 
-const LIST_VALUES = 'quorum token-sign list-quorum-values';
+const lockedOut = (reason: string): DeadEnd => new DeadEnd('lockout', reason);
 
 /** @throws Obstacle */
 export function needUsers(plan: Plan): PlannedUser[] {
   if (plan.state.users) return plan.state.users;
-  throw needsLookup("the cluster's users", plan.cli('user list'));
+  throw needsLookup("the cluster's users");
 }
 
 const listAdmins = (plan: Plan): PlannedUser[] =>
@@ -21,7 +21,7 @@ const listAdmins = (plan: Plan): PlannedUser[] =>
 export function listSureApprovers(plan: Plan): PlannedUser[] {
   const admins = listAdmins(plan);
   if (admins.some(({ hasApprovalKey }) => hasApprovalKey === undefined)) {
-    throw needsLookup('approval keys, which only a newer client shows', plan.cli('user list'));
+    throw needsLookup('approval keys, which only a newer client shows', 'users');
   }
   return admins.filter(({ hasApprovalKey }) => hasApprovalKey);
 }
@@ -38,7 +38,7 @@ function canApprove(plan: Plan, service: Service): boolean {
 }
 
 /** As AWS advises, an admin whom only some HSMs accept will do if there is no other. */
-function chooseAdmin(plan: Plan): PlannedUser {
+export function chooseAdmin(plan: Plan): PlannedUser {
   const partial = plan.given.evidence
     .listKnown('users')
     .find((user) => isAdmin(user) && String(user.locked) !== 'true');
@@ -56,11 +56,16 @@ export function runAsAdmin(
   admin = chooseAdmin(plan),
 ): void {
   const needed = service === undefined ? 1 : plan.state.quorums[service];
+  if (plan.state.done.has(`quorum value of ${service}`)) {
+    throw new Obstacle((instead) =>
+      instead.add('These steps depend on the quorum value above, so review the cluster again.'),
+    );
+  }
   if (needed === undefined) {
     plan.add(
       `Look up the quorum value of the service "${service}". If it is above 1, the next ` +
         'command needs --approval.',
-      [plan.cli(LIST_VALUES)],
+      [formatLookup(plan, 'quorums')],
     );
   }
   if (needed === undefined || needed <= 1) return runAs(plan, admin, change);
@@ -197,5 +202,6 @@ export function repeatQuorumValue(plan: Plan, service: string): void {
     command,
     irreversible: true,
   });
+  plan.begin(`quorum value of ${service}`);
   plan.add('Review the cluster again before you go on, because other rules depend on this value.');
 }

@@ -1,41 +1,42 @@
 // Steps that take, copy and restore backups.
-import {
-  DAY_MS,
-  formatTime,
-  isElsewhere,
-  listCopies,
-  listOwn,
-  newestFirst,
-  type Backup,
-} from '../case.js';
+import { DAY_MS, formatTime, isElsewhere, listOwn, newestFirst, type Backup } from '../case.js';
 import { findRegion } from '../pages.js';
 import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
-import { Obstacle, type Plan } from './plan.js';
+import { NEW_CLUSTER } from './new-cluster.js';
+import { DeadEnd, type Plan } from './plan.js';
 import { variable } from './shell.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
 
 const RETENTION_DAYS_MAX = 379;
 
+type UseBackup = (backup: Word) => void;
+
 /** Lists backups, newest first. Pages would each print a result of their own. */
 const describeBackups = (filter: string, id: Word): string =>
   sh`cloudhsmv2 describe-backups --filters ${filter}=${id} --no-sort-ascending --no-paginate`;
 
-/** Prints the id of the cluster's newest backup. */
-const findNewest = (plan: Plan): string =>
-  plan.query(describeBackups('clusterIds', plan.clusterId), 'Backups[0].BackupId');
+/**
+ * AWS has no command for a backup, but takes one whenever an HSM is added or deleted.
+ * @param use adds the steps that need the backup to be the newest one
+ */
+function backUp(plan: Plan, place: Record<'cluster' | 'zone', Word>, use?: UseBackup): Word {
+  const { cluster, zone } = place;
+  const list = describeBackups('clusterIds', cluster);
+  const findNewest = plan.query(list, 'Backups[0].BackupId');
+  plan.add("Note the cluster's newest backup.", [`BEFORE=$(${findNewest})`]);
+  createHsm(plan, 'Add a temporary HSM, which makes AWS take a backup.', zone, cluster);
+  const isNew = { quoted: `"Backups[0] | BackupId != '$BEFORE' && BackupState == 'READY'"` };
+  plan.add('Wait for the new backup.', [plan.query(list, isNew)], { until: 'True' });
+  plan.add('Note the id of the new backup.', [`BACKUP=$(${findNewest})`]);
+  use?.(variable('BACKUP'));
+  deleteHsm(plan, 'Delete the temporary HSM.', { cluster });
+  return variable('BACKUP');
+}
 
-/** AWS has no command for this, but takes a backup whenever an HSM is added. */
-export function takeBackup(plan: Plan): Word {
+export function takeBackup(plan: Plan, use?: UseBackup): Word {
   const zone = findEmptiestZone(plan);
   makeRoom(plan, zone);
-  plan.add("Note the cluster's newest backup.", [`BEFORE=$(${findNewest(plan)})`]);
-  createHsm(plan, 'Add a temporary HSM, which makes AWS take a backup.', zone);
-  const isNew = { quoted: `"Backups[0] | BackupId != '$BEFORE' && BackupState == 'READY'"` };
-  const list = describeBackups('clusterIds', plan.clusterId);
-  plan.add('Wait for the new backup.', [plan.query(list, isNew)], { until: 'True' });
-  plan.add('Note the id of the new backup.', [`BACKUP=$(${findNewest(plan)})`]);
-  deleteHsm(plan, 'Delete the HSM that you have just added.');
-  return variable('BACKUP');
+  return backUp(plan, { cluster: plan.clusterId, zone }, use);
 }
 
 /** The backups from which a cluster without HSMs could get its keys, newest first. */
@@ -51,16 +52,17 @@ function listCandidates({ given }: Plan): Backup[] {
 
 /**
  * Makes sure that the newest backup of a cluster without active HSMs is READY.
- * @throws Obstacle if it has none
+ * @throws DeadEnd if it has none
  */
 export function rescueBackup(plan: Plan): string {
   const [backup] = listCandidates(plan);
-  if (!backup) throw new Obstacle(searchForBackup);
+  if (!backup) throw new DeadEnd('no-backup');
   const { BackupId, BackupState, CreateTimestamp, DeleteTimestamp } = backup;
   if (BackupState === 'READY' || !plan.begin('restore-backup')) return BackupId;
-  const retentionDays = Number(plan.given.cluster.BackupRetentionPolicy?.Value);
+  const { retentionDays = Infinity } = plan.state;
   const isOverdue = plan.given.atMs - CreateTimestamp > retentionDays * DAY_MS;
   if (isOverdue) {
+    plan.state.retentionDays = RETENTION_DAYS_MAX;
     plan.add('Lengthen the retention first, or AWS may delete the backup again.', [
       plan.aws(sh`cloudhsmv2 modify-cluster --cluster-id ${plan.clusterId}
         --backup-retention-policy Type=DAYS,Value=${RETENTION_DAYS_MAX}`),
@@ -84,18 +86,8 @@ export function rescueBackup(plan: Plan): string {
   return BackupId;
 }
 
-function searchForBackup(plan: Plan): void {
-  const [copy] = listCopies(plan.given);
-  plan.add('Delete nothing. No HSM is active, and no usable backup was listed in this region.');
-  if (copy) return restoreCluster(plan, fetchBackup(plan, copy));
-  plan.add(
-    "Look for a backup in each region, including this one. If there is none, ask AWS's support.",
-    [plan.aws('cloudhsmv2 describe-backups', variable('OTHER_REGION'))],
-  );
-}
-
 /** Provides a backup that has all that the cluster has. */
-export const provideBackup = (plan: Plan): Word =>
+const provideBackup = (plan: Plan): Word =>
   plan.state.hsmsByZone.size > 0 ? takeBackup(plan) : rescueBackup(plan);
 
 export function repairBackups(plan: Plan): void {
@@ -126,13 +118,21 @@ function copyBackup(
   );
 }
 
-const COPIES_LAST = 'A copy never expires, and is not updated.';
+/** Says what a copy in another region is good for. */
+function describeCopy({ state: { store } }: Plan): string {
+  const lifetime = 'A copy never expires, and is not updated.';
+  if (!store) return lifetime;
+  return (
+    `${lifetime} A key store in another region cannot decrypt the ciphertexts of ${store.id}, ` +
+    'so the copy helps those only after you have copied it back.'
+  );
+}
 
 export function copyToOtherRegion(plan: Plan): void {
   const route = { from: plan.region, to: variable('REMOTE_REGION') };
   const [latest] = listOwn(plan.given.evidence.listKnown('backups'), plan.clusterId);
   if (!latest || plan.state.isChanged || plan.state.done.has('backups')) {
-    return copyBackup(plan, `Copy the backup to another region. ${COPIES_LAST}`, {
+    return copyBackup(plan, `Copy the backup to another region. ${describeCopy(plan)}`, {
       ...route,
       id: provideBackup(plan),
     });
@@ -142,13 +142,22 @@ export function copyToOtherRegion(plan: Plan): void {
     `If keys, users or policies have changed since ${formatTime(CreateTimestamp)}, wait for ` +
       'the next daily backup, and use its id below.',
   );
-  copyBackup(plan, `Copy ${id} to another region. ${COPIES_LAST}`, { ...route, id });
+  copyBackup(plan, `Copy ${id} to another region. ${describeCopy(plan)}`, { ...route, id });
 }
 
-/** No output says when an anchor was registered, so only a new backup is sure to have it. */
-export function refreshCopy(plan: Plan, old: Backup): void {
+/** The old cluster's copy does not count for the new one, and is no longer renewed. */
+export function copyNewCluster(plan: Plan, old: Backup): void {
   const to = findRegion(old) ?? variable('REMOTE_REGION');
-  copyBackup(plan, 'Copy the new backup to the other region.', {
+  const id = backUp(plan, { cluster: NEW_CLUSTER, zone: variable('ZONE_A') });
+  const text = "Copy the new cluster's backup to the region that has a copy of the old one.";
+  copyBackup(plan, text, { id, from: plan.region, to });
+}
+
+/** No output says when an anchor or a key was added, so only a new backup is sure to have it. */
+export function refreshCopy(plan: Plan, old: Backup): void {
+  if (!plan.begin('copy')) return;
+  const to = findRegion(old) ?? variable('REMOTE_REGION');
+  copyBackup(plan, `Copy the new backup to the other region. ${describeCopy(plan)}`, {
     id: provideBackup(plan),
     from: plan.region,
     to,
@@ -160,7 +169,7 @@ export function refreshCopy(plan: Plan, old: Backup): void {
 }
 
 /** @returns the id that a backup has in the cluster's region */
-function fetchBackup(plan: Plan, backup: Backup): Word {
+export function fetchBackup(plan: Plan, backup: Backup): Word {
   const { BackupId: id } = backup;
   if (!isElsewhere(backup, plan.given)) return id;
   const from = findRegion(backup) ?? variable('OTHER_REGION');
@@ -169,61 +178,3 @@ function fetchBackup(plan: Plan, backup: Backup): Word {
   plan.add("Note the copy's id.", [`BACKUP=$(${findCopy})`]);
   return variable('BACKUP');
 }
-
-export const NEW_CLUSTER = variable('NEW_CLUSTER');
-
-/** Creates a cluster in two subnets of the user's choice. AWS creates no `hsm1.medium` any more. */
-export function createCluster(plan: Plan, backup?: Word): void {
-  const create = sh`cloudhsmv2 create-cluster --hsm-type hsm2m.medium
-    --mode ${plan.given.cluster.Mode ?? variable('MODE')}
-    --subnet-ids ${variable('SUBNET_A')} ${variable('SUBNET_B')}`;
-  plan.state.isReplaced = true;
-  const source = backup === undefined ? '' : sh` --source-backup-id ${backup}`;
-  plan.add(
-    'Create a new cluster, with private subnets in at least two zones. They cannot be ' +
-      'changed later.',
-    [
-      `NEW_CLUSTER=$(${plan.query(create + source, 'Cluster.ClusterId')})`,
-      plan.describeCluster('Clusters[0].State', NEW_CLUSTER),
-    ],
-    { until: backup === undefined ? 'UNINITIALIZED' : 'ACTIVE' },
-  );
-}
-
-export function restoreCluster(plan: Plan, backup: Word): void {
-  createCluster(plan, backup);
-  createHsm(plan, "Add an HSM in the first subnet's zone.", variable('ZONE_A'), NEW_CLUSTER);
-  createHsm(plan, "Add an HSM in the second subnet's zone.", variable('ZONE_B'), NEW_CLUSTER);
-  plan.add(
-    "Give your clients the new cluster's id and security group. After this remedy, review that " +
-      `cluster. Keep ${plan.clusterId} until you have seen all its keys there.`,
-  );
-}
-
-const NEEDS_BOTH = 'For that, give the CLI both clusters, with configure-cli add-cluster.';
-
-export function restoreNewerBackup(plan: Plan, newer: Backup): void {
-  plan.add(
-    'If you chose the older backup on purpose, accept this finding with --baseline. ' +
-      'Otherwise look up what this cluster has gained since, because a new cluster will ' +
-      'lack those keys and users.',
-  );
-  restoreCluster(plan, fetchBackup(plan, newer));
-  plan.add(
-    `Copy what the new cluster lacks with user replicate, and then key replicate. ${NEEDS_BOTH}`,
-  );
-}
-
-/** For a cluster in which nobody can change users any more. */
-export const lockedOut = (reason: string): Obstacle =>
-  new Obstacle((plan) => {
-    plan.add(`${reason} AWS cannot repair that. Keep this cluster, whose keys still work.`);
-    const list = sh`cloudhsmv2 describe-backups
-      --filters clusterIds=${plan.clusterId},states=READY`;
-    plan.add(
-      'Look up the newest backup from before this happened. It lacks all later keys and users.',
-      [plan.query(list, 'Backups[].[BackupId,CreateTimestamp]')],
-    );
-    restoreCluster(plan, variable('EARLIER_BACKUP'));
-    plan.add(`Have the owners of later keys copy them, with key replicate. ${NEEDS_BOTH}`);
-  });

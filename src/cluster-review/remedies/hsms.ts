@@ -1,5 +1,5 @@
 // Steps that add and delete HSMs.
-import { backsKeyStore, differs, listZones } from '../case.js';
+import { differs, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
 import type { Plan } from './plan.js';
@@ -16,7 +16,7 @@ export function freeAddresses(plan: Plan, zone: string): void {
   plan.add(`Look up which network interfaces in ${subnet} nobody needs any more.`, [
     plan.aws(sh`ec2 describe-network-interfaces --filters Name=subnet-id,Values=${subnet}`),
   ]);
-  const forKms = backsKeyStore(plan.given) ? ', and two for KMS' : '';
+  const forKms = plan.state.store ? ', and two for KMS' : '';
   const unused = variable(`UNUSED_INTERFACE_${toIdentifier(zone.slice(-1)).toUpperCase()}`);
   plan.add(
     `Delete enough of them to free one address for each new HSM${forKms}.`,
@@ -46,12 +46,22 @@ export function createHsm(
 export function makeRoom(plan: Plan, zone: string): void {
   plan.requireSettled();
   freeAddresses(plan, zone);
+  checkQuota(plan, 1);
+}
+
+/** Counts the HSMs of the region's other clusters too, if the evidence has them. */
+export function checkQuota(plan: Plan, added: number): void {
+  const { evidence, cluster } = plan.given;
   const planned = [...plan.state.hsmsByZone.values()].reduce((sum, count) => sum + count, 0);
-  const total = Math.max(planned, plan.given.cluster.Hsms.length);
-  if (total < DEFAULT_HSM_QUOTA || !plan.begin('quota')) return;
+  const others = evidence
+    .listKnown('region')
+    .filter(({ ClusterId }) => ClusterId !== cluster.ClusterId)
+    .reduce((sum, { HsmCount }) => sum + HsmCount, 0);
+  const total = Math.max(planned, cluster.Hsms.length) + others + added;
+  if (total <= DEFAULT_HSM_QUOTA || !plan.begin(`quota of ${total}`)) return;
   plan.add(
-    `Look up your quota of HSMs in Service Quotas. By default it is ${DEFAULT_HSM_QUOTA} in ` +
-      'each region.',
+    `Look up your quota of HSMs in Service Quotas. By default it is ${DEFAULT_HSM_QUOTA} in each ` +
+      `region. Go on only if it allows ${total}, which includes those that you already have.`,
   );
 }
 
@@ -59,6 +69,13 @@ export function addHsm(plan: Plan, zone = findEmptiestZone(plan)): void {
   const { hsmsByZone } = plan.state;
   makeRoom(plan, zone);
   createHsm(plan, `Add an HSM in ${zone}.`, zone);
+  if (hsmsByZone.size === 0 && plan.given.cluster.State !== 'UNINITIALIZED') {
+    plan.add(
+      'As root, configure the CLI again, and likewise each other client. They know only the ' +
+        'addresses of HSMs that are gone.',
+      [sh`configure-cli --cluster-id ${plan.clusterId} --region ${plan.region}`],
+    );
+  }
   hsmsByZone.set(zone, (hsmsByZone.get(zone) ?? 0) + 1);
 }
 
@@ -73,16 +90,19 @@ export function findEmptiestZone(plan: Plan): string {
   return listUsableZones(plan).sort((a, b) => countHsms(a) - countHsms(b))[0] ?? 'ZONE';
 }
 
-/** @param id by default, the HSM that was created last */
-export function deleteHsm(plan: Plan, text: string, id?: string): void {
-  const remove = sh`cloudhsmv2 delete-hsm --cluster-id ${plan.clusterId}
-    --hsm-id ${variable('HSM')}`;
+/** By default, it deletes the HSM that was created last. */
+export function deleteHsm(
+  plan: Plan,
+  text: string,
+  { id, cluster = plan.clusterId }: { readonly id?: string; readonly cluster?: Word } = {},
+): void {
+  const remove = sh`cloudhsmv2 delete-hsm --cluster-id ${cluster} --hsm-id ${variable('HSM')}`;
   plan.add(
     text,
     [
       ...(id === undefined ? [] : [sh`HSM=${id}`]),
       plan.aws(remove),
-      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?HsmId=='$HSM'])"` }),
+      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?HsmId=='$HSM'])"` }, cluster),
     ],
     { until: '0', irreversible: true },
   );
@@ -103,7 +123,9 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
   const { HsmId, AvailabilityZone } = hsm;
   const isEmpty = plan.given.cluster.State === 'UNINITIALIZED';
   if (isEmpty) {
-    deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, HsmId);
+    deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, {
+      id: HsmId,
+    });
     return addHsm(plan, AvailabilityZone);
   }
   if (plan.state.hsmsByZone.size === 0) {
@@ -123,7 +145,7 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
     plan,
     `Delete ${HsmId}, once no client's configuration has only its address. Keys that no ` +
       'other HSM has are lost.',
-    HsmId,
+    { id: HsmId },
   );
 }
 

@@ -2,7 +2,8 @@
 import type { Item } from '../outputs.js';
 import { needUsers, runAsAdmin } from './admins.js';
 import { registerApprovalKey, runApproved, runAs, type Change } from './logins.js';
-import { needsLookup, Obstacle, type Plan, type PlannedUser } from './plan.js';
+import { needsLookup } from './lookups.js';
+import { Obstacle, type Plan, type PlannedUser } from './plan.js';
 import { sh } from '../../core/text/shell-words.js';
 
 type Key = Item<'keys'>;
@@ -39,7 +40,7 @@ const cannotChange = (reason: string): Obstacle =>
 
 function runAsOwner(plan: Plan, key: Key, change: Change): void {
   const [owner] = listHolders(plan, key);
-  if (!owner) throw needsLookup("the key's owner", plan.cli('key list --verbose'));
+  if (!owner) throw needsLookup("the key's owner", 'keys');
   const needed = findManagementQuorum(key);
   if (needed <= 1) return runAs(plan, owner, change);
   const approvers = registerHolders(plan, key, needed);
@@ -90,8 +91,9 @@ export function distrust(plan: Plan, key: Key): void {
 export function settleKey(plan: Plan): void {
   plan.add(
     'List the key again, because a change may have been on its way. If the difference stays, ' +
-      "look up in the audit logs which value was meant, and follow AWS's page " +
-      '"Client SDK 5 key replicate failures". Delete neither the key nor an HSM until then.',
+      'look up in the audit logs which value was meant, and delete neither the key nor an ' +
+      'HSM until it is repaired. AWS describes that at https://docs.aws.amazon.com/cloudhsm/' +
+      'latest/userguide/troubleshoot-sdk5-key-replicate-failures.html',
   );
 }
 

@@ -42,12 +42,16 @@ function logIn(plan: Plan, user: Login): string[] {
   ];
 }
 
+/** The variables with which a single command logs in. That works only without a second factor. */
+export function formatLogin({ name, role }: Login): string {
+  const password = variable(`PASSWORD_OF_${toIdentifier(name).toUpperCase()}`);
+  return sh`CLOUDHSM_ROLE=${role} CLOUDHSM_PIN=${name}:${password}`;
+}
+
 export function runAs(plan: Plan, user: Login, { text, command, ...options }: Change): void {
   plan.changeHsms();
   if (user.hasMfa) return plan.add(text, inSession(plan, user, [atPrompt(plan, command)]), options);
-  const password = variable(`PASSWORD_OF_${toIdentifier(user.name).toUpperCase()}`);
-  const login = sh`CLOUDHSM_ROLE=${user.role} CLOUDHSM_PIN=${user.name}:${password}`;
-  plan.add(text, [`${login} ${plan.cli(command)}`], options);
+  plan.add(text, [`${formatLogin(user)} ${plan.cli(command)}`], options);
 }
 
 export function runApproved(

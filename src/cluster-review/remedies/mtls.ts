@@ -1,10 +1,12 @@
 // Steps that set up, rotate and lift mutual TLS.
 import { ANCHOR_MARGIN_MS, findExpiry, isAdmin, listCopies } from '../case.js';
 import type { Item } from '../outputs.js';
+import { findStoreOfOrigin } from '../stores.js';
 import { createUser, runAsAdmin } from './admins.js';
 import { createAuthority } from './certificates.js';
 import type { Change } from './logins.js';
-import { needsLookup, Obstacle, type Plan, type PlannedUser } from './plan.js';
+import { needsLookup } from './lookups.js';
+import { Obstacle, type Plan, type PlannedUser, type Repair } from './plan.js';
 import { variable } from './shell.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
 import { findPlanned } from './users.js';
@@ -17,7 +19,7 @@ const findEnd = ({ certificate }: Item<'anchors'>): number => findExpiry(certifi
 /** @returns the one that expires first, first */
 function needAnchors(plan: Plan): Item<'anchors'>[] {
   const anchors = plan.given.evidence.find('anchors');
-  if (!anchors) throw needsLookup('the trust anchors', plan.cli(LIST_ANCHORS));
+  if (!anchors) throw needsLookup('the trust anchors');
   return anchors.sort((a, b) => findEnd(a) - findEnd(b));
 }
 
@@ -41,9 +43,11 @@ export function ensureDefaultAdmin(plan: Plan): PlannedUser {
 function setEnforcement(plan: Plan, level: string, step: Omit<Change, 'command'>): void {
   const command = `cluster mtls set-enforcement --level ${level}`;
   runAsAdmin(plan, 'cluster', { ...step, command }, ensureDefaultAdmin(plan));
+  plan.state.isEnforced = level !== 'none';
 }
 
 export function liftEnforcement(plan: Plan): void {
+  if (!plan.state.isEnforced) return;
   const text =
     'From a client that has a certificate, stop enforcing mutual TLS. Only the security ' +
     'group then keeps other hosts out.';
@@ -74,16 +78,19 @@ function moveClients(plan: Plan, ca: Record<'certificate' | 'key', Word>): void 
   );
 }
 
+const CHOSEN_CA = { certificate: variable('CLIENT_CA'), key: variable('CLIENT_CA_KEY') };
+
 /** The newest of the old anchors stays, so that a forgotten client keeps working. */
 export function addAnchor(plan: Plan): void {
   if (!plan.begin('trust anchor')) return;
   const anchors = needAnchors(plan);
-  const oldest = anchors[0]?.['certificate-reference'];
+  const [oldest, other] = anchors.map((anchor) => anchor['certificate-reference']);
   if (oldest !== undefined && anchors.length >= ANCHORS_MAX) {
     plan.add(
-      `A cluster can have only two trust anchors. Look up which clients rely on ${oldest}, ` +
-        'including this one, and move them to the other.',
+      `A cluster can have only two trust anchors, so ${oldest} must go. First move its clients, ` +
+        `including this one, to ${other}. Look up the CA behind that trust anchor, and its key.`,
     );
+    moveClients(plan, CHOSEN_CA);
     const command = sh`cluster mtls deregister-trust-anchor --certificate-reference ${oldest}`;
     runAsAdmin(plan, 'cluster', {
       text: `Deregister ${oldest}, which disconnects its clients.`,
@@ -101,6 +108,13 @@ export function addAnchor(plan: Plan): void {
   );
 }
 
+/** Once the enforcement is lifted, no client needs a trust anchor. */
+export const whileEnforced =
+  (repair: Repair): Repair =>
+  (plan) => {
+    if (plan.state.isEnforced) repair(plan);
+  };
+
 export function enforceMtls(plan: Plan): void {
   const { evidence, atMs } = plan.given;
   const lookup = evidence.find('keyStores') ? [] : [plan.aws('kms describe-custom-key-stores')];
@@ -110,12 +124,19 @@ export function enforceMtls(plan: Plan): void {
       'finding with --baseline.',
     lookup,
   );
+  const store = findStoreOfOrigin(plan.given);
+  if (store) {
+    plan.add(
+      `This cluster was restored from the cluster of the key store ${store.CustomKeyStoreId}. ` +
+        'Stop here if that store may ever move to this one.',
+    );
+  }
   const newest = needAnchors(plan).at(-1);
   if (newest && findEnd(newest) >= atMs + ANCHOR_MARGIN_MS) {
     plan.add(
       `Look up the CA behind the trust anchor ${newest['certificate-reference']}, and its key.`,
     );
-    moveClients(plan, { certificate: variable('CLIENT_CA'), key: variable('CLIENT_CA_KEY') });
+    moveClients(plan, CHOSEN_CA);
   } else {
     addAnchor(plan);
   }

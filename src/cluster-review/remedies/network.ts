@@ -73,6 +73,7 @@ function copyRoutes(plan: Plan, { RouteTableId, Routes }: Item<'routeTables'>): 
 
 /** The subnet gets a new table, because other subnets may share the present one. */
 export function makePrivate(plan: Plan, subnet: string, table: Item<'routeTables'>): void {
+  if (!plan.begin(`private ${subnet}`)) return;
   plan.add(
     `Look up what else is in ${subnet}. Move whatever needs the internet, such as a NAT ` +
       'gateway or a bastion host, to another subnet.',

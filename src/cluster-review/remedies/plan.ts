@@ -1,6 +1,8 @@
 // Collects the steps of remedies, and follows what they do to the cluster (../DESIGN.md).
 import type { RemedyStep } from '../../protocol/cloudhsm/review.js';
 import { countByZone, differs, hasStrategy, listZones, type Case, type User } from '../case.js';
+import type { Item } from '../outputs.js';
+import { findStore } from '../stores.js';
 import { variable } from './shell.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
 import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
@@ -17,6 +19,17 @@ export interface PlannedUser {
   hasApprovalKey: boolean | undefined;
 }
 
+export interface PlannedStore {
+  readonly id: string;
+  state: Item<'keyStores'>['ConnectionState'];
+  /** why it is FAILED */
+  error: string | undefined;
+  /** according to the evidence, and so perhaps on purpose */
+  readonly wasDisconnected: boolean;
+  /** whether it still points to the cluster from whose backup this one was restored */
+  isOnOrigin: boolean;
+}
+
 /** The cluster as it will be after the steps so far. */
 export interface PlannedState {
   /** undefined if the evidence lacks them */
@@ -24,6 +37,12 @@ export interface PlannedState {
   /** without those that are unknown, or on which the HSMs disagree */
   readonly quorums: Partial<Record<Service, number>>;
   readonly hsmsByZone: Map<string, number>;
+  readonly store: PlannedStore | undefined;
+  /** whether mutual TLS is known to be enforced, at least on some HSMs */
+  isEnforced: boolean;
+  retentionDays: number | undefined;
+  /** the subjects of the findings that no baseline accepts */
+  readonly open: ReadonlySet<string>;
   /** the procedures that serve several findings, once they are planned */
   readonly done: Set<string>;
   /** whether a step has changed something that the existing backups lack */
@@ -43,12 +62,33 @@ function toPlannedUser(user: User): PlannedUser {
   };
 }
 
-export function readState({ evidence, cluster }: Case): PlannedState {
+function toPlannedStore(given: Case, open: ReadonlySet<string>): PlannedStore | undefined {
+  const store = findStore(given);
+  if (!store) return undefined;
+  const { CustomKeyStoreId: id, ConnectionState: state } = store;
+  const isOnOrigin = store.CloudHsmClusterId !== given.cluster.ClusterId;
+  // whoever accepts this finding wants the store to stay where it is
+  if (isOnOrigin && !open.has('key-store-unfit: cluster')) return undefined;
+  return {
+    id,
+    state,
+    error: state === 'FAILED' ? store.ConnectionErrorCode : undefined,
+    wasDisconnected: state === 'DISCONNECTED',
+    isOnOrigin,
+  };
+}
+
+export function readState(given: Case, open: ReadonlySet<string>): PlannedState {
+  const { evidence, cluster } = given;
   const values = Object.entries(evidence.find('quorums')?.[0] ?? {});
   return {
     users: evidence.find('users')?.map(toPlannedUser),
     quorums: Object.fromEntries(values.filter(([, value]) => typeof value === 'number')),
     hsmsByZone: countByZone(cluster),
+    store: toPlannedStore(given, open),
+    open,
+    isEnforced: evidence.listKnown('enforcement').some((level) => level !== 'none'),
+    retentionDays: Number(cluster.BackupRetentionPolicy?.Value) || undefined,
     done: new Set(),
     isChanged: false,
     isReplaced: false,
@@ -68,15 +108,16 @@ export class Obstacle extends Error {
   }
 }
 
-/** An obstacle that more evidence removes. */
-export const needsLookup = (what: string, command: string): Obstacle =>
-  new Obstacle((plan) => {
-    plan.add(
-      `The safe steps depend on ${what}. Add the output of this command to the evidence, ` +
-        'and review the cluster again.',
-      [command],
-    );
-  });
+/** Only another cluster helps. The steps that lead to it replace all steps of the finding. */
+export class DeadEnd extends Error {
+  readonly kind: 'lockout' | 'no-backup';
+
+  /** @param reason why nobody can change users any more */
+  constructor(kind: DeadEnd['kind'], reason?: string) {
+    super(reason);
+    this.kind = kind;
+  }
+}
 
 export const needsActiveHsm = (): Obstacle =>
   new Obstacle((plan) => plan.add('Review the cluster again once one of its HSMs is active.'));

@@ -1,21 +1,21 @@
 // Steps that spread a cluster over zones.
 import { countSurvivors } from '../case.js';
-import { createCluster, NEW_CLUSTER } from './backups.js';
 import { addHsm, createHsm, deleteHsm, listUsableZones } from './hsms.js';
-import { moveToNewCluster } from './key-store.js';
+import { createCluster, NEW_CLUSTER } from './new-cluster.js';
 import { needsActiveHsm, type Plan } from './plan.js';
+import { moveToOtherSubnets } from './replacement.js';
 import { variable } from './shell.js';
 import { sh } from '../../core/text/shell-words.js';
 
 export function addSecondZone(plan: Plan): void {
-  if (listUsableZones(plan).length < 2) return moveToNewCluster(plan);
+  if (listUsableZones(plan).length < 2) return moveToOtherSubnets(plan);
   if (plan.state.hsmsByZone.size < 2) addHsm(plan);
 }
 
 export function addSpareHsms(plan: Plan): void {
   if (plan.state.hsmsByZone.size === 0) throw needsActiveHsm();
   if (listUsableZones(plan).length < 2) {
-    moveToNewCluster(plan);
+    moveToOtherSubnets(plan);
     return plan.add('Give the new cluster one HSM in each of three zones, or two in each of two.');
   }
   while (countSurvivors(plan.state.hsmsByZone) < 2) addHsm(plan);
@@ -31,7 +31,7 @@ export function startAgain(plan: Plan): void {
   createCluster(plan);
   createHsm(plan, 'Add its first HSM, whose CSR you then sign.', variable('ZONE_A'), NEW_CLUSTER);
   for (const { HsmId } of plan.given.cluster.Hsms) {
-    deleteHsm(plan, `Delete the old cluster's ${HsmId}.`, HsmId);
+    deleteHsm(plan, `Delete the old cluster's ${HsmId}.`, { id: HsmId });
   }
   plan.add(
     'Delete the old cluster.',

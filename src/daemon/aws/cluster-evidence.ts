@@ -40,6 +40,13 @@ function renameAsCli(value: unknown): unknown {
   );
 }
 
+/** Does what `REGION_QUERY` does in the AWS CLI. */
+const toRegionCluster = ({ ClusterId, State, Hsms }: Fields): Fields => ({
+  ClusterId,
+  State,
+  HsmCount: (Hsms as unknown[]).length,
+});
+
 async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster): Promise<Fields> {
   const [cloudHsm, ec2] = [createCloudHsmService(options), createEc2Service(options)];
   const principal = parsePrincipal(rootArn(record.account));
@@ -53,10 +60,15 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
       { principal, region, origin },
       { ...newCall(), isPassive: true },
     )) as Fields;
-  const listBackups = async (region: string, NextToken?: unknown): Promise<unknown[]> => {
-    const page = await ask(cloudHsm, 'DescribeBackups', NextToken ? { NextToken } : {}, region);
-    const rest = page['NextToken'] ? await listBackups(region, page['NextToken']) : [];
-    return [...(page['Backups'] as unknown[]), ...rest];
+  const listAll = async (name: 'Backups' | 'Clusters', region: string): Promise<Fields[]> => {
+    const items: Fields[] = [];
+    let page: Fields = {};
+    do {
+      const { NextToken } = page;
+      page = await ask(cloudHsm, `Describe${name}`, NextToken ? { NextToken } : {}, region);
+      items.push(...(page[name] as Fields[]));
+    } while (page['NextToken']);
+    return items;
   };
   const ofVpc = new Map([
     ['Filter.1.Name', 'vpc-id'],
@@ -64,16 +76,22 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
   ]);
   const outputs: Record<string, unknown> = {
     clusters: await ask(cloudHsm, 'DescribeClusters', { Filters: { clusterIds: [id] } }),
-    backups: { Backups: await listBackups(record.region) },
+    backups: { Backups: await listAll('Backups', record.region) },
     'security-groups': renameAsCli(await ask(ec2, 'DescribeSecurityGroups', ofVpc)),
     subnets: renameAsCli(await ask(ec2, 'DescribeSubnets', ofVpc)),
     'route-tables': renameAsCli(await ask(ec2, 'DescribeRouteTables', ofVpc)),
     'key-stores': await ask(createKmsService(options.kms), 'DescribeCustomKeyStores', {}),
   };
+  const hasStore =
+    (outputs['key-stores'] as { CustomKeyStores: unknown[] }).CustomKeyStores.length > 0;
+  if (record.sourceBackupId && hasStore) {
+    const clusters = await listAll('Clusters', record.region);
+    outputs['region'] = { RegionClusters: clusters.map(toRegionCluster) };
+  }
   const own = options.hsms.backups.present().filter(({ account }) => account === record.account);
   const others = new Set(own.map(({ region }) => region).filter((one) => one !== record.region));
   for (const region of others)
-    outputs[`backups-${region}`] = { Backups: await listBackups(region) };
+    outputs[`backups-${region}`] = { Backups: await listAll('Backups', region) };
   if (others.size === 0) outputs['backups-elsewhere'] = { Backups: [] };
   return outputs;
 }

@@ -9,7 +9,7 @@ function createCertificate(): string {
   using authorities = new OpensslAuthorities();
   return authorities.certify('owner', { extensions: CA, days: 36_500 });
 }
-export const CERTIFICATE = createCertificate();
+const CERTIFICATE = createCertificate();
 
 const ZONES = ['a', 'b', 'c'];
 const formatArn = (region: string, id: string) => `arn:aws:cloudhsm:${region}:1:backup/${id}`;
