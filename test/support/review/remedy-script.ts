@@ -56,8 +56,12 @@ function translateStep({ text, commands, until }: RemedyStep): string[] {
   return [...lines.slice(0, -1), `repeat ${quoteForScript(commands.at(-1) ?? '')} ${until}`];
 }
 
-export function toScript(steps: readonly RemedyStep[]): string {
-  const body = steps.flatMap(translateStep).join('\n');
+/** @param adapt changes the lines of a step, for a reader who also acts on its text */
+export function toScript(
+  steps: readonly RemedyStep[],
+  adapt = (_step: RemedyStep, lines: string[]) => lines,
+): string {
+  const body = steps.flatMap((step) => adapt(step, translateStep(step))).join('\n');
   const passwords = [...new Set(body.match(/PASSWORD_OF_\w+/g))];
   return [FUNCTIONS, ...passwords.map((name) => `${name}=${PASSWORD}`), body].join('\n');
 }

@@ -47,7 +47,7 @@ export class ReviewedCluster {
 
   /** An uninitialized cluster with one HSM, and its signed certificate in `cluster.crt`. */
   static async create({ subnets = 2 } = {}): Promise<ReviewedCluster> {
-    const account = await CloudHsmAccount.open();
+    const account = await CloudHsmAccount.open({ settings: { hsmsPerRegion: 20 } });
     onTestFinished(() => account[Symbol.asyncDispose]());
     const cluster = new ReviewedCluster(account);
     await cluster.#installClients();
@@ -70,7 +70,7 @@ export class ReviewedCluster {
     await cluster.account.activate(cluster.id, PASSWORD);
     await cluster.createUser('kmsuser');
     await cluster.createUser('orders');
-    await cluster.#configure();
+    await cluster.configure();
     await cluster.shell(`${AS_ORDERS} key generate-asymmetric-pair ec --curve secp256r1 \
       --public-label public --private-label orders --private-attributes sign=true`);
     if (hsms > 1) await cluster.account.createHsm(cluster.id, { AvailabilityZone: `${REGION}b` });
@@ -105,8 +105,13 @@ export class ReviewedCluster {
     return [this.variables.SUBNET_A, this.variables.SUBNET_B];
   }
 
-  #configure(): Promise<string> {
-    return this.shell(`configure-cli --cluster-id ${this.id} --region ${REGION} \
+  /** Leaves the CLI with only this cluster. The client's certificate stays, if it has one. */
+  async configure(): Promise<void> {
+    const path = join(this.folder, 'cloudhsm/etc/cloudhsm-cli.cfg');
+    const settings = JSON.parse(readFileSync(path, 'utf8'));
+    const own = settings.clusters.find(({ cluster }) => cluster.cluster_id === this.id);
+    writeFileSync(path, JSON.stringify({ ...settings, clusters: [own ?? settings.clusters[0]] }));
+    await this.shell(`configure-cli --cluster-id ${this.id} --region ${REGION} \
       --hsm-ca-cert ca.crt --disable-key-availability-check`);
   }
 
@@ -227,7 +232,11 @@ export class ReviewedCluster {
     const saved = join(this.folder, 'evidence');
     rmSync(saved, { recursive: true, force: true });
     await this.keyspan('cluster', 'review', this.id, '--save', saved);
-    if (this.listsKeys) await this.shell(`${AS_ORDERS} key list --verbose > evidence/keys.json`);
+    if (this.listsKeys) {
+      // the user may be locked, or the cluster may have no HSM
+      await this.shell(`${AS_ORDERS} key list --verbose --max-items 100 > evidence/keys.json ||
+        rm evidence/keys.json`);
+    }
     return JSON.parse(await this.keyspan('cluster', 'review', saved, '--json', ...this.options));
   }
 
@@ -270,7 +279,7 @@ export class ReviewedCluster {
   }
 
   async expectWorkingKey(): Promise<void> {
-    await this.#configure();
+    await this.configure();
     const output = await this.shell(`${AS_ORDERS} crypto sign ecdsa \
       --key-filter attr.label=orders --hash-function sha256 --data b3Jk`);
     expect(output).toContain('"signature"');
