@@ -197,6 +197,7 @@ create_user admin dave
 create_user crypto-user orders
 
 say '6. Enforce mutual TLS'
+# KMS cannot use mutual TLS. Leave this step out if the cluster is to back a key store.
 new_ca clientCA
 new_client client clientCA
 as admin admin cloudhsm-cli cluster mtls register-trust-anchor --path clientCA.crt > /dev/null
@@ -204,6 +205,7 @@ use_client client
 as admin admin cloudhsm-cli cluster mtls set-enforcement --level cluster
 
 say '7. Require two of the three admins for each change'
+# No admin can undo this alone, and AWS cannot either. Keep a spare approver, and each approver's key safe.
 for user in admin carol dave; do register_approver "$user"; done
 log_in admin
 ask 'quorum token-sign set-quorum-value --service quorum --value 2'
