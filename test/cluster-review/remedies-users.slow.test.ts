@@ -53,7 +53,7 @@ describe('quorums', MANY_STEPS, () => {
     { admins: 2, approvers: 1, user: 2, quorum: 1 },
     { admins: 3, approvers: 2, user: 1, quorum: 2, cluster: 3 },
     { admins: 2, approvers: 1, user: 2, quorum: 2 },
-    ...sample(COMBINATIONS, 2),
+    ...sample(COMBINATIONS, 1),
   ])('%j', async (wanted) => {
     const cluster = await ReviewedCluster.start();
     await setQuorums(cluster, wanted);

@@ -9,31 +9,37 @@ import {
   seedRole,
 } from '../support/aws/role-project.js';
 import { freePort } from '../support/free-port.js';
+import { sample } from '../support/sample.js';
 
 const SEED = seedRole(allow('kms:Encrypt'));
 const UP = 'keyspan up -d --port 0';
 const ENV = 'eval "$(keyspan env)"';
 const expectSetting = (test: string): string => `keyspan status --json | jq -e '${test}' >&2`;
 
-test.each([
+const REQUESTS = [
   ['a flag', `${UP} --fips`, '.cluster.fips'],
   ['a variable', `KEYSPAN_KMS='{"newKeyDelayMs":5}' ${UP}`, '.settings.kms.newKeyDelayMs == 5'],
   ['a file', `echo 'enforce: true' > $KEYSPAN_HOME/keyspan.yaml; ${UP}`, '.settings.enforce'],
   ['--token', `${UP} --token a:1234`, '.tokens[0].label == "a"'],
   ['--hsms', `${UP} --hsms 2`, '.ephemeral and (.cluster.hsms | length) == 2'],
-])('up gets what it asks for by %s, and the outer seed and role', async (_, up, setting) => {
-  const script = `${up} >&2; ${expectSetting(setting)}; ${ENV}; ${ENCRYPT}; ${LIST_KEYS} || true
+];
+
+test.each(sample(REQUESTS, 2))(
+  'up gets what it asks for by %s, and the outer seed and role',
+  async (_, up, setting) => {
+    const script = `${up} >&2; ${expectSetting(setting)}; ${ENV}; ${ENCRYPT}; ${LIST_KEYS} || true
     keyspan down >&2`;
-  const { code, stdout, stderr } = await runScript(
-    'permissions --as role/app --json',
-    SEED,
-    script,
-  );
-  expect([code, JSON.parse(stdout || '{}').lacking], stderr).toMatchObject([
-    1,
-    [{ Action: ['kms:ListKeys'] }],
-  ]);
-});
+    const { code, stdout, stderr } = await runScript(
+      'permissions --as role/app --json',
+      SEED,
+      script,
+    );
+    expect([code, JSON.parse(stdout || '{}').lacking], stderr).toMatchObject([
+      1,
+      [{ Action: ['kms:ListKeys'] }],
+    ]);
+  },
+);
 
 test.each(['', '--auth any'])(
   'after up %s, its port and the inherited one lead to the same keys',

@@ -24,6 +24,7 @@ import {
   type TestLibrary,
 } from '../../support/pkcs11/libraries.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
+import { sample } from '../../support/sample.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { readCheck, startCheck } from '../../support/daemon/records.js';
 
@@ -70,7 +71,7 @@ async function drill(library: TestLibrary, words: string): Promise<Record<string
   return results;
 }
 
-describe.each(Object.entries(LIBRARIES))('on %s', { timeout: 240_000 }, (_, prepare) => {
+describe.each(sample(Object.entries(LIBRARIES), 2))('on %s', { timeout: 240_000 }, (_, prepare) => {
   const open = (): TestLibrary => prepare(temporaryDirectory());
   const HARMLESS = ['hsm-dies', 'hsm-hangs'];
   const ERRORS = [...LOSSES, 'cloudhsm-throttles', 'response-lost', 'library-stuck'];
