@@ -1,6 +1,7 @@
 // Turns the issues of all rules into findings, in an order in which their remedies are safe.
 import type { ReviewFinding } from '../protocol/cloudhsm/review.js';
 import type { Case } from './case.js';
+import { renewOutdatedCopy } from './remedies/backups.js';
 import {
   DeadEnd,
   Obstacle,
@@ -78,7 +79,6 @@ function planRepair(given: Case, state: PlannedState, repair: Repair): Plan {
       return planRepair(given, state, (anew) => leaveDeadEnd(anew, error));
     throw error;
   }
-  if (plan.steps.length === 0) plan.add('The steps above also repair this.');
   return plan;
 }
 
@@ -99,16 +99,21 @@ export function listFindings(
     issues.map(formatSubject).filter((subject) => !demands.accepted?.has(subject)),
   );
   let state = readState(given, open);
-  for (const issue of issues.toSorted((a, b) => rank(a) - rank(b))) {
+  const sorted = issues.toSorted((a, b) => rank(a) - rank(b));
+  const last = sorted.findLast((issue) => open.has(formatSubject(issue)));
+  for (const issue of sorted) {
     const { id, text, rule, wording = rule } = issue;
     const kind = findKind(issue);
     const subject = formatSubject(issue);
     const accepted = !open.has(subject);
     const fails = !accepted && (demands.production || kind === 'fault');
     const repair = state.isReplaced ? referToNewCluster : issue.repair;
-    const { steps, state: after } = planRepair(given, state, repair);
+    const plan = planRepair(given, state, repair);
+    if (plan.steps.length === 0) plan.add('The steps above also repair this.');
     // nobody follows the remedy of an accepted finding
-    if (!accepted) state = after;
+    if (!accepted) state = plan.state;
+    const closing = issue === last ? planRepair(given, state, renewOutdatedCopy).steps : [];
+    const steps = [...plan.steps, ...closing];
     const remedy = steps.map((step) => step.text).join(' ');
     findings.push({
       rule: id,

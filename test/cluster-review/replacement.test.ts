@@ -201,3 +201,22 @@ test('the clients move to the other trust anchor before theirs is deregistered',
     'configure-cli',
   ]);
 });
+
+test('a store that is not connected moves with a new password', async () => {
+  const disconnected = { 'stores.CustomKeyStores.0.ConnectionState': 'DISCONNECTED' };
+  const result = await reviewWith({ ...REASONS['a deleted subnet'], ...disconnected });
+  expect(joinCommands(result)).toMatch(/change-password[^]*create-cluster[^]*--key-store-password/);
+});
+
+test('a new trust anchor is followed by a new copy, after all other steps', async () => {
+  const result = await reviewWith({ 'stores.CustomKeyStores': [], 'values.data.user': 1 });
+  expect(listSubjects(result)).toEqual(['mtls-off', 'no-quorum']);
+  expect(joinCommands(result)).toMatch(/register-trust[^]*set-quorum-value[^]*copy-backup-to/);
+});
+
+test('no cluster is replaced while other repairs wait for a quorum value', async () => {
+  const disputed = { 'values.data.user': 'inconsistent' };
+  const commands = joinCommands(await reviewWith({ ...REASONS['an old restore'], ...disputed }));
+  expect(commands).toContain('set-quorum-value');
+  expect(commands).not.toContain('create-cluster');
+});

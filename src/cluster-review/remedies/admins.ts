@@ -48,6 +48,17 @@ export function chooseAdmin(plan: Plan): PlannedUser {
   throw lockedOut('No admin can log in.');
 }
 
+export const SERVICES: readonly Service[] = ['user', 'quorum', 'cluster'];
+
+/** Whether a step has had its reader choose the value. */
+export const isQuorumUnknown = ({ state }: Plan, service: Service): boolean =>
+  state.done.has(`quorum value of ${service}`);
+
+export const needsQuorumValue = (): Obstacle =>
+  new Obstacle((plan) =>
+    plan.add('These steps depend on the quorum value above, so review the cluster again.'),
+  );
+
 /** @throws Obstacle if no admin can make the change */
 export function runAsAdmin(
   plan: Plan,
@@ -56,11 +67,7 @@ export function runAsAdmin(
   admin = chooseAdmin(plan),
 ): void {
   const needed = service === undefined ? 1 : plan.state.quorums[service];
-  if (plan.state.done.has(`quorum value of ${service}`)) {
-    throw new Obstacle((instead) =>
-      instead.add('These steps depend on the quorum value above, so review the cluster again.'),
-    );
-  }
+  if (service && isQuorumUnknown(plan, service)) throw needsQuorumValue();
   if (needed === undefined) {
     plan.add(
       `Look up the quorum value of the service "${service}". If it is above 1, the next ` +

@@ -1,5 +1,13 @@
 // Steps that take, copy and restore backups.
-import { DAY_MS, formatTime, isElsewhere, listOwn, newestFirst, type Backup } from '../case.js';
+import {
+  DAY_MS,
+  formatTime,
+  isElsewhere,
+  listCopies,
+  listOwn,
+  newestFirst,
+  type Backup,
+} from '../case.js';
 import { findRegion } from '../pages.js';
 import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
 import { NEW_CLUSTER } from './new-cluster.js';
@@ -166,6 +174,13 @@ export function refreshCopy(plan: Plan, old: Backup): void {
     `Keep ${old.BackupId} until you have restored the new copy, and connected with a ` +
       'current client.',
   );
+}
+
+/** Comes after all other steps, so that the copy has their changes too. */
+export function renewOutdatedCopy(plan: Plan): void {
+  const { done, isReplaced } = plan.state;
+  const [copy] = listCopies(plan.given);
+  if (copy && done.has('trust anchor') && !isReplaced) refreshCopy(plan, copy);
 }
 
 /** @returns the id that a backup has in the cluster's region */

@@ -103,8 +103,8 @@ export function addAnchor(plan: Plan): void {
   moveClients(plan, ca);
   if (listCopies(plan.given).length === 0) return;
   plan.add(
-    'The copies in other regions lack this anchor, so keep the keys of earlier CAs. After the ' +
-      'last remedy, review the cluster again for the steps that make a new copy.',
+    'The copies in other regions lack this anchor, so keep the keys of earlier CAs. The last ' +
+      'remedy makes a new copy.',
   );
 }
 

@@ -1,6 +1,7 @@
 // The one procedure that replaces a cluster with a new one from a backup, and the reasons for it.
 import { sh, type Word } from '../../core/text/shell-words.js';
 import { listCopies, type Backup } from '../case.js';
+import { isQuorumUnknown, needsQuorumValue, SERVICES } from './admins.js';
 import { copyNewCluster, fetchBackup, rescueBackup, takeBackup } from './backups.js';
 import {
   disconnect,
@@ -47,6 +48,8 @@ function replaceCluster(plan: Plan, source: Source): void {
   const { store } = plan.state;
   const [copy] = listCopies(plan.given);
   plan.requireSettled();
+  // the repairs that wait for it may be needed to copy the keys
+  if (SERVICES.some((service) => isQuorumUnknown(plan, service))) throw needsQuorumValue();
   requireKnownStore(plan);
   // a backup on demand takes one more HSM
   checkQuotaForBoth(plan, copy ? 1 : 0);
@@ -70,6 +73,10 @@ function replaceCluster(plan: Plan, source: Source): void {
   );
 }
 
+/** Only a connection shows that KMS has the right password. */
+const mayLackPassword = (plan: Plan, store: PlannedStore): boolean =>
+  needsPassword(plan, store) || (store.state !== 'CONNECTED' && plan.state.users !== undefined);
+
 /** A backup with all that the cluster has now. */
 function fromFreshBackup(): Source {
   let hasNewPassword = false;
@@ -77,7 +84,7 @@ function fromFreshBackup(): Source {
     create(plan, store) {
       // the backup must have these repairs, which makes the outage longer
       if (store) liftEnforcement(plan);
-      hasNewPassword = store !== undefined && needsPassword(plan, store);
+      hasNewPassword = store !== undefined && mayLackPassword(plan, store);
       if (store && hasNewPassword) {
         disconnect(plan, store);
         renewKmsUser(plan);
