@@ -140,7 +140,7 @@ test('the review finds each mistake in the life of a cluster', MANY_STEPS, async
   await step('an old backup', async () => {
     expect(await run(`backup show ${first}`)).toMatch(/has gained:\n +users: orders\n +keys: 3\n/);
     await hsms.ask('BackupCreate', { cluster });
-    const { ClusterId: restored } = await account.create({ SourceBackupId: first });
+    const { ClusterId: restored } = await account.create({ SourceBackupId: first, Mode: 'FIPS' });
     expect(await find(restored)).toEqual(['stale-restore', 'no-remote-backup']);
     const { record } = await hsms.ask('OwnRecordRead');
     expect(record.requests.notes.map(({ subject }) => subject)).toEqual([

@@ -50,7 +50,9 @@ export class CloudHsmAccount implements AsyncDisposable {
 
   async create(input: Partial<sdk.CreateClusterCommandInput> = {}): Promise<sdk.Cluster> {
     const { HsmType = 'hsm2m.medium' } = input;
-    const Mode = HsmType === 'hsm2m.medium' ? ('FIPS' as const) : undefined;
+    // a restored cluster has the mode of its backup
+    const needsMode = HsmType === 'hsm2m.medium' && input.SourceBackupId === undefined;
+    const Mode = needsMode ? ('FIPS' as const) : undefined;
     const wanted = { HsmType, Mode, SubnetIds: SUBNETS, ...input };
     return (await this.client.send(new sdk.CreateClusterCommand(wanted))).Cluster ?? {};
   }
