@@ -1,5 +1,5 @@
 // A logout removes XDG_RUNTIME_DIR, and a later login may create it again.
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
@@ -30,7 +30,9 @@ describe.each([
   ['is gone', false],
 ])('after XDG_RUNTIME_DIR %s', (_state, isCreatedAgain) => {
   function logOut(base: string): void {
-    rmSync(base, { recursive: true });
+    // in one step, because the daemon would refill a folder that is being emptied
+    renameSync(base, `${base}.old`);
+    rmSync(`${base}.old`, { recursive: true });
     if (isCreatedAgain) mkdirSync(base, { mode: 0o700 });
   }
 
