@@ -97,7 +97,7 @@ export function findOrigin({ evidence, cluster: { SourceBackupId } }: Case): str
 export const differs = (value: unknown): boolean =>
   JSON.stringify([value]).includes('"inconsistent"');
 
-export const isLocked = ({ locked }: User): boolean => String(locked) === 'true';
+export const isLocked = ({ locked }: User): boolean => locked === 'true';
 export const isAdmin = ({ role }: Pick<User, 'role'>): boolean => role === 'admin';
 export const hasStrategy = (strategies: User['mfa']): boolean =>
   strategies?.some(({ status }) => status === 'enabled') ?? false;

@@ -3,7 +3,7 @@
 // Brings a cluster into a random set of bad states, and does all that its reviews say or permit.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { RemedyStep, Review } from '../../src/protocol/cloudhsm/review.js';
 import { REGION } from '../support/aws/cloudhsm-account.js';

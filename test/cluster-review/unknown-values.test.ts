@@ -1,5 +1,5 @@
 // A value that the review does not understand hides nothing, and leads to no pass.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatJunit, formatReview } from '../../src/verdicts/review-report.js';
 import { review } from '../support/review/saved-outputs.js';

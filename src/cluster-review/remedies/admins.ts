@@ -41,7 +41,7 @@ function canApprove(plan: Plan, service: Service): boolean {
 export function chooseAdmin(plan: Plan): PlannedUser {
   const partial = plan.given.evidence
     .listKnown('users')
-    .find((user) => isAdmin(user) && String(user.locked) !== 'true');
+    .find((user) => isAdmin(user) && user.locked !== 'true');
   const admin =
     listAdmins(plan)[0] ?? needUsers(plan).find(({ name }) => name === partial?.username);
   if (admin) return admin;

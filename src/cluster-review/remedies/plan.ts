@@ -56,7 +56,7 @@ function toPlannedUser(user: User): PlannedUser {
   return {
     name: user.username,
     role: user.role,
-    canLogIn: String(user.locked) === 'false' && isUniform,
+    canLogIn: user.locked === 'false' && isUniform,
     hasMfa: hasStrategy(user.mfa) || differs(user.mfa),
     hasApprovalKey: user.quorum && hasStrategy(user.quorum),
   };

@@ -77,7 +77,7 @@ export function repairUser(plan: Plan, listed: User): void {
     );
     completeCreation(plan, user);
   }
-  const isLocked = String(listed.locked) !== 'false';
+  const isLocked = listed.locked !== 'false';
   if (isLocked) {
     plan.add(
       `Stop the programs that log in as ${name}. A program with a wrong password would lock ` +
