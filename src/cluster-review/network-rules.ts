@@ -2,7 +2,7 @@
 import { sh } from '../core/text/shell-words.js';
 import { isOtherUser, Unchecked } from './evidence.js';
 import { REGION_QUERY, type Item } from './outputs.js';
-import { countByZone, hasStrategy, isLocked, type Case } from './case.js';
+import { countByZone, DAY_MS, hasStrategy, isLocked, listOwn, type Case } from './case.js';
 import {
   findGroup,
   listDeletedSubnets,
@@ -150,8 +150,20 @@ function findDoubtfulStore(given: Case): Store | undefined {
   return store && judgeOrigin(given, store) === undefined ? store : undefined;
 }
 
+/** Older folders lack the region's clusters, and a copy of a running cluster passes with those. */
+function describeActiveOrigin({ evidence, atMs }: Case, store: Store): string | false {
+  const [latest] = listOwn(evidence.listKnown('backups'), store.CloudHsmClusterId);
+  if (!latest || atMs - latest.CreateTimestamp > 2 * DAY_MS) return false;
+  return (
+    `${store.CustomKeyStoreId} is on ${store.CloudHsmClusterId}, which has a recent backup. ` +
+    'The evidence does not show whether that cluster was deleted since'
+  );
+}
+
 function unlessStore(given: Case): string | false {
-  if (backsKeyStore(given) || findDoubtfulStore(given)) return false;
+  if (backsKeyStore(given)) return false;
+  const doubtful = findDoubtfulStore(given);
+  if (doubtful) return describeActiveOrigin(given, doubtful);
   return (
     unlessRunning(given) || (!!given.evidence.find('keyStores') && 'the cluster backs no key store')
   );

@@ -220,3 +220,12 @@ test('no cluster is replaced while other repairs wait for a quorum value', async
   expect(commands).toContain('set-quorum-value');
   expect(commands).not.toContain('create-cluster');
 });
+
+test('a copy of a cluster with a recent backup needs no list of clusters', async () => {
+  const { rules } = await reviewWith({
+    ...RESTORED,
+    'backups.Backups.2': backupOfOriginal('recent', 1),
+    'stores.CustomKeyStores.0.CloudHsmClusterId': ORIGINAL,
+  });
+  expect(rules.find(({ id }) => id === 'key-store-unfit').result).toBe('not applicable');
+});
