@@ -21,9 +21,6 @@ import java.util.concurrent.TimeoutException;
  * one thread reads the replies. It exits when its input closes, so it never outlives the JVM.
  */
 final class Bridge {
-  /** The option byte of a request that is answered only if it fails. */
-  private static final int QUIET = 1;
-
   private final Process process;
   private final DataOutputStream out;
   private final CompletableFuture<Void> greeting = new CompletableFuture<>();
@@ -122,11 +119,9 @@ final class Bridge {
 
   private void writeFrame(Request request) throws IOException {
     out.writeInt(code);
-    out.writeInt(request.isQuiet() ? 1 : 0);
+    out.writeInt(request.options().length);
     out.writeInt(request.size());
-    if (request.isQuiet()) {
-      out.write(QUIET);
-    }
+    out.write(request.options());
     request.writeTo(out);
   }
 

@@ -21,7 +21,7 @@ final class Connection {
     bridge.awaitGreeting();
     byte[] handshake = Protocol.HANDSHAKE.getBytes(StandardCharsets.US_ASCII);
     Request initialize =
-        new Request(Call.C_Initialize).bytes(handshake).flag(false).bytes(new byte[1]);
+        new Request(Call.C_Initialize).bytes(handshake).flag(false).bytes(new byte[1]).named();
     idle.push(new Session(bridge, bridge.call(initialize, openSession())[1].number()));
   }
 

@@ -4,8 +4,11 @@ import java.nio.charset.StandardCharsets;
 
 /** The body of a call. The arguments are added in the order of the call's signature. */
 final class Request extends Encoder {
+  /** The options of a request that is answered only if it fails. */
+  private static final byte[] QUIET = {1};
+
   final long timeoutMs;
-  private boolean isQuiet;
+  private byte[] options = {};
 
   Request(Call call) {
     timeoutMs = call == Call.C_GenerateKeyPair ? Timeouts.WORK_MS : Timeouts.CALL_MS;
@@ -45,11 +48,21 @@ final class Request extends Encoder {
 
   /** Asks for a reply only if the call fails. */
   Request quiet() {
-    isQuiet = true;
+    options = QUIET;
     return this;
   }
 
   boolean isQuiet() {
-    return isQuiet;
+    return options == QUIET;
+  }
+
+  /** Tells the daemon which program is calling. Only C_Initialize can do that. */
+  Request named() {
+    options = ProgramName.describe();
+    return this;
+  }
+
+  byte[] options() {
+    return options;
   }
 }
