@@ -122,7 +122,7 @@ const PROCESSES: ImportRulesByProcess = {
     faults: rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
     recorder: rule(
       'core protocol home nested-runs/state run-analysis auth audit cluster operator faults ' +
-        `pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
+        `pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
       'koffi',
     ),
     websocket: rule(

@@ -6,7 +6,7 @@ import { createExclusively } from '../core/files/exclusive-file.js';
 import type { Home } from '../core/home-paths.js';
 import type { CallFaults } from '../faults/call-faults.js';
 import type { CloudHsmCheck } from '../pkcs11/check/cloudhsm-check.js';
-import type { Tracer } from '../pkcs11/trace/tracer.js';
+import type { FinishedCall, Tracer } from '../pkcs11/trace/tracer.js';
 import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { findEvidence } from '../run-analysis/evidence.js';
 import type { RunningTests } from './running-tests.js';
@@ -17,6 +17,7 @@ import { RequestLog } from './request-log.js';
 import { RoleRun } from './permissions/role-run.js';
 import type { Roles } from './permissions/roles.js';
 import { openSocketLookup } from './socket-inode.js';
+import type { WasteList } from './waste/waste-list.js';
 import { getTimeScale } from '../core/tasks/required-waits.js';
 
 export interface RecordingParts {
@@ -43,6 +44,9 @@ const loadOptionalCode = async () => ({
   ...(await import('../pkcs11/check/cloudhsm-check.js')),
   ...(await import('./drills/drill-run.js')),
   ...(await import('./key-journal.js')),
+  ...(await import('./waste/call-waste.js')),
+  ...(await import('./waste/request-waste.js')),
+  ...(await import('./waste/waste-list.js')),
 });
 type OptionalCode = Awaited<ReturnType<typeof loadOptionalCode>>;
 
@@ -53,6 +57,7 @@ export class Recording {
   readonly #programs: ProgramFilter | undefined;
   readonly #requests: RequestLog;
   readonly #check: CloudHsmCheck | undefined;
+  readonly #waste: WasteList | undefined;
   readonly #drill: DrillRun | undefined;
   readonly #before: Pick<Tracer, 'total' | 'unseen' | 'unanswered'>;
   /** what stops each part */
@@ -73,6 +78,7 @@ export class Recording {
     if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
     for (const event of [...events.seedBreaches.values()].flat()) this.#requests.noteBreach(event);
     this.#check = code && this.#startCheck(code);
+    this.#waste = code && this.#startWaste(code);
     this.#drill = code && this.#startDrill(code);
   }
 
@@ -86,7 +92,7 @@ export class Recording {
 
   /** grows whenever the record gains more than a count */
   get size(): number {
-    return this.#requests.size + (this.#check?.size ?? 0);
+    return this.#requests.size + (this.#check?.size ?? 0) + (this.#waste?.size ?? 0);
   }
 
   /** the ARN of its role or user, after `startRole` */
@@ -119,6 +125,7 @@ export class Recording {
       library: config.module ?? (config.softhsm ? 'SoftHSM2' : undefined),
       callCount: tracer.total - this.#before.total,
       calls: this.#check?.report,
+      waste: this.#waste?.report,
       requests: this.#requests.report,
       callersOfFindings: this.#requests.callersOfFindings,
       denials: this.#requests.denials,
@@ -140,14 +147,30 @@ export class Recording {
   #startCheck(code: OptionalCode): CloudHsmCheck | undefined {
     const { check: target, folder } = this.#plan;
     if (!target) return undefined;
-    const { tracer, tests, isFips } = this.#parts;
+    const { tests, isFips } = this.#parts;
     const journal = folder === undefined ? undefined : new code.KeyJournal(join(folder, 'keys'));
     const check = new code.CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests, journal);
-    const stop = tracer.listen((call) => {
-      if (this.#programs?.admits(call.application.program?.program) ?? true) check.check(call);
+    this.#listen((call) => check.check(call));
+    return check;
+  }
+
+  #startWaste(code: OptionalCode): WasteList | undefined {
+    if (!this.#plan.check) return undefined;
+    const { events, tests } = this.#parts;
+    const list = new code.WasteList();
+    const calls = new code.CallWaste(list, tests);
+    this.#listen((call) => calls.noteCall(call));
+    const { isIgnored } = this.#requests;
+    this.#stops.push(events.watchCalls(new code.RequestWaste({ list, tests, isIgnored })));
+    return list;
+  }
+
+  /** Passes on the PKCS #11 calls that `--program` selects. */
+  #listen(listener: (call: FinishedCall) => void): void {
+    const stop = this.#parts.tracer.listen((call) => {
+      if (this.#programs?.admits(call.application.program?.program) ?? true) listener(call);
     });
     this.#stops.push(stop);
-    return check;
   }
 
   #startDrill(code: OptionalCode): DrillRun | undefined {

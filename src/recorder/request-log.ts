@@ -133,6 +133,9 @@ export class RequestLog implements CallWatcher {
     return [...unserved, { kind: 'unlisted-denials', subject: '', count: this.#unlistedDenials }];
   }
 
+  /** Whether `--program` leaves out a request that has arrived over the network. */
+  readonly isIgnored = (requestId: string): boolean => this.#ignored.has(requestId);
+
   noteArrival(requestId: string, socket: ClientSocket): void {
     if (this.#programs && !this.#programs.admits(findSocketOwner(socket)?.programName))
       this.#ignored.set(requestId, true);

@@ -2,8 +2,8 @@ import { Option } from 'commander';
 import type { Command } from '../command.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { runCheck } from '../../verdicts/check/check.js';
-import type { Words } from '../../verdicts/runner/plan.js';
-import { expectErrorsOption, programOption } from './verdict-options.js';
+import { refuse, type Words } from '../../verdicts/runner/plan.js';
+import { expectErrorsOption, failOnWasteOption, programOption } from './verdict-options.js';
 import {
   addRunningCommand,
   handleRun,
@@ -21,6 +21,7 @@ interface Options extends RunOptions {
   readonly junit?: string;
   readonly baseline?: string;
   readonly expectErrors?: boolean;
+  readonly failOnWaste?: boolean;
 }
 
 /** `keyspan check` */
@@ -33,6 +34,7 @@ export function define(program: Command): void {
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .addOption(failOnWasteOption())
     .addOption(expectErrorsOption())
     .addOption(new Option('--fail').hideHelp())
     .option('--no-fail', "exit with the command's code, even if there are findings");
@@ -41,8 +43,10 @@ export function define(program: Command): void {
 
 async function check(options: Options, command: Words): Promise<ExitStatus> {
   const { fips, fail: fails = true, program: programs, ...others } = options;
-  const { all, report, junit, baseline, expectErrors, ...rest } = others;
+  const { all, report, junit, baseline, expectErrors, failOnWaste, ...rest } = others;
+  if (failOnWaste && !fails) refuse('Give either --fail-on-waste or --no-fail.');
   const target = fips ? 'cloudhsm-fips' : 'cloudhsm';
-  const plan = { target, fails, programs, all, report, junit, baseline, expectErrors } as const;
+  const demands = { fails, baseline, expectErrors, failOnWaste };
+  const plan = { target, programs, all, report, junit, ...demands } as const;
   return await runCheck(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }

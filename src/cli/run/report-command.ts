@@ -6,7 +6,7 @@ import { EXIT, note } from '../../terminal/output.js';
 import type { ReportPlan } from '../../verdicts/report/report.js';
 import { refuse } from '../../verdicts/runner/plan.js';
 import type { Command } from '../command.js';
-import { expectErrorsOption } from './verdict-options.js';
+import { expectErrorsOption, failOnWasteOption } from './verdict-options.js';
 
 interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly dir?: string;
@@ -14,7 +14,7 @@ interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly reset?: boolean;
 }
 
-const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors', 'all'];
+const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors', 'failOnWaste', 'all'];
 
 /** `keyspan report` */
 export function define(program: Command): void {
@@ -29,6 +29,7 @@ export function define(program: Command): void {
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .addOption(failOnWasteOption().conflicts('as'))
     .addOption(expectErrorsOption())
     .addOption(reset.conflicts([...OF_CHECK, 'policy', 'as']))
     .handle(report);

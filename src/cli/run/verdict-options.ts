@@ -5,6 +5,9 @@ import { warnOnce } from '../../terminal/warn-once.js';
 export const expectErrorsOption = (): Option =>
   new Option('--expect-errors', 'pass even if every AWS request of the program has failed');
 
+export const failOnWasteOption = (): Option =>
+  new Option('--fail-on-waste', 'also fail for wasteful habits, such as a login per operation');
+
 /** `--program` of a check or drill. Programs are known by their names, so a folder is dropped. */
 export const programOption = (help: string): Option =>
   new Option('--program <name>', `${help}; repeatable`).argParser(addName);

@@ -89,6 +89,20 @@ export const PKCS11_LIMITS = {
   p11_check_summary_lines: 40,
   p11_check_summary_columns: 120,
   p11_check_baseline_max_bytes: 16 << 20,
+  /** a check reports a wasteful habit from this many repetitions */
+  waste_repetitions_min: 50,
+  /** the operations that wasteful set-up serves, and the sessions or keys that count as new */
+  waste_distance_max: 10,
+  /** the processes whose habits are counted at the same time */
+  waste_processes_max: 128,
+  /** the searches, ciphertexts and KMS keys that are remembered for each, and a search's results */
+  waste_values_max: 1_000,
+  /** different searches between two operations */
+  waste_pending_searches_max: 16,
+  /** the sessions, and the session keys, that are followed for one application */
+  waste_resources_max: 20_000,
+  /** the counts that are kept for one note */
+  waste_tallies_max: 16,
   /** tokens of the `softhsm` profile in one cluster */
   partitions_max: 1_000,
   /** token objects of one partition, and session objects of one application in it */

@@ -44,6 +44,17 @@ export const countTokenObjects = (
   of: ObjectClass,
 ): number | undefined => findView(application, session)?.countTokenObjects(of);
 
+/** Returns an id that outlasts the object's handle. A watched library's objects have none. */
+export function findObjectId(
+  application: ObservedApplication,
+  { session, object }: { readonly session: number; readonly object: number },
+): string | undefined {
+  if (!(application instanceof Application)) return undefined;
+  const client = application.tokens?.sessions.get(session)?.client;
+  if (client) return client.objects.findFile(object);
+  return findView(application, session)?.objectAt(object)?.id;
+}
+
 const DESCRIBING = [CKA.CLASS, CKA.KEY_TYPE, CKA.LABEL, CKA.ID];
 
 /** Reads the public attributes of an object that a call has used. Never rejects. */

@@ -5,6 +5,7 @@ import { FindingList } from './finding-list.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
+import { nameFunction } from '../trace/describe-call.js';
 import { describeCall, type FinishedCall } from '../trace/tracer.js';
 import { fitAdvice } from './advice.js';
 import { ApplicationCheck } from './application-check.js';
@@ -32,6 +33,7 @@ export class CloudHsmCheck {
   #lockouts = new LockoutCheck();
   readonly #findings = new FindingList<Finding>();
   readonly #programs = new Map<string, number>();
+  readonly #functions = new Map<string, number>();
   readonly #mechanisms = new Map<string, number>();
   readonly #pending = new Set<Promise<unknown>>();
   readonly #target: CheckTarget;
@@ -55,6 +57,7 @@ export class CloudHsmCheck {
       calls: this.#calls,
       ...this.#findings.content,
       programs: Object.fromEntries(this.#programs),
+      functions: Object.fromEntries(this.#functions),
       mechanisms: Object.fromEntries(this.#mechanisms),
       unchecked: { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys },
       ...(this.#tokenSearch.foundNothing && { foundNoToken: true }),
@@ -104,7 +107,8 @@ export class CloudHsmCheck {
   }
 
   forgetFindings(): void {
-    for (const map of [this.#findings, this.#programs, this.#mechanisms]) map.clear();
+    this.#findings.clear();
+    for (const map of [this.#programs, this.#functions, this.#mechanisms]) map.clear();
     [this.#calls, this.#failedCalls] = [0, 0];
   }
 
@@ -114,8 +118,10 @@ export class CloudHsmCheck {
     this.#lockouts = new LockoutCheck();
   }
 
-  #count({ application, request: { call, args } }: FinishedCall): void {
+  #count({ application, request }: FinishedCall): void {
+    const { call, args } = request;
     this.#calls += 1;
+    count(this.#functions, nameFunction(request));
     count(this.#programs, application.program?.program ?? OTHERS);
     const mechanism = call && MECHANISM_USES[call] && (args[1] as P11Mechanism | null | undefined);
     if (mechanism) count(this.#mechanisms, nameMechanism(mechanism.type));

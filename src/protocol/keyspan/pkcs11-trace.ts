@@ -102,6 +102,8 @@ export interface CheckReport {
   readonly omitted: number;
   /** how many calls each program made, by its name */
   readonly programs: Readonly<Record<string, number>>;
+  /** how often each function was called. The records of 0.9.0 lack it */
+  readonly functions?: Readonly<Record<string, number>>;
   /** how often each mechanism was asked for */
   readonly mechanisms: Readonly<Record<string, number>>;
   readonly unchecked: Unchecked;

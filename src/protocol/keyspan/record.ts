@@ -11,6 +11,7 @@ import {
   type RoleObservation,
   type UsedPermissions,
 } from './role-actions.js';
+import type { WasteReport } from './waste.js';
 
 const id = text({ max: 64 });
 
@@ -81,6 +82,8 @@ export interface RunRecord {
   readonly callCount: number;
   /** present if the plan has `check` */
   readonly calls?: CheckReport | undefined;
+  /** present if the plan has `check`, except in the records of 0.9.0 */
+  readonly waste?: WasteReport | undefined;
   readonly requests: RequestReport;
   /** the ARNs of those who have caused each finding about requests, by its subject */
   readonly callersOfFindings: Readonly<Record<string, readonly string[]>>;

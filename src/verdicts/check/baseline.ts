@@ -4,6 +4,7 @@ import {
   isAboutRequest,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
+import type { WasteNote } from '../../protocol/keyspan/waste.js';
 import { flag, int, list, oneOf, open, optional, text, type Infer } from '../../protocol/schema.js';
 import { readReport } from '../runner/report-file.js';
 import type { WholeReport } from './report.js';
@@ -25,6 +26,7 @@ const baselineFile = open({
   coversSeeds: optional(flag),
   // as many about calls as about requests
   findings: list(entry, { max: 2 * LIMITS.p11_check_findings_max }),
+  waste: optional(list(entry, { max: LIMITS.p11_check_findings_max })),
 });
 
 export interface Baseline {
@@ -39,7 +41,8 @@ export interface Baseline {
 /** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
 export function readBaseline(path: string): Baseline {
   const report = readReport(path, baselineFile, 'check');
-  const { findings: entries, calls = 0, requests, coversSeeds = false } = report;
+  const { findings, waste = [], calls = 0, requests, coversSeeds = false } = report;
+  const entries = [...findings, ...waste];
   return { entries, hadCalls: calls > 0, coversRequests: requests !== undefined, coversSeeds };
 }
 
@@ -57,16 +60,18 @@ function matches(pattern: string, subject: string): boolean {
   return subject.startsWith(first) && subject.slice(at).endsWith(last);
 }
 
-const stabilize = (one: Finding): string =>
-  (isAboutRequest(one) ? one.stableSubject : undefined) ?? one.subject;
+type Acceptable = Finding | WasteNote;
 
-const fitsPattern = ({ pattern, rule }: Entry, finding: Finding): boolean =>
+const stabilize = (finding: Acceptable): string =>
+  ('stableSubject' in finding ? finding.stableSubject : undefined) ?? finding.subject;
+
+const fitsPattern = ({ pattern, rule }: Entry, finding: Acceptable): boolean =>
   pattern !== undefined &&
   (rule ?? finding.rule) === finding.rule &&
   (matches(pattern, finding.subject) || matches(pattern, stabilize(finding)));
 
 /** Finds the entry that accepts a finding. */
-export const findEntry = ({ entries }: Baseline, finding: Finding): Entry | undefined =>
+export const findEntry = ({ entries }: Baseline, finding: Acceptable): Entry | undefined =>
   entries.find((one) => fitsPattern(one, finding)) ??
   entries.find(
     (one) => one.subject === finding.subject || one.stableSubject === stabilize(finding),
@@ -74,11 +79,11 @@ export const findEntry = ({ entries }: Baseline, finding: Finding): Entry | unde
 
 /** A report that replaces the baseline must not lose its patterns. */
 export function keepPatterns(report: WholeReport, baseline: Baseline | undefined): WholeReport {
-  const add = (one: Finding) => ({
-    ...one,
-    pattern: baseline && findEntry(baseline, one)?.pattern,
+  const add = <T extends Acceptable>(finding: T): T => ({
+    ...finding,
+    pattern: baseline && findEntry(baseline, finding)?.pattern,
   });
-  return { ...report, findings: report.findings.map(add) };
+  return { ...report, findings: report.findings.map(add), waste: report.waste.map(add) };
 }
 
 /** Keeps the words with which both texts begin and end. */

@@ -12,7 +12,7 @@ import { runOnce, type FinishedRun } from '../runner/single-run.js';
 import { keepPatterns, readBaseline } from './baseline.js';
 import { explainEnding, listCauses } from './exit-text.js';
 import { toReport, type WholeReport } from './report.js';
-import { isClean, judgeRecord, type Demands, type Verdict } from './verdict.js';
+import { hasFailingWaste, isClean, judgeRecord, type Demands, type Verdict } from './verdict.js';
 
 export interface CheckPlan {
   readonly target: CheckTarget;
@@ -28,16 +28,18 @@ export interface CheckPlan {
   /** an earlier report, whose findings are accepted */
   readonly baseline?: string | undefined;
   readonly expectErrors?: boolean | undefined;
+  readonly failOnWaste?: boolean | undefined;
 }
 
 export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatus> {
   clearReports(plan, listRunInputs(run));
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
+  const { expectErrors, failOnWaste } = plan;
   return await runOnce(run, {
     request: { check: plan.target, programs: plan.programs },
     expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,
     conclude: (finished, expectsCalls) =>
-      conclude(finished, plan, { baseline, expectsCalls, expectErrors: plan.expectErrors }),
+      conclude(finished, plan, { baseline, expectsCalls, expectErrors, failOnWaste }),
   });
 }
 
@@ -94,8 +96,9 @@ async function printReport(
 ): Promise<void> {
   const { formatReport } = await import('./report-text.js');
   const isPiped = !process.stderr.isTTY;
+  const hasFindings = verdict.fresh.length > 0 || hasFailingWaste(verdict);
   // the log is often all that is left of a failed job
-  const isFailedJob = fails && verdict.fresh.length > 0 && isPiped;
+  const isFailedJob = fails && hasFindings && isPiped;
   if (all || isFailedJob) return note(formatReport(verdict, ending));
   const { formatSummary } = await import('./summary-text.js');
   const { text, isWhole } = formatSummary(verdict, ending, { isPiped });

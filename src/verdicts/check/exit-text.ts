@@ -3,7 +3,7 @@ import { count } from '../../run-analysis/record-text.js';
 import { EXIT } from '../../terminal/output.js';
 import { explainExitCode } from '../finding-text.js';
 import type { RunFailure } from '../runner/single-run.js';
-import { findObstacle, type Verdict } from './verdict.js';
+import { findObstacle, hasFailingWaste, type Verdict } from './verdict.js';
 
 /** Lists why a verdict is no pass, in clauses that can follow "because". */
 export function listCauses(verdict: Verdict): string[] {
@@ -12,6 +12,10 @@ export function listCauses(verdict: Verdict): string[] {
   if (fresh.length > 0) {
     const findings = `the check has ${count(fresh.length, 'finding')}`;
     causes.push(hasBaseline ? `${findings} that the baseline does not accept` : findings);
+  }
+  if (hasFailingWaste(verdict)) {
+    const habits = `--fail-on-waste found ${count(verdict.freshWaste.length, 'wasteful habit')}`;
+    causes.push(hasBaseline ? `${habits} that the baseline does not accept` : habits);
   }
   const obstacle = findObstacle(verdict);
   if (obstacle) causes.push(obstacle.cause);

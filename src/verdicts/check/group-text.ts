@@ -59,7 +59,7 @@ function listOrigin(finding: Finding, earlier: readonly Group[]): string[] {
 }
 
 /** Gives a line to each sentence. */
-const splitAdvice = (advice: string): string[] => advice.split(/(?<=\.) (?=[A-Z])/);
+export const splitAdvice = (advice: string): string[] => advice.split(/(?<=\.) (?=[A-Z])/);
 
 /** Whether the advice shows by itself which attribute, user or role it is about. */
 function namesItsSubject({ subject, advice }: Finding): boolean {
@@ -89,9 +89,9 @@ export interface GroupOptions {
   readonly subjectsMax?: number;
 }
 
-interface GroupText extends FindingText {
+export interface GroupText extends FindingText {
   /** the index in `seen` of the line with the first PKCS #11 call, if there is one */
-  readonly callAt: number | undefined;
+  readonly callAt?: number | undefined;
 }
 
 export function describeGroup(

@@ -6,11 +6,11 @@ import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.
 import { listRemarks } from '../../run-analysis/record-text.js';
 import { nameCurves } from './curve-names.js';
 import { capitalize } from '../../core/text/capitalize.js';
-import { formatFinding } from '../finding-text.js';
+import { formatFinding, formatHeading } from '../finding-text.js';
 import { listCoverage } from '../../run-analysis/coverage.js';
 import { describeGroup, formatMessage, nameCaller, nameFunction } from './group-text.js';
 import { formatBlock, formatHeadline } from './report-text.js';
-import { listAllRemarks, listSections } from './sections.js';
+import { listAllRemarks, listSections, type Section } from './sections.js';
 import { findObstacle, groupByRule, type Verdict } from './verdict.js';
 
 /** Markdown's punctuation, and what makes GitHub turn an address into a link. */
@@ -56,6 +56,13 @@ export const formatLostSummary = (message: string): string => `\n### ${escapeMar
 export const formatLostJunit = (message: string): string =>
   formatJunitSuite('check', [{ name: 'command', failure: { message, text: message } }]);
 
+const toTestCases = ({ title, details, isFailing }: Section): TestCase[] =>
+  details.map((finding) => {
+    const text = formatBlock(formatFinding(finding));
+    if (isFailing) return { name: finding.id, failure: { message: formatHeading(finding), text } };
+    return { name: `${finding.id} (not failing)`, skipped: title, output: text };
+  });
+
 /** Each broken rule is a test case. So is the command, so that a check of nothing does not pass. */
 export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
   const message = code === 0 ? findObstacle(verdict)?.message : `The command exited with ${code}.`;
@@ -68,13 +75,7 @@ export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
     const text = formatBlock(formatFinding(describeGroup(group)));
     return { name: group[0].rule, failure: { message: formatBlock([formatMessage(group)]), text } };
   });
-  const skipped = listSections(verdict).flatMap(({ title, findings }) =>
-    groupByRule(findings).map((group) => ({
-      name: `${group[0].rule} (not failing)`,
-      skipped: title,
-      output: formatBlock(formatFinding(describeGroup(group))),
-    })),
-  );
+  const others = listSections(verdict).flatMap(toTestCases);
   const remarks = listRemarks(verdict).map(toSkippedCase);
-  return formatJunitSuite('check', [command, ...failed, ...remarks, ...skipped]);
+  return formatJunitSuite('check', [command, ...failed, ...remarks, ...others]);
 }

@@ -4,9 +4,9 @@ import { count, formatRemark } from '../../run-analysis/record-text.js';
 import { formatFinding } from '../finding-text.js';
 import { listCoverage } from '../../run-analysis/coverage.js';
 import { nameCurves } from './curve-names.js';
-import { describeGroup, formatMessage, type GroupOptions } from './group-text.js';
+import { describeGroup, formatMessage, type GroupOptions, type GroupText } from './group-text.js';
 import { listAllRemarks, listSections, type Section } from './sections.js';
-import { findObstacle, groupByRule, type Group, type Verdict } from './verdict.js';
+import { findObstacle, groupByRule, hasFailingWaste, type Group, type Verdict } from './verdict.js';
 
 interface Line {
   readonly text: string;
@@ -17,14 +17,13 @@ interface Line {
 /** Lines that belong together. Blank lines separate blocks. */
 export type Block = readonly (Line | string)[];
 
-export function formatHeadline({
-  target,
-  calls,
-  requests,
-  fresh,
-  hasBaseline,
-  gaps,
-}: Verdict): string {
+export function formatHeadline(verdict: Verdict): string {
+  const findings = countFindings(verdict);
+  if (!hasFailingWaste(verdict)) return findings;
+  return `${findings} It found ${count(verdict.freshWaste.length, 'wasteful habit')}.`;
+}
+
+function countFindings({ target, calls, requests, fresh, hasBaseline, gaps }: Verdict): string {
   const noun = hasBaseline ? 'new finding' : 'finding';
   const found = fresh.length === 0 ? `no ${noun}s` : count(fresh.length, noun);
   const mode = target === 'cloudhsm-fips' ? ' (FIPS mode)' : '';
@@ -54,8 +53,10 @@ export function listOpening(verdict: Verdict): Block {
   return obstacle ? [headline, obstacle.message] : [headline];
 }
 
-export function formatGroup(group: Group, options?: GroupOptions): Line[] {
-  const finding = describeGroup(group, options);
+export const formatGroup = (group: Group, options?: GroupOptions): Line[] =>
+  formatGroupText(describeGroup(group, options));
+
+function formatGroupText(finding: GroupText): Line[] {
   const [heading = '', ...details] = formatFinding(finding);
   const lines = details.map((text, at): Line => {
     return at === finding.callAt ? { text, unbounded: 'call' } : { text };
@@ -65,7 +66,7 @@ export function formatGroup(group: Group, options?: GroupOptions): Line[] {
 
 function explainSection(section: Section): Block {
   if (!section.isDetailed) return formatRemark(section);
-  const lines = groupByRule(section.findings).flatMap((group) => formatGroup(group));
+  const lines = section.details.flatMap(formatGroupText);
   const indented = lines.map((line) => ({ ...line, text: `  ${line.text}` }));
   return [...formatRemark({ title: section.title, lines: [] }), ...indented];
 }

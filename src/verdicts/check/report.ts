@@ -3,6 +3,7 @@ import { assert } from '../../core/assert.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
+import type { WasteNote } from '../../protocol/keyspan/waste.js';
 import type { Expectations } from '../../run-analysis/evidence.js';
 
 type Lists = 'findings' | 'notes';
@@ -12,6 +13,9 @@ export interface WholeReport
     Omit<CheckReport & RequestReport, Lists>,
     Record<Lists, readonly AnyFinding[]>,
     Pick<RunRecord, 'selection' | 'running' | 'denials' | 'gaps'> {
+  readonly waste: readonly WasteNote[];
+  /** false if notes about waste may be missing */
+  readonly coversWaste: boolean;
   /** how many calls could not be recorded */
   readonly unseen: number;
   /** absent from the baselines of 0.6.0 and earlier */
@@ -42,6 +46,9 @@ export function toReport(
     findings: [...calls.findings, ...requests.findings],
     notes: [...calls.notes, ...requests.notes],
     omitted: calls.omitted + requests.omitted,
+    functions: calls.functions ?? {},
+    waste: record.waste?.notes ?? [],
+    coversWaste: record.waste?.isIncomplete === false,
     selection,
     unseen: gaps.find(({ kind }) => kind === 'lost-calls')?.count ?? 0,
     running,

@@ -1,12 +1,17 @@
-// The parts of a check's report that change no exit code.
+// The parts of a check's report that follow its failing findings.
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
 import { listRemarks, type Remark } from '../../run-analysis/record-text.js';
-import { countSubject, joinSubjects } from './group-text.js';
-import type { Verdict } from './verdict.js';
+import { countSubject, describeGroup, joinSubjects, type GroupText } from './group-text.js';
+import { groupByRule, type Verdict } from './verdict.js';
+import { describeWaste, formatWasteLine } from './waste-text.js';
 
 export interface Section extends Remark {
-  readonly findings: readonly Finding[];
-  /** whether the printed report explains each finding in full, instead of showing `lines` */
+  /** the full text of each rule */
+  readonly details: readonly GroupText[];
+  /** what a summary shows if it has no room for `lines` */
+  readonly brief: string;
+  readonly isFailing?: boolean;
+  /** whether the printed report shows `details` instead of `lines` */
   readonly isDetailed?: boolean;
 }
 
@@ -18,8 +23,35 @@ export const listAllRemarks = ({ suggestions: lines, ...record }: Verdict): Rema
   ...listRemarks(record),
 ];
 
-/** The sections that fail nothing. */
-export function listSections({ accepted, uncovered, setup, notes }: Verdict): Section[] {
+export function listSections(verdict: Verdict): Section[] {
+  const sections = [...listWasteSections(verdict), ...listFindingSections(verdict)];
+  return sections.filter(({ details }) => details.length > 0);
+}
+
+function listWasteSections({ freshWaste, acceptedWaste, failOnWaste }: Verdict): Section[] {
+  const accepted = acceptedWaste.map(({ subject }) => subject);
+  return [
+    {
+      title: failOnWaste
+        ? 'Wasteful, and fails the check because of --fail-on-waste'
+        : 'Wasteful, but fails the check only with --fail-on-waste',
+      details: describeWaste(freshWaste),
+      lines: freshWaste.map(formatWasteLine),
+      brief: freshWaste.map(({ subject }) => subject).join(', '),
+      isDetailed: true,
+      isFailing: failOnWaste,
+    },
+    {
+      title: 'Wasteful, but accepted by the baseline',
+      details: describeWaste(acceptedWaste),
+      lines: accepted,
+      brief: accepted.join(', '),
+    },
+  ];
+}
+
+/** The findings that fail nothing. */
+function listFindingSections({ accepted, uncovered, setup, notes }: Verdict): Section[] {
   const advise = ({ subject, advice }: Finding): string => `${subject}: ${advice}`;
   const uncertain = notes.filter(({ outcome }) => outcome === 'uncertain');
   const tolerated = notes.filter(({ outcome }) => outcome !== 'uncertain');
@@ -48,5 +80,8 @@ export function listSections({ accepted, uncovered, setup, notes }: Verdict): Se
       lines: [joinSubjects(tolerated)],
     },
   ];
-  return sections.filter(({ findings }) => findings.length > 0);
+  return sections.map(({ findings, ...section }) => {
+    const details = groupByRule(findings).map((group) => describeGroup(group));
+    return Object.assign(section, { details, brief: joinSubjects(findings) });
+  });
 }

@@ -59,10 +59,7 @@ function listShort(verdict: Verdict, { detailed, brief }: Sizes): Block[] {
     ...findings,
     others,
     listAllRemarks(verdict).map(shortenRemark).flatMap(formatRemark),
-    listSections(verdict).flatMap((section) => [
-      `${section.title}:`,
-      cut(`  ${joinSubjects(section.findings)}`),
-    ]),
+    listSections(verdict).flatMap((section) => [`${section.title}:`, cut(`  ${section.brief}`)]),
   ];
 }
 

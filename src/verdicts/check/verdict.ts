@@ -1,4 +1,5 @@
 // Decides which findings of a check fail a job.
+import { LIMITS } from '../../core/limits.js';
 import {
   isAboutRequest,
   isAboutSeed,
@@ -7,10 +8,11 @@ import {
 import { count, describeFatalGaps, describeSilent } from '../../run-analysis/record-text.js';
 import { explainMissingEvidence, type Expectations } from '../../run-analysis/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
+import type { WasteNote } from '../../protocol/keyspan/waste.js';
 import { findEntry, suggestPatterns, type Baseline } from './baseline.js';
 import { toReport, type WholeReport } from './report.js';
 
-export interface Verdict extends Omit<WholeReport, 'findings'> {
+export interface Verdict extends Omit<WholeReport, 'findings' | 'waste'> {
   /** the findings that fail the job */
   readonly fresh: readonly Finding[];
   readonly accepted: readonly Finding[];
@@ -18,6 +20,10 @@ export interface Verdict extends Omit<WholeReport, 'findings'> {
   readonly setup: readonly Finding[];
   /** the findings about AWS requests or seeds, if the baseline does not cover those */
   readonly uncovered: readonly Finding[];
+  /** the notes about waste that the baseline does not accept */
+  readonly freshWaste: readonly WasteNote[];
+  readonly acceptedWaste: readonly WasteNote[];
+  readonly failOnWaste: boolean;
   readonly hasBaseline: boolean;
   /** see `suggestPatterns` */
   readonly suggestions: readonly string[];
@@ -27,10 +33,12 @@ export interface Verdict extends Omit<WholeReport, 'findings'> {
 
 export interface Demands extends Expectations {
   readonly baseline: Baseline | undefined;
+  readonly failOnWaste?: boolean | undefined;
 }
 
-export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demands): Verdict {
-  const { findings, ...rest } = toReport(record, expected);
+export function judgeRecord(record: RunRecord, demands: Demands): Verdict {
+  const { baseline, failOnWaste = false, ...expected } = demands;
+  const { findings, waste, ...rest } = toReport(record, expected);
   const setup = findings.filter(({ kind }) => kind === 'token');
   const isCovered = (one: Finding): boolean =>
     (baseline?.coversRequests !== false || !isAboutRequest(one)) &&
@@ -39,12 +47,16 @@ export function judgeRecord(record: RunRecord, { baseline, ...expected }: Demand
   const others = findings.filter((one) => one.kind !== 'token' && isCovered(one));
   const accepted = others.filter((one) => baseline && findEntry(baseline, one));
   const fresh = others.filter((one) => !accepted.includes(one));
+  const acceptedWaste = waste.filter((note) => baseline && findEntry(baseline, note));
   return {
     ...rest,
     fresh,
     accepted,
     setup,
     uncovered,
+    freshWaste: waste.filter((note) => !acceptedWaste.includes(note)),
+    acceptedWaste,
+    failOnWaste,
     missingEvidence: explainMissingEvidence(record, expected),
     hasBaseline: baseline !== undefined,
     suggestions: baseline ? suggestPatterns(baseline, { fresh, accepted }) : [],
@@ -67,6 +79,7 @@ export function findObstacle(verdict: Verdict): Obstacle | undefined {
   if (missingEvidence) {
     return { message: missingEvidence, cause: 'Keyspan saw too little of the program to check it' };
   }
+  if (verdict.failOnWaste && !verdict.coversWaste) return explainUncountedWaste(verdict);
   if (omitted === 0) return undefined;
   // a finding that did not fit into the list may be a new one
   return {
@@ -75,8 +88,21 @@ export function findObstacle(verdict: Verdict): Obstacle | undefined {
   };
 }
 
+function explainUncountedWaste({ freshWaste, acceptedWaste }: Verdict): Obstacle {
+  const isFull = freshWaste.length + acceptedWaste.length >= LIMITS.p11_check_findings_max;
+  return {
+    message: isFull
+      ? 'The list of wasteful habits is full, so some went unlisted.'
+      : 'Wasteful habits were not counted. Start every installation with --record-calls.',
+    cause: '--fail-on-waste could not judge the whole run',
+  };
+}
+
+export const hasFailingWaste = ({ failOnWaste, freshWaste }: Verdict): boolean =>
+  failOnWaste && freshWaste.length > 0;
+
 export const isClean = (verdict: Verdict): boolean =>
-  verdict.fresh.length === 0 && findObstacle(verdict) === undefined;
+  verdict.fresh.length === 0 && !hasFailingWaste(verdict) && findObstacle(verdict) === undefined;
 
 /** The findings of one rule, in the order of their occurrence. */
 export type Group = readonly [Finding, ...Finding[]];

@@ -35,7 +35,9 @@ export function selectCaller(record: RunRecord, who: string): RunRecord {
   const none = { calls: 0, findings: [], notes: [], omitted: 0, programs: {}, mechanisms: {} };
   return {
     ...record,
-    calls: record.calls && { ...record.calls, ...none },
+    calls: record.calls && { ...record.calls, ...none, functions: {} },
+    // a habit belongs to a process, which may act as several callers
+    waste: undefined,
     requests: {
       ...requests,
       requests: count,

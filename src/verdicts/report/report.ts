@@ -32,7 +32,7 @@ import {
 
 export interface ReportPlan extends Pick<
   CheckPlan,
-  'report' | 'junit' | 'baseline' | 'expectErrors' | 'all'
+  'report' | 'junit' | 'baseline' | 'expectErrors' | 'failOnWaste' | 'all'
 > {
   /** the folder of `--reports`, or else a running installation */
   readonly source: string | Home;
@@ -53,7 +53,8 @@ export async function reportFindings(plan: ReportPlan): Promise<number> {
   const { record } = await readRecords(plan);
   const report = keepPatterns(toReport(record, plan), baseline);
   const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
-  const verdict = judgeRecord(record, { baseline, expectsCalls, expectErrors: plan.expectErrors });
+  const { expectErrors, failOnWaste } = plan;
+  const verdict = judgeRecord(record, { baseline, expectsCalls, expectErrors, failOnWaste });
   if (plan.json) printJson(report);
   else printVerdict(verdict, plan);
   await writeReports({ report, verdict, ended: { code: EXIT.ok } }, plan);

@@ -1,10 +1,12 @@
 // Adds the records of a command's other installations to that of its own. Pure.
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
+import { LIMITS } from '../../core/limits.js';
 import type { DrillObservation } from '../../protocol/keyspan/drill.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
+import { keepWorst, type WasteReport } from '../../protocol/keyspan/waste.js';
 
 /** The first is that of the command's own installation. */
 type Parts<T> = readonly [T, ...T[]];
@@ -48,6 +50,7 @@ export function mergeRecords(all: Parts<RunRecord>): RunRecord {
     ...all[0],
     callCount: sum(all.map((one) => one.callCount)),
     calls: mergeField(all, (one) => one.calls, mergeCalls),
+    waste: mergeWaste(all),
     requests: mergeRequests(all.map((one) => one.requests)),
     callersOfFindings: mergeLists(all.map((one) => one.callersOfFindings)),
     denials: mergeEntries(
@@ -83,10 +86,20 @@ const mergeCalls = (all: Parts<CheckReport>): CheckReport => ({
   calls: sum(all.map((one) => one.calls)),
   ...mergeFindings(all),
   programs: sumCounts(all.map((one) => one.programs)),
+  functions: sumCounts(all.map(({ functions = {} }) => functions)),
   mechanisms: sumCounts(all.map((one) => one.mechanisms)),
   unchecked: sumCounts(all.map((one) => ({ ...one.unchecked }))) as Counts & Unchecked,
   foundNoToken: haveFoundNoToken(all) ? true : undefined,
 });
+
+function mergeWaste(records: readonly RunRecord[]): WasteReport {
+  const notes = keepWorst(records.flatMap(({ waste }) => waste?.notes ?? []));
+  const isFull = notes.length > LIMITS.p11_check_findings_max;
+  return {
+    notes: notes.slice(0, LIMITS.p11_check_findings_max),
+    isIncomplete: isFull || records.some(({ waste }) => waste?.isIncomplete ?? true),
+  };
+}
 
 function haveFoundNoToken(all: readonly CheckReport[]): boolean {
   const used = all.filter(({ calls }) => calls > 0);

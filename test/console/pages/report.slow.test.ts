@@ -32,3 +32,16 @@ test('the report shows a finding and the used policy, until a new record begins'
   await tab.sees('Every AWS request failed');
   expect(tab.problems).toEqual([]);
 });
+
+test('with --record-calls, the report shows wasteful habits', async () => {
+  await using scene = await S3Scene.open({ hsms: 1, recordCalls: true });
+  const KeyId = await scene.key();
+  const { CiphertextBlob } = await scene.kms.generateDataKey({ KeyId, KeySpec: 'AES_256' });
+  for (let round = 0; round < 60; round += 1) await scene.kms.decrypt({ CiphertextBlob });
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  const tab = await ConsolePage.open(browser, (await scene.operate('ConsoleOpen')).url);
+  await tab.go('report');
+  await tab.sees(/repeats Decrypt/, tab.panel('Wasteful'));
+  await tab.expectAccessible();
+});

@@ -1,5 +1,6 @@
 import { shortenArn } from '../../../core/arn.js';
 import type { Denial, RecordSummary } from '../../../protocol/keyspan/record.js';
+import type { WasteNote } from '../../../protocol/keyspan/waste.js';
 import { ActionButton } from '../components/action-button.js';
 import { CheckFindings } from '../components/check-findings.js';
 import { CopyButton } from '../components/command.js';
@@ -16,6 +17,12 @@ const DENIALS: readonly Column<Denial>[] = [
   { title: 'Resource', class: 'wide', cell: ({ resource }) => resource && shortenArn(resource) },
   { title: 'Why', class: 'fill wrap', cell: ({ reason }) => reason },
   { title: 'Times', class: 'wide end', cell: ({ count }) => count },
+];
+
+const WASTE: readonly Column<WasteNote>[] = [
+  { title: 'Habit', class: 'wrap', cell: ({ subject }) => subject },
+  { title: 'Seen', class: 'wide wrap', cell: ({ seen }) => seen },
+  { title: 'Fix', class: 'wrap', cell: ({ advice }) => advice },
 ];
 
 export function ReportPage() {
@@ -44,6 +51,7 @@ export function ReportPage() {
 
 function Findings({ record, gaps, hasSeen, obstacle }: RecordSummary) {
   const { requests, calls, denials } = record;
+  const waste = record.waste?.notes ?? [];
   const ofRequests = plural(requests.requests, 'AWS request');
   const empty = (
     <Empty title={hasSeen ? 'No findings so far' : 'No application has been seen yet'}>
@@ -66,6 +74,16 @@ function Findings({ record, gaps, hasSeen, obstacle }: RecordSummary) {
         }
         empty={empty}
       />
+      {waste.length > 0 && (
+        <Panel title="Wasteful" flush>
+          <Table
+            label="Wasteful habits"
+            columns={WASTE}
+            rows={waste}
+            rowKey={({ subject }) => subject}
+          />
+        </Panel>
+      )}
       {gaps.map((text) => (
         <Notice key={text} tone="warn">
           Not judged: {text}
