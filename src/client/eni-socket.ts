@@ -7,6 +7,7 @@ import type { PeerCertificate } from 'node:tls';
 import { WebSocket, type ClientOptions } from 'ws';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
+import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
@@ -32,6 +33,7 @@ export async function openEniSocket<T>(
 ): Promise<T> {
   const socket = new WebSocket(endpoint, subprotocol, {
     ...KEY_EXCHANGE,
+    ciphers: pinSecurityLevel(),
     ...options,
     // ws passes this option on to `tls.connect`
     ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint)) }),

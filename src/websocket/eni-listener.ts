@@ -11,6 +11,7 @@ import {
 } from 'node:tls';
 import type { Mtls } from '../cluster/trust/mtls.js';
 import { LIMITS } from '../core/limits.js';
+import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import { HTTP_TIMEOUTS } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { listen } from '../core/network/server.js';
@@ -61,6 +62,7 @@ const toServerOptions = ({ key, cert }: TlsIdentity): TlsOptions => ({
   // empty, because `isValidClientCertificate` verifies client certificates instead
   ca: [],
   minVersion: 'TLSv1.2',
+  ciphers: pinSecurityLevel(),
   requestCert: true,
   // a client without a certificate may sign its upgrade instead, and an untrusted one is told why
   // it is refused

@@ -10,6 +10,7 @@ import {
 } from 'node:tls';
 import { remainingMs, type Deadline } from '../core/deadline.js';
 import { LIMITS } from '../core/limits.js';
+import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import type { AllowedAddresses } from './allowed-addresses.js';
 import { explainConnectionError } from './connection-errors.js';
 import { XksFailure, type ConnectionFault } from './failure.js';
@@ -58,7 +59,7 @@ function getSecureContext({ ca, identity }: ConnectionSettings): SecureContext {
   if (last && last.ca === ca && last.identity === identity) return last.context;
   const context = createSecureContext({
     minVersion: 'TLSv1.2',
-    ciphers: CIPHERS,
+    ciphers: pinSecurityLevel(CIPHERS),
     ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
     ...identity,
   });

@@ -1,3 +1,4 @@
+// @module-tag etcd
 // @module-tag network
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

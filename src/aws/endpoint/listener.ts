@@ -3,6 +3,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import type { Logger } from '../../core/logs/log.js';
 import {
   closeHttp,
@@ -162,6 +163,7 @@ export class Listener implements AsyncDisposable {
     const settings = {
       ...(await this.#options.identity()),
       minVersion: 'TLSv1.2',
+      ciphers: pinSecurityLevel(),
       ALPNProtocols: ['http/1.1'],
       handshakeTimeout: LIMITS.handshake_timeout_ms,
     } as const;

@@ -5,6 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { closeHttp, listen, originAt } from '../../core/network/server.js';
@@ -57,6 +58,7 @@ export class XksServer implements AsyncDisposable {
         key,
         cert,
         minVersion: 'TLSv1.2',
+        ciphers: pinSecurityLevel(),
         ...(clients && { ca: clients.ca, requestCert: true, rejectUnauthorized: true }),
         maxHeaderSize: LIMITS.aws_header_max_bytes,
         handshakeTimeout: LIMITS.handshake_timeout_ms,

@@ -7,6 +7,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { ErrorDetail } from '../../core/errors/detail.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
 import { readCertificatesPem, type KeyInput } from '../../core/text/input-keys.js';
 import {
@@ -62,7 +63,8 @@ export async function downloadTrustAnchor(
 
 /** @returns undefined if there is no such file */
 async function download(url: URL, tls: RequestOptions): Promise<string | undefined> {
-  const options = { ...tls, agent: false, signal: AbortSignal.timeout(LIMITS.operator_timeout_ms) };
+  const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
+  const options = { ...tls, ciphers: pinSecurityLevel(), agent: false, signal };
   const request = url.protocol === 'https:' ? getSecurely(url, options) : get(url, options);
   // once the response has begun, reading its body reports the error
   request.on('error', () => undefined);

@@ -10,6 +10,7 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import type { Logger } from '../../core/logs/log.js';
 import { listen } from '../../core/network/server.js';
 import { readSubject, type Credentials, type Subject } from './certificates.js';
@@ -52,6 +53,7 @@ export class PeerServer implements Disposable {
       requestCert: true,
       rejectUnauthorized: true,
       minVersion: 'TLSv1.3',
+      ciphers: pinSecurityLevel(),
       handshakeTimeout: LIMITS.handshake_timeout_ms,
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { maxConcurrentStreams: LIMITS.peer_streams_max },

@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream';
 import { deadlineIn, within, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { originAt } from '../../core/network/server.js';
 import type { Roster } from '../records/roster.js';
 import { readSubject, type Credentials } from './certificates.js';
@@ -141,6 +142,7 @@ export class Peers implements Disposable {
     const session = connect(origin, {
       ...this.#credentials,
       minVersion: 'TLSv1.3',
+      ciphers: pinSecurityLevel(),
       maxSessionMemory: SESSION_MEMORY_MB,
       checkServerIdentity: (_host, certificate) => {
         const { kind, id } = readSubject(certificate) ?? {};

@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
+import { checkServerIdentity, createSecureContext } from 'node:tls';
 import { Client, connectivityState, credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ClientDuplexStream, ClientOptions } from '@grpc/grpc-js';
 import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { formatEndpoint, type StoreUrl } from '../../core/text/store-url.js';
 import { TransientFailure, translateFailure } from './failures.js';
 import { findMethod, type Calls, type WatchRequest, type WatchResponse } from './protocol.js';
@@ -36,11 +37,14 @@ function requireLeader(): Metadata {
 /** @throws KeyspanError KeyspanConfig */
 function loadCredentials(host: string, tls: StoreUrl['tls']): ChannelCredentials {
   if (!tls) return credentials.createInsecure();
+  // gRPC's `createSsl` reads these two variables too, but it cannot set the security level
+  const caFile = tls.cacert ?? (process.env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH'] || undefined);
+  const ciphers = pinSecurityLevel(process.env['GRPC_SSL_CIPHER_SUITES'] || undefined);
   try {
-    const [ca, key, cert] = [tls.cacert, tls.key, tls.cert].map((path) =>
-      path === undefined ? null : readFileSync(path),
+    const [ca, key, cert] = [caFile, tls.key, tls.cert].map((path) =>
+      path === undefined ? undefined : readFileSync(path),
     );
-    return credentials.createSsl(ca, key, cert, {
+    return credentials.createFromSecureContext(createSecureContext({ ca, key, cert, ciphers }), {
       checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
     });
   } catch (cause) {
