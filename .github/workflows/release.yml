@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     # test.yml explains the container and the steps that prepare it
     container:
-      image: node:22-bookworm
+      image: node:24-bookworm
       options: --privileged --init
       volumes: ['/dev:/dev']
     timeout-minutes: 60
@@ -47,7 +47,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 22 }
+        with: { node-version: 24 }
       - if: github.event_name == 'push'
         name: Check the tag
         run: scripts/release notes "$GITHUB_REF_NAME"
@@ -65,7 +65,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 22 }
+        with: { node-version: 24 }
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: 17 }
       - uses: actions/download-artifact@v8
@@ -98,7 +98,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 22, check-latest: true }
+        with: { node-version: 24, check-latest: true }
       - if: runner.os == 'macOS'
         run: brew install softhsm
       - uses: actions/download-artifact@v8
@@ -120,7 +120,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 22 }
+        with: { node-version: 24 }
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: 17 }
       - uses: actions/download-artifact@v8
@@ -154,7 +154,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 22 }
+        with: { node-version: 24 }
       - uses: actions/download-artifact@v8
         with:
           name: release
