@@ -94,7 +94,8 @@ describe('the Python kit', () => {
   const bin = (name: string): string => join(folder, 'venv/bin', name);
   beforeAll(async () => {
     folder = createProject('python');
-    tools = condaPackages('python=3.12', 'pip', 'pytest', 'pytest-xdist', 'boto3', 'mypy', 'ruff');
+    const forTests = ['pytest', 'pytest-xdist', 'boto3', 'moto'];
+    tools = condaPackages('python=3.12', 'pip', ...forTests, 'mypy', 'ruff');
     const venv = ['-m', 'venv', '--system-site-packages', '--without-pip', 'venv'];
     await outputIn(folder, [join(tools, 'bin/python'), ...venv]);
     await outputIn(folder, [bin('python'), '-m', 'pip', 'install', '--no-index', kits.wheel]);
@@ -133,6 +134,12 @@ describe('the Python kit', () => {
     expect(output).toContain('1 failed, 5 passed, 2 errors');
     const reported = [...output.matchAll(/refused during this test:\n.*\n.*alias\/(\w+)/g)];
     expect(reported.map(([, phase]) => phase)).toEqual(['setup', 'teardown', 'call']);
+  });
+
+  test("shares only botocore's own data between tests", MANY_STEPS, async () => {
+    const pytest = [bin('python'), '-m', 'pytest', '--keyspan-options=--hsms=1'];
+    const env = { PATH, AWS_EC2_METADATA_DISABLED: 'true' };
+    expect(await outputIn(folder, [...pytest, 'test_sessions.py'], env)).toContain('12 passed');
   });
 
   test('satisfies ruff and mypy', MANY_STEPS, async () => {

@@ -12,6 +12,7 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, Literal
 
+from keyspan._botocore_data import share_botocore_data
 from keyspan._engine import Engine
 
 
@@ -81,7 +82,8 @@ class Account:
         before = {name: os.environ.get(name) for name in wanted}
         _set_variables(wanted)
         try:
-            yield
+            with share_botocore_data():
+                yield
         finally:
             # a fixture that outlives this may have set values of its own
             unchanged = [name for name in wanted if os.environ.get(name) == wanted[name]]

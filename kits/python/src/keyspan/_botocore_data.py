@@ -1,0 +1,80 @@
+"""Lets botocore's sessions share the data files that they have parsed.
+
+Each test needs a new session, and parsing the services' models again takes longer than a small
+test does. A session keeps everything else to itself, including its loader and its search paths.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+from collections.abc import Callable, Hashable, Iterator
+from typing import Any
+
+_SHARED_METHODS = ("load_service_model", "load_data_with_path")
+_loaded: dict[Hashable, Any] = {}
+
+
+@contextlib.contextmanager
+def share_botocore_data() -> Iterator[None]:
+    """Applies to the sessions that are created meanwhile. It never imports botocore."""
+    botocore: Any = sys.modules.get("botocore")
+    with contextlib.ExitStack() as ending:
+        # Without these names, each session loads its own data.
+        with contextlib.suppress(AttributeError):
+            unregister = botocore.unregister_initializer
+            # An earlier initializer is either ours, or may set up a loader that must stay.
+            if not botocore._INITIALIZERS:
+                botocore.register_initializer(_prepare_session)
+                ending.callback(unregister, _prepare_session)
+        yield
+
+
+def _prepare_session(session: Any) -> None:
+    with contextlib.suppress(AttributeError, KeyError):
+        create_loader = sys.modules["botocore.session"].create_loader
+        read_setting = session.get_config_variable
+        # The loader is created late, because the session has no profile or settings yet.
+        session.lazy_register_component(
+            "data_loader", lambda: _prepare_loader(create_loader(read_setting("data_path")))
+        )
+
+
+def _prepare_loader(loader: Any) -> Any:
+    for name in _SHARED_METHODS:
+        with contextlib.suppress(AttributeError):
+            setattr(loader, name, _share_results(loader, getattr(loader, name)))
+    return loader
+
+
+def _share_results(loader: Any, load: Any) -> Callable[..., Any]:
+    # The function is part of the key, because a test may have replaced it.
+    function = load.__func__
+
+    def load_once(*args: Hashable, **kwargs: Hashable) -> Any:
+        sources = _identify_sources(loader)
+        if sources is None:
+            return load(*args, **kwargs)
+        key = (function, sources, args, tuple(kwargs.items()))
+        if key not in _loaded:
+            _loaded[key] = load(*args, **kwargs)
+        return _loaded[key]
+
+    return load_once
+
+
+def _identify_sources(loader: Any) -> Hashable | None:
+    """Returns None if the loader reads a folder of the user's, whose files a test may change."""
+    try:
+        folders = tuple(filter(os.path.isdir, loader.search_paths))
+        if not _list_installed_folders().issuperset(folders):
+            return None
+        return folders, type(loader.file_loader), tuple(loader.extras_types)
+    except AttributeError:
+        return None
+
+
+def _list_installed_folders() -> set[str]:
+    packages = filter(None, map(sys.modules.get, ("botocore", "boto3")))
+    return {os.path.join(folder, "data") for package in packages for folder in package.__path__}
