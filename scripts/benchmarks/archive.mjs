@@ -12,7 +12,8 @@ const SIZE_AIM_MB = 50;
 /** @param context `root`: a directory */
 export function archive({ root }) {
   const packed = execFileSync(PACKAGE, [join(root, 'release')], { encoding: 'utf8' });
-  const file = packed.trim().split('\n').at(-1);
+  // it prints the tarball, the archive, and then the kits
+  const [, file] = packed.split('\n');
   const [folder, home] = [join(root, 'unpacked'), join(root, 'unpacked-home')];
   const keyspan = (words, input) =>
     execFileSync(join(folder, 'bin/keyspan'), [...words, '--home', home], {
