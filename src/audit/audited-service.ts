@@ -176,6 +176,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
     return (
       (isAboutValue(error.code) ? findFileName(params) : undefined) ??
       (error instanceof ExplainedError ? error.reason : undefined) ??
+      nameSecretField(error) ??
       (request && this.#steps.reason?.(error, request))
     );
   }
@@ -229,6 +230,11 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
     this.#log.debug({ requestId, action: known, code, ms, hsm }, 'a request');
   }
 }
+
+const nameSecretField = ({ detail }: KeyspanError): string | undefined =>
+  detail?.kind === 'quotes-secret'
+    ? `the value at '${detail.field}' is missing or invalid`
+    : undefined;
 
 const getSafeMessage = ({ message, detail }: KeyspanError): string =>
   detail?.kind === 'quotes-secret' ? detail.safeMessage : message;

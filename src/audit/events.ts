@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import type { ChainHead } from '../core/audit-seal.js';
 import type { Clock } from '../core/clock.js';
 import { SEED_ACTION, type RuleBreach } from '../core/call.js';
-import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import type { ClientSocket } from '../core/faults/application-faults.js';
@@ -194,7 +193,8 @@ interface RequestSeries {
   readonly hsm: Histogram;
 }
 
-type FailureWatcher = (record: string, detail: ErrorDetail | undefined) => void;
+/** The event is absent if the failure did not come from a service's action. */
+type FailureWatcher = (record: string, event: ApiCallEvent | undefined) => void;
 
 /**
  * Records events. Each event has one method that both writes the audit line and updates the
@@ -248,7 +248,7 @@ export class Events {
     const eventId = this.getEventId(this.#calls);
     const record = this.#records.format(event, { time: toSecond(time), eventId });
     this.#log.writeLine(record, time);
-    if (event.code !== undefined) this.#noteFailure(`${record}}`, event.detail);
+    if (event.code !== undefined) this.#noteFailure(`${record}}`, event);
     for (const watcher of this.#callWatchers) watcher.noteRequest(event);
     return this.#calls;
   }
@@ -392,8 +392,8 @@ export class Events {
     this.#record('daemon.step', event, 'keyspan_daemon_steps_total', { step: event.step });
   }
 
-  #noteFailure(record: string, detail?: ErrorDetail): void {
-    for (const watcher of this.#failureWatchers) watcher(record, detail);
+  #noteFailure(record: string, event?: ApiCallEvent): void {
+    for (const watcher of this.#failureWatchers) watcher(record, event);
   }
 
   /** Counts an event and writes its audit line. */

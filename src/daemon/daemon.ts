@@ -20,6 +20,7 @@ import { SocketKeeper } from './home/socket-keeper.js';
 import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
 import { ProxyMonitors } from './kms/proxy-monitors.js';
 import { OperatorClock } from './operator-clock.js';
+import { isHarmlessProbe } from '../recorder/aws-probes.js';
 import { RunningTests } from '../recorder/running-tests.js';
 import { PermissionLog } from '../recorder/permissions/permission-log.js';
 import { startJobs, startServices } from './services.js';
@@ -47,7 +48,9 @@ function countLeniencies(events: Events): Leniencies {
 
 function watchTests(events: Events): RunningTests {
   const tests = new RunningTests();
-  events.watchFailures((record) => tests.noteRefusal(record));
+  events.watchFailures((record, event) => {
+    if (!event || !isHarmlessProbe(event)) tests.noteRefusal(record);
+  });
   return tests;
 }
 

@@ -4,8 +4,7 @@ import { LIMITS } from '../core/limits.js';
 import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import type { Waiting } from '../protocol/keyspan/test-actions.js';
-import { formatAuditLine } from '../terminal/audit-line.js';
-import { explainEntry, type DeniedEntry } from '../terminal/denials.js';
+import { explainFailure, formatFailure, type FailedRequest } from '../terminal/failed-request.js';
 import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
 import { warnOnce } from '../terminal/warn-once.js';
@@ -100,10 +99,11 @@ export class TestScope {
       callOperator(this.#home, 'TestRefusals', { id: this.id }),
       callOperator(this.#home, 'Pkcs11Refusals'),
     ]);
-    const requests = records.map(({ record, isShared }) => [
-      formatAuditLine(record) + (isShared ? ' (may be from another worker)' : ''),
-      ...explainEntry(JSON.parse(record) as DeniedEntry),
-    ]);
+    const requests = records.map(({ record, isShared }) => {
+      const request = JSON.parse(record) as FailedRequest;
+      const remark = isShared ? ' (may be from another worker)' : '';
+      return [formatFailure(request) + remark, ...explainFailure(request)];
+    });
     const own = calls
       .filter(({ time, pid }) => time >= this.#began && !otherPids.includes(pid ?? -1))
       .map((call) => [`${formatCaller(call)} ${formatCall(call)}`, formatOutcome(call)]);

@@ -80,8 +80,8 @@ interface ParserState {
   readonly isQuoting: boolean;
   /** allocated with the first problem, to keep valid requests fast */
   problems: string[] | undefined;
-  /** whether a problem is about a field that must stay out of logs */
-  hasSecret: boolean;
+  /** the first field with a problem whose value must stay out of logs */
+  secretField: string | undefined;
   /** a service-specific message that replaces all others */
   refusal: string | undefined;
 }
@@ -102,7 +102,7 @@ export function parseStructure(
     encoding,
     isQuoting,
     problems: undefined,
-    hasSecret: false,
+    secretField: undefined,
     refusal: undefined,
   };
   const result = readFields(plan, source, '', parsing);
@@ -116,11 +116,13 @@ export function parseStructure(
 /** AWS's message for one or more violated constraints. */
 export function validationError(
   problems: readonly string[],
-  { hasSecret = false } = {},
+  { secretField: field }: { readonly secretField?: string | undefined } = {},
 ): KeyspanError {
   const noun = problems.length === 1 ? 'validation error' : 'validation errors';
   const summary = `${problems.length} ${noun} detected`;
-  const detail = hasSecret ? ({ kind: 'quotes-secret', safeMessage: summary } as const) : undefined;
+  const detail = field
+    ? ({ kind: 'quotes-secret', safeMessage: summary, field } as const)
+    : undefined;
   return new KeyspanError('ValidationException', `${summary}: ${problems.join('; ')}`, { detail });
 }
 
@@ -160,7 +162,8 @@ function readFields(
       const isSecret = 'secret' in shape && shape.secret;
       addProblem(parsing, prefix + path, NOT_NULL, isSecret ? undefined : 'null');
     }
-    if (parsing.problems?.length !== problemsBefore && holdsSecret(shape)) parsing.hasSecret = true;
+    if (parsing.problems?.length !== problemsBefore && holdsSecret(shape))
+      parsing.secretField ??= prefix + path;
   }
   // fast path: a request that parsing did not change need not be copied
   return same === countFields(given) ? given : collectFields(plan, read);

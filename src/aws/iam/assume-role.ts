@@ -84,7 +84,7 @@ export const ASSUME_ROLE_FIELDS = {
   DurationSeconds: integer({ min: 900, max: 43_200 }),
   Tags: field.TAGS,
   TransitiveTagKeys: field.TAG_KEYS,
-  ExternalId: string({ min: 2, max: 1_224, pattern: pattern('[\\w+=,.@:\\/-]*') }),
+  ExternalId: string({ min: 2, max: 1_224, pattern: pattern('[\\w+=,.@:\\/-]*'), unlogged: true }),
   ...MFA_DEVICE,
   SourceIdentity: string({ min: 2, max: 256, pattern: NAME }),
   ...TOKEN_SIZE,

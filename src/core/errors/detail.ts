@@ -89,7 +89,7 @@ export type ErrorDetail =
   /** AWS has something that Keyspan lacks. The action is absent if the request's own is meant */
   | { readonly kind: 'not-emulated'; readonly action?: string | undefined }
   /** the message may quote a secret, so logs get the other message */
-  | { readonly kind: 'quotes-secret'; readonly safeMessage: string }
+  | { readonly kind: 'quotes-secret'; readonly safeMessage: string; readonly field: string }
   /** the message ends with this remedy, which a caller may want to show apart */
   | { readonly kind: 'has-remedy'; readonly remedy: string };
 

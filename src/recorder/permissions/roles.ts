@@ -11,6 +11,7 @@ import { BoundedMap } from '../../core/memo.js';
 import { requirePrincipal } from '../../operator/operator-caller.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { RoleRequest } from '../../protocol/keyspan/role-actions.js';
+import { isHarmlessProbe } from '../aws-probes.js';
 import { PermissionLog, type RecordedRole } from './permission-log.js';
 import { RoleRun } from './role-run.js';
 
@@ -45,10 +46,12 @@ export class Roles {
 
   constructor(parts: RoleParts) {
     this.#parts = parts;
-    parts.events.watchFailures((record, detail) => {
+    parts.events.watchFailures((record, event) => {
+      if (event && isHarmlessProbe(event)) return;
+      const detail = event?.detail;
       // a command's hint has the reason why a proxy or a key has failed, in any installation
       const isForHint = detail?.kind === 'proxy-failure' || detail?.kind === 'unusable-key';
-      if (parts.isEphemeral || isForHint) this.#noteFailure(record);
+      if (parts.isEphemeral || isForHint) this.#noteFailure(record, event?.reason);
     });
   }
 
@@ -136,10 +139,10 @@ export class Roles {
     directory.isUnderTest = this.#runs.size > 0;
   }
 
-  #noteFailure(record: string): void {
-    const { errorCode, errorMessage } = JSON.parse(record) as Record<string, unknown>;
+  #noteFailure(record: string, reason: string | undefined): void {
+    const { eventName, errorCode, errorMessage } = JSON.parse(record) as Record<string, unknown>;
     if (errorCode === undefined) return;
-    const failure = JSON.stringify([errorCode, errorMessage]);
+    const failure = JSON.stringify([eventName, errorCode, errorMessage, reason]);
     this.#failures.delete(failure);
     this.#failures.set(failure, record);
   }

@@ -6,14 +6,19 @@ import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { findSpecAndUsage } from '../../protocol/aws/kms-algorithms.js';
-import { formatAuditLine } from '../../terminal/audit-line.js';
-import { explainEntry, isDenied, type DeniedEntry } from '../../terminal/denials.js';
+import { isDenied, type DeniedEntry } from '../../terminal/denials.js';
+import {
+  explainFailure,
+  formatFailure,
+  formatReason,
+  type FailedRequest,
+} from '../../terminal/failed-request.js';
 
 const SHOWN_MAX = 5;
 const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;
 const ALGORITHM_FIELD = /^(?:signing|mac|encryption|keyAgreement|encapsulation)Algorithm$/;
 
-interface RefusedEntry extends DeniedEntry {
+interface RefusedEntry extends FailedRequest {
   readonly eventName?: string;
   readonly requestParameters?: Readonly<Record<string, unknown>> | null;
 }
@@ -21,25 +26,66 @@ interface RefusedEntry extends DeniedEntry {
 const isOfProxy = ({ additionalEventData: data }: DeniedEntry): boolean =>
   !!data && 'xksKeyId' in data && 'reason' in data;
 
+interface Failure {
+  readonly text: string;
+  /** whether it was denied, failed at an XKS proxy, or had an unknown key or an invalid policy */
+  readonly isOfSetUp: boolean;
+}
+
 /**
- * Lists the last requests that were denied, failed at an XKS proxy, or had an unknown key or an
- * invalid policy or ARN.
+ * Lists the last requests that failed, with their reasons. Mistakes in the set-up are counted
+ * separately, so that the errors which tests provoke on purpose cannot crowd them out.
  */
+export async function describeAwsFailures(home: Home): Promise<string | undefined> {
+  const failures = await listFailures(home);
+  const others = failures.filter(({ isOfSetUp }) => !isOfSetUp).slice(-SHOWN_MAX);
+  const shown = new Set([...selectSetUp(failures), ...others]);
+  return formatFailures(failures.filter((failure) => shown.has(failure)));
+}
+
+/** Like `describeAwsFailures`, but only for mistakes in the set-up, such as denials. */
 export async function describeAwsRefusals(home: Home): Promise<string | undefined> {
+  return formatFailures(selectSetUp(await listFailures(home)));
+}
+
+const selectSetUp = (failures: readonly Failure[]): Failure[] =>
+  failures.filter(({ isOfSetUp }) => isOfSetUp).slice(-SHOWN_MAX);
+
+function formatFailures(failures: readonly Failure[]): string | undefined {
+  if (failures.length === 0) return undefined;
+  const entries = failures.map(({ text }) => `  ${text}`);
+  return ['The last AWS requests that were refused:', ...entries].join('\n');
+}
+
+/** Returns the last failure with each explanation, oldest first. */
+async function listFailures(home: Home): Promise<Failure[]> {
   const { records } = await callOperator(home, 'AwsRefusals');
-  // a call that S3 makes to KMS fails twice with the same explanation
-  const headings = new Map<string, string>();
+  const failures = new Map<string, Failure>();
   for (const record of records) {
     const entry = JSON.parse(record) as RefusedEntry;
-    const missing = findMissingKey(entry);
-    const isOfSetUp = SET_UP_ERROR.test(String(entry.errorCode)) || isOfProxy(entry);
-    if (!missing && !isDenied(entry) && !isOfSetUp) continue;
-    const lines = missing ? await explainMissingKey(home, missing, entry) : explainEntry(entry);
-    headings.set(lines.join('\n    '), formatAuditLine(record));
+    const lines = await explainRequest(home, entry);
+    if (!lines) continue;
+    // a call that S3 makes to KMS fails twice with the same explanation
+    const cause = JSON.stringify(lines.length > 0 ? lines : [entry.eventName, entry.errorCode]);
+    const text = [formatFailure(entry), ...lines].join('\n    ');
+    failures.delete(cause);
+    failures.set(cause, { text, isOfSetUp: isSetUpMistake(entry) });
   }
-  const entries = [...headings].slice(-SHOWN_MAX).map(([why, what]) => `  ${what}\n    ${why}`);
-  if (entries.length === 0) return undefined;
-  return ['The last AWS requests that were refused:', ...entries].join('\n');
+  return [...failures.values()];
+}
+
+const isSetUpMistake = (entry: RefusedEntry): boolean =>
+  isDenied(entry) ||
+  isOfProxy(entry) ||
+  SET_UP_ERROR.test(String(entry.errorCode)) ||
+  findMissingKey(entry) !== undefined;
+
+/** @returns undefined if the program has only looked for a key before creating it */
+async function explainRequest(home: Home, entry: RefusedEntry): Promise<string[] | undefined> {
+  const missing = findMissingKey(entry);
+  if (!missing) return explainFailure(entry);
+  const lines = await explainMissingKey(home, missing, entry);
+  return lines && [...lines, ...formatReason(entry)];
 }
 
 /** For a key in another account, only the denial's reason says that it does not exist. */
@@ -63,11 +109,13 @@ async function explainMissingKey(
   home: Home,
   { account, region, resource }: Arn,
   call: RefusedEntry,
-): Promise<string[]> {
+): Promise<string[] | undefined> {
   const missing = line`There is no ${resource} in the account ${account} in ${region}.`;
   const { keys } = await callOperator(home, 'KeyList', { search: resource });
   const named = keys.filter(({ id, aliases }) => [`key/${id}`, ...aliases].includes(resource));
   if (named.some((key) => key.account === account && key.region === region)) {
+    // a key that Keyspan has hidden, to simulate AWS's delays, has a reason
+    if (call.eventName === 'DescribeKey' && !call.additionalEventData?.reason) return undefined;
     return [line`${resource} did not exist yet. It was created later.`];
   }
   const [found] = named;

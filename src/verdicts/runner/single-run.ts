@@ -2,7 +2,7 @@
 import type { ExitStatus } from '../../installation/child.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { EXIT, note } from '../../terminal/output.js';
-import { describeAwsRefusals } from './aws-refusals.js';
+import { describeAwsFailures } from './aws-refusals.js';
 import { adviseOnCalls } from './call-advice.js';
 import { toExitStatus } from './exit-status.js';
 import { validatePlan, type RunPlan } from './plan.js';
@@ -50,7 +50,7 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   if (!installation || plan.joins) return run.ended;
   // the command may have stopped the daemon
   const refusals =
-    run.ended.code !== 0 && (await describeAwsRefusals(installation.home).catch(() => undefined));
+    run.ended.code !== 0 && (await describeAwsFailures(installation.home).catch(() => undefined));
   if (refusals) note(refusals);
   const expectsCalls =
     plan.isForSoftHsm || isForPkcs11(plan, run.record) || judge?.expectsCalls === true;
