@@ -1,6 +1,7 @@
-// Tools that list objects ask for every attribute that they know, and ignore the refusals.
+// Tools that list objects try every slot and every attribute, and ignore the refusals.
 import { CKR } from '../../core/pkcs11.js';
 import type { P11Args } from '../../protocol/p11/calls.js';
+import type { ObservedApplication } from '../observed-application.js';
 import type { ObservedRequest } from '../server/application.js';
 
 export const isAttributeProbe = ({ call }: ObservedRequest, rv: number): boolean =>
@@ -18,3 +19,22 @@ export function mayBeValueProbe({ call, args }: ObservedRequest, rv: number): bo
 
 export const continuesListing = ({ call }: ObservedRequest): boolean =>
   call === 'C_GetAttributeValue' || call === 'C_FindObjects' || call === 'C_FindObjectsFinal';
+
+/**
+ * Tells an application that tries every slot, as GnuTLS does, from one that has chosen the free
+ * slot by mistake. The free slot is listed last, so only the former has opened a session before.
+ */
+export class SlotSearches {
+  /** the applications that have opened a session since they last listed the slots */
+  readonly #withToken = new WeakSet<ObservedApplication>();
+
+  note(application: ObservedApplication, { call }: ObservedRequest, rv: number): void {
+    if (call === 'C_GetSlotList') this.#withToken.delete(application);
+    if (call === 'C_OpenSession' && rv === CKR.OK) this.#withToken.add(application);
+  }
+
+  isProbe(application: ObservedApplication, { call }: ObservedRequest, rv: number): boolean {
+    const isFreeSlot = call === 'C_OpenSession' && rv === CKR.TOKEN_NOT_RECOGNIZED;
+    return isFreeSlot && this.#withToken.has(application);
+  }
+}

@@ -18,7 +18,7 @@ import {
 } from './describe-call.js';
 import { explainReturnValue, findGivenReason } from './general-reasons.js';
 import { readLocalAnswer } from './local-answers.js';
-import { continuesListing, isAttributeProbe, mayBeValueProbe } from './probes.js';
+import { continuesListing, isAttributeProbe, mayBeValueProbe, SlotSearches } from './probes.js';
 import { SoftHsmExplainer } from './softhsm-explainer.js';
 import { TraceBuffer, type PendingCall } from './trace-buffer.js';
 
@@ -76,6 +76,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
   readonly #lastRefusals: PendingCall[] = [];
   /** each application's last call, if it may have been a probe for a sensitive value */
   readonly #undecided = new WeakMap<Application, PendingCall>();
+  readonly #slotSearches = new SlotSearches();
   #total = 0;
   #unseen = 0;
   /** by path */
@@ -193,8 +194,10 @@ export class Tracer implements CallObserver, AsyncDisposable {
     const isOk = rv === CKR.OK;
     this.#total += 1;
     this.#decideProbe(application, request);
+    this.#slotSearches.note(application, request, rv);
     const isError = !isOk && !isAttributeProbe(request, rv);
-    const isKept = isError && !isRoutine(request, rv);
+    const isKept =
+      isError && !isRoutine(request, rv) && !this.#slotSearches.isProbe(application, request, rv);
     const isWanted = isKept || this.#calls.hasReader || (isError && this.#errors.hasReader);
     const call = isWanted ? this.#explain({ application, request, result, rv }) : undefined;
     this.#calls.add(call);

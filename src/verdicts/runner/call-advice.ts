@@ -14,6 +14,7 @@ import { formatCall, formatCaller, formatOutcome } from '../../terminal/trace-te
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
 import { UNANSWERED } from '../../run-analysis/record-text.js';
+import { listClientCauses } from './client-advice.js';
 import type { AttachedRun } from './runner.js';
 
 interface Installation {
@@ -21,12 +22,22 @@ interface Installation {
   readonly isRedirecting: boolean;
   /** the library of `--module` */
   readonly library?: string | undefined;
+  /** the folder of AWS's client, with `--cloudhsm` */
+  readonly clientPrefix?: string | undefined;
+}
+
+interface AdviceOptions {
+  readonly isCheck: boolean;
+  readonly expectsCalls: boolean;
+  /** whether AWS's client is the only library that the user has asked for */
+  readonly isOnlyForClient: boolean;
 }
 
 const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
 const ONLY_CLI = '  - it runs only cloudhsm-cli, which is not enough for a verdict to pass.';
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan.';
+const FAILED_EARLY = 'The command failed before any PKCS #11 call reached Keyspan.';
 const ONLY_TOOLS = 'Only set-up tools made PKCS #11 calls.';
 const SKIPPED = 'The command may have skipped its tests, or';
 const WATCH_IT = 'If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.';
@@ -41,9 +52,14 @@ const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
 
 /** Lists why a command that succeeded may have made no call. */
-export const listCausesOfSilence = ({ isRedirecting, library }: Installation): string =>
+export const listCausesOfSilence = ({
+  isRedirecting,
+  library,
+  clientPrefix,
+}: Installation): string =>
   [
     CACHED,
+    ...listClientCauses(clientPrefix),
     isRedirecting ? listWaysPastKeyspan(library) : NOT_LOADED,
     ONLY_CLI,
     referToTroubleshooting('No call arrives'),
@@ -68,21 +84,28 @@ ${OTHER_USER}`;
 }
 
 /** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
-function explainEarlyFailure(): string {
+function explainEarlyFailure({ clientPrefix }: Installation): string {
   const usual = explainDirectory(examineTokenDirectory());
   return [
-    'The command failed before any PKCS #11 call reached Keyspan.',
+    FAILED_EARLY,
     'If it sets SOFTHSM2_CONF itself, make sure that this file and its token directory exist.',
     ...(usual === undefined ? [] : [line`If it does not, it needs to, because ${usual}.`]),
     `Otherwise, it may have failed for a reason of its own, or:\n${listWaysPastKeyspan()}`,
+    ...listClientCauses(clientPrefix),
   ].join('\n');
+}
+
+function explainUnusedClient({ clientPrefix }: Installation): string {
+  const causes = listClientCauses(clientPrefix);
+  if (causes.length === 0) return FAILED_EARLY;
+  return [FAILED_EARLY, 'It may have failed for a reason of its own, or:', ...causes].join('\n');
 }
 
 /** Prints the last refusals if the command failed, and a warning if expected calls never came. */
 export async function adviseOnCalls(
   installation: Installation,
   { ended, record }: AttachedRun,
-  options: { readonly isCheck: boolean; readonly expectsCalls: boolean },
+  options: AdviceOptions,
 ): Promise<void> {
   const { home, isRedirecting, library } = installation;
   const expectsCalls = isRedirecting || options.isCheck;
@@ -99,11 +122,14 @@ export async function adviseOnCalls(
   const isOnlySetUp = !hasCalls && !!total && ended.code === 0 && !record?.selection;
   const usesOnlyAws = !options.expectsCalls && hasRequests;
   const missesCalls = expectsCalls && (total === 0 || isOnlySetUp) && !usesOnlyAws;
-  if (missesCalls && problems.length === 0 && !isInterrupted) {
+  const missesClient = options.isOnlyForClient && ended.code !== 0 && total === 0 && !usesOnlyAws;
+  if (missesClient && !isInterrupted) {
+    note(explainUnusedClient(installation));
+  } else if (missesCalls && problems.length === 0 && !isInterrupted) {
     if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);
     note(
       hasFailed && !library
-        ? explainEarlyFailure()
+        ? explainEarlyFailure(installation)
         : `${isOnlySetUp ? ONLY_TOOLS : NOT_REACHED} ` +
             `${SKIPPED}:\n${listCausesOfSilence(installation)}`,
     );

@@ -54,11 +54,14 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   if (refusals) note(refusals);
   const expectsCalls =
     plan.isForSoftHsm || isForPkcs11(plan, run.record) || judge?.expectsCalls === true;
-  const { home, library } = installation;
+  const { home, library, clientPrefix } = installation;
   const isRedirecting = installation.isRedirecting && plan.watchesLibrary;
-  await adviseOnCalls({ home, library, isRedirecting }, run, {
+  // a check watches SoftHSM2 without being asked to
+  const isOnlyForClient = plan.isForClient && !library && !(isRedirecting && plan.isForSoftHsm);
+  await adviseOnCalls({ home, library, isRedirecting, clientPrefix }, run, {
     isCheck: judge !== undefined,
     expectsCalls,
+    isOnlyForClient,
   });
   if (!judge) return run.ended;
   const { code } = run.ended;
