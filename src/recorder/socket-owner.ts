@@ -1,14 +1,13 @@
 // Finds the program behind a TCP connection from this machine, through Linux's /proc.
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { basename } from 'node:path';
+import { readdirSync, readlinkSync } from 'node:fs';
 import type { ClientSocket } from '../core/faults/application-faults.js';
 import { tryOr } from '../core/fallback.js';
+import { readProcessNames, type ProcessNames } from './process-names.js';
 import { findInode } from './socket-inode.js';
 
-interface Owner {
+interface Owner extends ProcessNames {
   /** its process id */
   readonly program: number;
-  readonly programName: string | undefined;
 }
 
 interface Descriptor {
@@ -53,6 +52,6 @@ function findProcess(inode: string | undefined): Owner | undefined {
     );
   if (!found) return undefined;
   recent = [found, ...recent.filter((one) => one !== found)].slice(0, RECENT_MAX);
-  const [path] = tryOr(() => readFileSync(`/proc/${found.pid}/cmdline`, 'utf8'), '').split('\0');
-  return { program: Number(found.pid), programName: path ? basename(path) : undefined };
+  const pid = Number(found.pid);
+  return { program: pid, ...readProcessNames(pid) };
 }

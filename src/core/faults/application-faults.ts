@@ -45,6 +45,8 @@ export interface ApplicationCall {
   readonly program?: number | string | undefined;
   /** the name by which its program was started, without the folder */
   readonly programName?: string | undefined;
+  /** if it has set a title: its current name, and then any others that `--program` accepts */
+  readonly otherNames?: readonly string[] | undefined;
   /** identifies its program's use of the library, from C_Initialize to C_Finalize */
   readonly instance?: number | string | undefined;
   /** the connection of an AWS request, by which its program can be found */

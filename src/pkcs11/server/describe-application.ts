@@ -1,5 +1,6 @@
 import { CKU } from '../../core/pkcs11.js';
 import type { ConnectedApplication, TokenUse } from '../../protocol/console/application-views.js';
+import { describeProgram } from '../../protocol/p11/frames.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { TokenApplication } from '../softhsm/token-application.js';
 import type { Application } from './application.js';
@@ -8,7 +9,7 @@ export function describeApplication(application: Application): ConnectedApplicat
   const { id, program, options, connectedMs, tokens } = application;
   return {
     application: id,
-    ...program,
+    ...describeProgram(program),
     library: nameLibrary(application),
     isLocal: options.isLocal,
     peer: options.peer,

@@ -63,6 +63,7 @@ export class InjectedFaults {
       session: handle === undefined ? undefined : `${this.#application.id}/${handle}`,
       program: this.#application.program?.pid ?? `#${this.#application.id}`,
       programName: this.#application.program?.program,
+      otherNames: this.#application.program?.otherNames,
       instance: this.#application.id,
       isLengthQuery: request.args.at(-1) === 'none',
       isJce: isJce(this.#application),

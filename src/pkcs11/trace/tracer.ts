@@ -5,7 +5,7 @@ import { BoundedMap } from '../../core/memo.js';
 import { CKR, ckrName, CKU } from '../../core/pkcs11.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
-import type { Program } from '../../protocol/p11/frames.js';
+import { describeProgram, type Program } from '../../protocol/p11/frames.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import { explainDirectory, type TokenDirectory } from '../../protocol/p11/watch.js';
 import type { ObservedApplication as Application } from '../observed-application.js';
@@ -262,7 +262,7 @@ export function describeCall(finished: FinishedCall): TracedCall {
   return {
     time: new Date().toISOString(),
     application: application.id,
-    ...application.program,
+    ...describeProgram(application.program),
     function: nameFunction(request),
     arguments: describeArguments(request),
     results: describeResults(request, result),

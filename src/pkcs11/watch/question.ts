@@ -42,6 +42,7 @@ export const describeAsked = (
   session: session === 0 ? undefined : `${application.id}/${session}`,
   program: application.program?.pid ?? `#${application.id}`,
   programName: application.program?.program,
+  otherNames: application.program?.otherNames,
   instance: application.life.id,
   isLengthQuery,
   findHsm: () => hsm.id,

@@ -11,7 +11,7 @@ import type { ConnectedApplication } from '../../protocol/console/application-vi
 import { readAttributes, type P11Attribute } from '../../protocol/p11/attributes.js';
 import { MANAGEMENT, type P11CallName } from '../../protocol/p11/calls.js';
 import { readText, type P11Request } from '../../protocol/p11/codec.js';
-import type { P11Frame, Program } from '../../protocol/p11/frames.js';
+import { describeProgram, type P11Frame, type Program } from '../../protocol/p11/frames.js';
 import {
   readCall,
   readRecord,
@@ -164,7 +164,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     const inUse = [...this.#tokens.values()].filter(({ sessions }) => sessions > 0);
     return {
       application: this.id,
-      ...this.program,
+      ...describeProgram(this.program),
       library: `${this.isOtherLibrary ? basename(this.#parts.library.path) : 'SoftHSM2'}, watched`,
       isLocal: true,
       connectedMs: this.#connectedMs,

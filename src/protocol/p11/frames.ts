@@ -26,15 +26,29 @@ export const UNANSWERED_OPTION = 2;
 
 /** The process at the other end of a connection, by its own account. */
 export interface Program {
+  /** the name that it started with */
   readonly program: string;
   readonly pid: number;
+  /** if it has set a title: its current name, and then any others that `--program` accepts */
+  readonly otherNames?: readonly string[];
 }
 
-/** Reads the options of C_Initialize in Keyspan's dialect: "PID NAME". Older modules send none. */
+const PROGRAM_NAMES_MAX = 3;
+
+/**
+ * Reads the options of C_Initialize in Keyspan's dialect: "PID NAME", and each other name after a
+ * zero byte. Older modules send none.
+ */
 export function readProgram({ options }: P11Frame): Program | undefined {
-  const [, pid, program] = /^(\d{1,10}) (.{1,64})$/s.exec(options.toString()) ?? [];
-  return program === undefined ? undefined : { program, pid: Number(pid) };
+  const [first = '', ...otherNames] = options.toString().split('\0', PROGRAM_NAMES_MAX);
+  const [, pid, program] = /^(\d{1,10}) (.{1,64})$/s.exec(first) ?? [];
+  if (program === undefined) return undefined;
+  return { program, pid: Number(pid), ...(otherNames.length > 0 && { otherNames }) };
 }
+
+/** The fields with which traces and lists name a program. */
+export const describeProgram = (given: Program | undefined) =>
+  given && { program: given.program, pid: given.pid };
 
 /** One run of a program, which includes its reconnections and its forked children. */
 export interface ProgramRun {

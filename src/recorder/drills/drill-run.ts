@@ -43,7 +43,14 @@ function add(counts: Map<string, number>, name: string, times: number): void {
   counts.set(name, (counts.get(name) ?? 0) + times);
 }
 
-type Caller = Pick<ApplicationCall, 'program' | 'programName'>;
+type Caller = Pick<ApplicationCall, 'program' | 'programName' | 'otherNames'>;
+
+/** Processes with different titles have different jobs, even if one interpreter runs them both. */
+const isSameProgram = (first: Caller, second: Caller): boolean =>
+  getCurrentName(first) === getCurrentName(second);
+
+const getCurrentName = ({ programName, otherNames }: Caller): string | undefined =>
+  otherNames?.[0] || programName;
 
 /** It must be called while the program is still connected. */
 const findCaller = (call: ApplicationCall): Caller =>
@@ -180,7 +187,7 @@ export class DrillRun implements Drill, Disposable {
     if (!this.#failed) return { tally: TALLY.BEFORE_FAILURE };
     if (this.#injector?.isLasting(call)) return undefined;
     const { caller, recovery, call: failed } = this.#failed;
-    const reportsErrors = call.programName === caller.programName;
+    const reportsErrors = isSameProgram(call, caller);
     const role = { reportsErrors, isSampled: reportsErrors && !recovery.worksIn };
     if (call.program !== caller.program) return { ...role, tally: TALLY.OTHER_PROCESS };
     const isInSession = call.session !== undefined && call.session === failed.session;
@@ -249,7 +256,10 @@ export class DrillRun implements Drill, Disposable {
 
   /** Notes the call's program, and says whether `--program` selects it. */
   #isDrilled(call: ApplicationCall): boolean {
-    if (this.#programs && !this.#programs.admits(findCaller(call).programName)) return false;
+    if (this.#programs) {
+      const { programName, otherNames } = findCaller(call);
+      if (!this.#programs.admits(programName, otherNames)) return false;
+    }
     if (isPkcs11Call(call.name))
       this.#programNames.add(findPlace(this.#programNames, call.programName ?? OTHERS));
     return true;
@@ -295,7 +305,7 @@ export class DrillRun implements Drill, Disposable {
   #relate(call: ApplicationCall): Relation | undefined {
     const failed = this.#failed;
     if (!failed) return undefined;
-    const { program, programName } = failed.caller;
+    const { program } = failed.caller;
     const caller = program === undefined ? {} : findCaller(call);
     // if either program is unknown, only the interface tells them apart
     const isSame =
@@ -303,7 +313,7 @@ export class DrillRun implements Drill, Disposable {
         ? isPkcs11Call(call.name) === isPkcs11Call(failed.call.name)
         : caller.program === program;
     if (isSame) return 'same process';
-    if (caller.programName !== programName) return 'other';
+    if (!isSameProgram(caller, failed.caller)) return 'other';
     // a healthy worker says nothing about the one beside it, but may replace one that has exited
     failed.hasExited ||= typeof program !== 'number' || startTime(program) === undefined;
     return failed.hasExited ? 'new process' : 'sibling';

@@ -1,19 +1,20 @@
 #define _GNU_SOURCE
 #include "program.h"
-#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
+#include "name.h"
 
 size_t describe_program(char text[PROGRAM_MAX]) {
-#ifdef __linux__
-  const char *name = program_invocation_short_name;
-#else
-  const char *name = getprogname();
-#endif
-  return (size_t)snprintf(text, PROGRAM_MAX, "%ld %.64s", (long)getpid(), name ? name : "");
+  long pid = (long)getpid();
+  const char *name = get_first_name();
+  if (strncmp(name, get_current_name(), NAME_CHARS) == 0) {
+    return (size_t)snprintf(text, PROGRAM_MAX, "%ld %.*s", pid, NAME_CHARS, name);
+  }
+  return (size_t)snprintf(text, PROGRAM_MAX, "%ld %.*s%c%.*s%c%.*s", pid, NAME_CHARS, name, '\0',
+                          NAME_CHARS, get_current_name(), '\0', NAME_CHARS, get_title());
 }
 
 /* The process id alone would not do, because it repeats in containers. */

@@ -3,9 +3,12 @@
 #define PROGRAM_H
 #include <stddef.h>
 
-#define PROGRAM_MAX 96
+#define PROGRAM_MAX 224
 
-/* Writes "PID NAME", and returns its length. */
+/*
+ * Writes "PID NAME", and returns its length. If the process has set a title, its current name and
+ * the title follow, each after a zero byte.
+ */
 size_t describe_program(char text[PROGRAM_MAX]);
 
 /*
