@@ -168,7 +168,8 @@ export class Recording {
   /** Passes on the PKCS #11 calls that `--program` selects. */
   #listen(listener: (call: FinishedCall) => void): void {
     const stop = this.#parts.tracer.listen((call) => {
-      if (this.#programs?.admits(call.application.program?.program) ?? true) listener(call);
+      const { program } = call.application;
+      if (this.#programs?.admits(program?.program, program?.otherNames) ?? true) listener(call);
     });
     this.#stops.push(stop);
   }

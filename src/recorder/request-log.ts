@@ -137,7 +137,8 @@ export class RequestLog implements CallWatcher {
   readonly isIgnored = (requestId: string): boolean => this.#ignored.has(requestId);
 
   noteArrival(requestId: string, socket: ClientSocket): void {
-    if (this.#programs && !this.#programs.admits(findSocketOwner(socket)?.programName))
+    const owner = this.#programs && findSocketOwner(socket);
+    if (this.#programs && !this.#programs.admits(owner?.programName, owner?.otherNames))
       this.#ignored.set(requestId, true);
   }
 
