@@ -6,6 +6,7 @@ import type { Command } from '../command.js';
 import { caller } from '../shared-options.js';
 import { note } from '../../terminal/output.js';
 import { warnOfFileNames } from './aws-files.js';
+import { preventDownloads } from './aws-urls.js';
 
 /** All remaining arguments go to the AWS CLI, including options and `help`. */
 export function define(program: Command): void {
@@ -35,6 +36,8 @@ async function aws(options: CallerOptions & { readonly args: readonly string[] }
   for (const warning of warnOfFileNames(options.args)) note(warning);
   const missing = 'The AWS CLI could not be run: is `aws` installed and on the PATH?';
   const models = [env['AWS_DATA_PATH'], packageFile('native-config/aws-cli')].filter(Boolean);
-  const variables = { ...env, AWS_DATA_PATH: models.join(delimiter) };
+  const variables: NodeJS.ProcessEnv = { ...env, AWS_DATA_PATH: models.join(delimiter) };
+  using config = preventDownloads(options.args, env);
+  if (config) variables['AWS_CONFIG_FILE'] = config.path;
   return await runChild('aws', args, { env: variables, missing });
 }

@@ -1,5 +1,5 @@
 import { KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
@@ -109,6 +109,14 @@ describe('keyspan aws', () => {
     await expect(kms.send(new ListKeysCommand({}))).rejects.toThrow('user/alice is not authorized');
     const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
     expect(splitLines(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
+  });
+
+  test('turns off downloads in a temporary configuration if a parameter is a URL', async () => {
+    const script = 'echo "$AWS_CONFIG_FILE"; cat "$AWS_CONFIG_FILE"';
+    const args = ['aws', 'kms', 'create-key', '--description', endpoint];
+    const [path = '', ...config] = splitLines(await run(script, args));
+    expect(config).toContain('cli_follow_urlparam = false');
+    expect(existsSync(path)).toBe(false);
   });
 
   test('passes streams and the exit code through', async () => {
