@@ -19,7 +19,8 @@ final class ProgramName {
       String path = new String(commandLine, StandardCharsets.UTF_8).split("\0", 2)[0];
       String name = path.substring(path.lastIndexOf('/') + 1);
       String text = pid + " " + name.substring(0, Math.min(name.length(), NAME_MAX_CHARS));
-      return text.getBytes(StandardCharsets.UTF_8);
+      // the empty second name keeps `--program unknown` working, which 0.9.0 required
+      return (text + "\0").getBytes(StandardCharsets.UTF_8);
     } catch (IOException | SecurityException e) {
       return new byte[0];
     }
