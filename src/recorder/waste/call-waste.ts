@@ -35,6 +35,8 @@ function describeCriteria(template: readonly P11Attribute[]): string {
   return names.length === 0 ? 'for all objects' : `by {${names.join(', ')}}`;
 }
 
+const readSession = ({ args }: FinishedCall['request']): number => args[0] as number;
+
 type Handler = (state: ApplicationState, finished: FinishedCall) => void;
 
 const noteLogin: Handler = ({ setUp }, { request }) => {
@@ -65,7 +67,7 @@ const HANDLERS: { readonly [N in P11CallName]?: Handler } = {
   },
   C_CloseSession: ({ setUp, resources }, { request }) => {
     setUp.logins.end();
-    resources.closeSession(request.args[0] as number);
+    resources.closeSession(readSession(request));
   },
   C_CloseAllSessions: ({ setUp, resources }, { request }) => {
     setUp.logins.end();
@@ -78,7 +80,7 @@ const HANDLERS: { readonly [N in P11CallName]?: Handler } = {
     searches.set(String(session), { template: digestAttributes(template), criteria, found: [] });
   },
   C_FindObjects: ({ searches }, { request, result }) => {
-    const session = String(request.args[0] as number);
+    const session = String(readSession(request));
     const found = searches.get(session)?.found;
     const handles = result.values?.[0];
     if (!found || !Array.isArray(handles)) return;
@@ -86,7 +88,7 @@ const HANDLERS: { readonly [N in P11CallName]?: Handler } = {
     else found.push(...(handles as number[]));
   },
   C_FindObjectsFinal: ({ setUp, searches }, { request }) => {
-    const session = String(request.args[0] as number);
+    const session = String(readSession(request));
     const search = searches.get(session);
     searches.delete(session);
     if (search) setUp.noteSearch(search);
@@ -160,7 +162,7 @@ export class CallWaste {
     const created = listCreated(finished, operation);
     for (const { handle } of created) this.#objects.noteCreation(finished, handle);
     const keys = created.filter(({ isSessionKey }) => isSessionKey).map(({ handle }) => handle);
-    resources.createKeys(keys, finished.request.args[0] as number);
+    resources.createKeys(keys, readSession(finished.request));
     for (const key of keys) resources.keys.noteUse(key, operation.noun);
   }
 
