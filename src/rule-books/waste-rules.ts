@@ -15,7 +15,8 @@ const RULES = {
     reason: 'a search for a key asks every HSM of a cluster, so more HSMs do not make it faster',
     advice:
       'Search once after logging in, and keep the handle. ' +
-      'Search again after a new login, or if the handle is refused as invalid.',
+      'Search again after a new login, or if the handle is refused as invalid. ' +
+      'To see the labels that it searches for, run keyspan pkcs11 trace beside it.',
     javaAdvice:
       'Get the key from the KeyStore once, and keep the Key object. ' +
       'For TLS, the key manager SunX509 reads all keys once, but PKIX searches for each handshake.',
@@ -37,15 +38,15 @@ const RULES = {
   },
   'open-sessions': {
     habit: 'accumulates sessions',
-    problem: 'The number of open sessions grows with the operations',
-    reason: 'if it keeps growing, C_OpenSession fails once the application reaches the limit',
+    problem: 'The program accumulates open sessions',
+    reason: 'if their number keeps growing, it reaches the limit, and C_OpenSession fails',
     advice:
       'Call C_CloseSession after each use, also after an error, or reuse sessions from a pool. ' +
       "If your library has a pool, lower the pool's maximum size.",
   },
   'session-keys': {
     habit: 'accumulates session keys',
-    problem: 'The number of session keys grows with the operations',
+    problem: 'The program accumulates session keys',
     reason:
       'a session key takes up room until it is destroyed or its session is closed, ' +
       'and a full HSM refuses new keys',

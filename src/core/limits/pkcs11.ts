@@ -91,6 +91,8 @@ export const PKCS11_LIMITS = {
   p11_check_baseline_max_bytes: 16 << 20,
   /** a check reports a wasteful habit from this many repetitions */
   waste_repetitions_min: 50,
+  /** this many open sessions get a note, however they are used */
+  waste_sessions_min: 900,
   /** the operations that wasteful set-up serves, and the sessions or keys that count as new */
   waste_distance_max: 10,
   /** the processes whose habits are counted at the same time */

@@ -44,6 +44,11 @@ export const countTokenObjects = (
   of: ObjectClass,
 ): number | undefined => findView(application, session)?.countTokenObjects(of);
 
+export const countSessions = (application: ObservedApplication): number =>
+  application instanceof Application
+    ? (application.tokens ?? application).sessions.size
+    : (application.softHsm?.sessionCount ?? 0);
+
 /** Returns an id that outlasts the object's handle. A watched library's objects have none. */
 export function findObjectId(
   application: ObservedApplication,

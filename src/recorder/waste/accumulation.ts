@@ -7,7 +7,7 @@ interface Resource {
   readonly serial: number;
   handles: readonly number[];
   isCounted: boolean;
-  isUsed: boolean;
+  uses: number;
 }
 
 interface Options extends Pick<Tally, 'rule' | 'scope'> {
@@ -47,7 +47,8 @@ class Peak implements Tally {
 /**
  * Finds the peak of the sessions, or of the keys, that a program creates for an operation and then
  * leaves behind. A resource counts if an operation runs while it is among the newest, so a pool
- * that is filled at the start does not. It no longer counts if the program goes back to it later.
+ * that is filled at the start does not. It no longer counts if the program goes back to it later,
+ * or uses it for many operations.
  */
 export class Accumulation {
   readonly #list: WasteList;
@@ -67,7 +68,7 @@ export class Accumulation {
 
   add(handles: readonly number[]): void {
     this.#serial += 1;
-    const resource = { serial: this.#serial, handles, isCounted: false, isUsed: false };
+    const resource = { serial: this.#serial, handles, isCounted: false, uses: 0 };
     for (const handle of handles) this.#resources.set(handle, resource);
     if (this.#fresh.push(resource) > LIMITS.waste_distance_max) this.#fresh.shift();
   }
@@ -84,10 +85,11 @@ export class Accumulation {
   noteUse(handle: number, noun: string): void {
     const resource = this.#resources.get(handle);
     if (!resource) return;
-    if (this.#serial - resource.serial >= LIMITS.waste_distance_max) {
+    resource.uses += 1;
+    const isOld = this.#serial - resource.serial >= LIMITS.waste_distance_max;
+    if (isOld || resource.uses > LIMITS.waste_distance_max) {
       this.#excuse(resource);
-    } else if (!resource.isUsed) {
-      resource.isUsed = true;
+    } else if (resource.uses === 1) {
       this.#peak.uses.set(noun, (this.#peak.uses.get(noun) ?? 0) + 1);
     }
   }

@@ -14,6 +14,7 @@ import { OpenResources } from './open-resources.js';
 import { listCreated, OPERATIONS, type Operation } from './operations.js';
 import { identifyProcess } from './process-ids.js';
 import { RepeatedSetUp, type Search } from './repeated-set-up.js';
+import { SessionPeaks } from './session-peaks.js';
 import type { WasteList } from './waste-list.js';
 
 /** What is known about an application within the current test. */
@@ -28,6 +29,12 @@ interface ApplicationState {
 const CRITERIA_SHOWN = 6;
 
 const findComponent = ({ options }: Application): string => options.cloudHsm?.component ?? 'pkcs11';
+
+/** Whether Keyspan's JCE provider, or its OpenSSL engine or provider, has decided on the call. */
+function isBridgeCall(application: Application, call: P11CallName): boolean {
+  const component = findComponent(application);
+  return component === 'jce' ? call === 'C_OpenSession' : component !== 'pkcs11';
+}
 
 function describeCriteria(template: readonly P11Attribute[]): string {
   const names = template.slice(0, CRITERIA_SHOWN).map(({ type }) => nameAttribute(type));
@@ -57,9 +64,7 @@ const HANDLERS: { readonly [N in P11CallName]?: Handler } = {
     setUp.logins.end();
     resources.destroyAllKeys();
   },
-  C_OpenSession: ({ resources }, { application, request, result }) => {
-    // the pool of the JCE provider is Keyspan's own
-    if (findComponent(application) === 'jce') return;
+  C_OpenSession: ({ resources }, { request, result }) => {
     resources.openSession({
       session: result.values?.[0] as number,
       slot: request.args[0] as number,
@@ -99,21 +104,21 @@ const HANDLERS: { readonly [N in P11CallName]?: Handler } = {
 export class CallWaste {
   readonly #list: WasteList;
   readonly #testNames: TestNames;
+  readonly #sessionPeaks: SessionPeaks;
   readonly #objects = new ObjectIdentities();
   readonly #processes = new BoundedMap<RepeatedSetUp>(LIMITS.waste_processes_max);
   readonly #applications = new WeakMap<Application, ApplicationState>();
 
   constructor(list: WasteList, tests: KitTests) {
     this.#list = list;
+    this.#sessionPeaks = new SessionPeaks(list);
     this.#testNames = new TestNames(tests);
   }
 
   noteCall(finished: FinishedCall): void {
     const { application, request, rv } = finished;
     const { call, fault, refusal } = request;
-    const component = findComponent(application);
-    // behind OpenSSL, it is Keyspan's engine or provider that decides on every call
-    if (call === undefined || (component !== 'pkcs11' && component !== 'jce')) return;
+    if (call === undefined || isBridgeCall(application, call)) return;
     if (rv !== CKR.OK && fault !== undefined) {
       this.#findState(application).setUp.noteFault();
       // the fault may have taken sessions and keys with it
@@ -123,6 +128,7 @@ export class CallWaste {
     const operation = OPERATIONS[call];
     if (operation) this.#noteOperation(operation, finished);
     else HANDLERS[call]?.(this.#findState(application), finished);
+    if (call === 'C_OpenSession') this.#sessionPeaks.noteNewSession(application);
     if (call === 'C_Finalize') this.#applications.delete(application);
   }
 

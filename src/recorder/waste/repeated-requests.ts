@@ -85,6 +85,7 @@ export class RepeatedRequests {
       history.lookups.get(action) ??
       new Series(this.#list, {
         rule: 'repeated-key-lookup',
+        habit: `repeats ${action}`,
         scope: this.scope,
         describe: (count) => `${count} ${action} requests each preceded an operation with ${key}.`,
       });

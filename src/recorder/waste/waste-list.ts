@@ -11,6 +11,8 @@ export interface Scope extends Pick<WasteNote, 'program' | 'pid' | 'test'> {
 export interface Tally {
   readonly rule: WasteRuleId;
   readonly scope: Scope;
+  /** replaces the rule's words in the subject */
+  readonly habit?: string;
   count: number;
   /** words the note, given the formatted count */
   readonly describe: (count: string) => string;
@@ -22,12 +24,31 @@ export const formatNumber = (number: number): string =>
 
 const isHabit = ({ count }: Tally): boolean => count >= LIMITS.waste_repetitions_min;
 
-function formatSubject({ rule, scope: { program = 'a program', test } }: Tally): string {
-  const subject = `${program} ${WASTE_RULES[rule].habit}`;
+/** A baseline must not depend on whether a script was started by `python` or `python3.11`. */
+const INTERPRETER_VERSION = /(?<=^(?:python|pypy|ruby|php|perl))[\d.]+$/;
+
+function formatSubject({ rule, habit = WASTE_RULES[rule].habit, scope }: Tally): string {
+  const { program = 'a program', test } = scope;
+  const subject = `${program.replace(INTERPRETER_VERSION, '')} ${habit}`;
   return test === undefined ? subject : `${subject} in ${test}`;
 }
 
-function toNote(tally: Tally): WasteNote {
+/** A process can have these habits for several searches, ciphertexts or keys. */
+const PER_VALUE: ReadonlySet<WasteRuleId> = new Set([
+  'repeated-search',
+  'repeated-decrypt',
+  'repeated-key-lookup',
+]);
+
+/** @param group the tallies with its subject, including itself */
+function describeTally(tally: Tally, group: readonly Tally[]): string {
+  const seen = tally.describe(formatNumber(tally.count));
+  const others = group.filter(({ scope }) => scope === tally.scope).length - 1;
+  if (others === 0 || !PER_VALUE.has(tally.rule)) return seen;
+  return `${seen} It did the same for at least ${others} more.`;
+}
+
+function toNote(tally: Tally, group: readonly Tally[]): WasteNote {
   const { rule, count } = tally;
   const { isJava, ...origin } = tally.scope;
   const { reason, advice, javaAdvice = advice } = WASTE_RULES[rule];
@@ -36,7 +57,7 @@ function toNote(tally: Tally): WasteNote {
     subject: formatSubject(tally),
     ...origin,
     count,
-    seen: tally.describe(formatNumber(count)),
+    seen: describeTally(tally, group),
     reason,
     advice: isJava ? javaAdvice : advice,
   };
@@ -50,7 +71,9 @@ export class WasteList {
   #isIncomplete = false;
 
   get report(): WasteReport {
-    const notes = [...this.#tallies.values()].flat().filter(isHabit).map(toNote);
+    const notes = [...this.#tallies.values()].flatMap((group) =>
+      group.filter(isHabit).map((tally) => toNote(tally, group)),
+    );
     return { notes: keepWorst(notes), isIncomplete: this.#isIncomplete };
   }
 

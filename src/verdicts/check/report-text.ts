@@ -1,7 +1,7 @@
 // The whole printed report of a check.
 import { printable } from '../../core/text/printable-text.js';
 import { count, formatRemark } from '../../run-analysis/record-text.js';
-import { formatFinding } from '../finding-text.js';
+import { formatFinding, indent } from '../finding-text.js';
 import { listCoverage } from '../../run-analysis/coverage.js';
 import { nameCurves } from './curve-names.js';
 import { describeGroup, formatMessage, type GroupOptions, type GroupText } from './group-text.js';
@@ -68,7 +68,11 @@ function explainSection(section: Section): Block {
   if (!section.isDetailed) return formatRemark(section);
   const lines = section.details.flatMap(formatGroupText);
   const indented = lines.map((line) => ({ ...line, text: `  ${line.text}` }));
-  return [...formatRemark({ title: section.title, lines: [] }), ...indented];
+  return [
+    ...formatRemark({ title: section.title, lines: [] }),
+    ...indented,
+    ...indent(section.hints ?? []),
+  ];
 }
 
 /** Repeats the findings of each rule in one line, for the reader of a long log and for scripts. */

@@ -10,11 +10,16 @@ export interface Section extends Remark {
   readonly details: readonly GroupText[];
   /** what a summary shows if it has no room for `lines` */
   readonly brief: string;
+  /** follows `details` */
+  readonly hints?: readonly string[];
   readonly isFailing?: boolean;
   /** whether the printed report shows `details` instead of `lines` */
   readonly isDetailed?: boolean;
 }
 
+const UNKNOWN_TESTS =
+  'If these repetitions come from separate tests, use a test kit to count each test alone, ' +
+  'or accept them with --baseline.';
 const SUGGESTION = "Only if a name is random, add this to the baseline's similar finding";
 
 /** Lists what a reader must know, although it changes no exit code. */
@@ -29,6 +34,7 @@ export function listSections(verdict: Verdict): Section[] {
 }
 
 function listWasteSections({ freshWaste, acceptedWaste, failOnWaste }: Verdict): Section[] {
+  const hints = freshWaste.some(({ test }) => test === undefined) ? [UNKNOWN_TESTS] : [];
   const accepted = acceptedWaste.map(({ subject }) => subject);
   return [
     {
@@ -36,7 +42,8 @@ function listWasteSections({ freshWaste, acceptedWaste, failOnWaste }: Verdict):
         ? 'Wasteful, and fails the check because of --fail-on-waste'
         : 'Wasteful, but fails the check only with --fail-on-waste',
       details: describeWaste(freshWaste),
-      lines: freshWaste.map(formatWasteLine),
+      hints,
+      lines: [...freshWaste.map(formatWasteLine), ...hints],
       brief: freshWaste.map(({ subject }) => subject).join(', '),
       isDetailed: true,
       isFailing: failOnWaste,

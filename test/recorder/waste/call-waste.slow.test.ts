@@ -15,6 +15,7 @@ const EVERYWHERE = {
   'logs-in': ['repeated-login', 'repeated-search'],
   initializes: ['repeated-initialize', 'repeated-login', 'repeated-search'],
   'keeps-sessions': ['open-sessions'],
+  'nears-the-limit': ['open-sessions'],
   'keeps-keys': ['session-keys'],
   'replaces-keys': [],
   'closes-sessions': [],
@@ -31,6 +32,7 @@ const OTHER_HABITS = {
   'many-tests': [],
   'fills-a-pool': [],
   'grows-a-pool': [],
+  'busy-sessions': [],
   'prepares-keys': [],
 };
 
@@ -69,7 +71,7 @@ test.for(Object.entries(ROUTES))(
     const { code, stderr, report } = await checkHabits(commands, options, env);
     expect(code, stderr).toBe(0);
     expect(listRules(report, habits)).toEqual(EVERYWHERE);
-    expect(report.functions).toMatchObject({ C_SignInit: 52 * habits.length });
+    expect(report.functions).toMatchObject({ C_SignInit: 52 * (habits.length - 1) });
     expect(sum(Object.values(report.functions ?? {}))).toBe(report.calls);
     expect(JSON.stringify(report.waste)).not.toContain('secret-label');
   },

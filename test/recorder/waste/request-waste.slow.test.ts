@@ -21,7 +21,12 @@ test('only the habits get a note, and processes are never added up', async () =>
   const { code, stderr, report } = await checkHabits([...habits, 'decrypts-less'].map(requestWith));
   expect(code, stderr).toBe(0);
   expect(listRules(report, habits)).toEqual(HABITS);
-  expect(report.waste.map(({ count }) => count)).toEqual([52, 52, 52, 52]);
+  expect(report.waste.map(({ subject, count }) => `${subject}: ${count}`)).toEqual([
+    'decrypts repeats Decrypt: 52',
+    'new-clients repeats Decrypt: 52',
+    'describes repeats DescribeKey: 52',
+    'gets-public-key repeats GetPublicKey: 52',
+  ]);
 });
 
 test("a kit's tests count apart, also over the WebSocket", async () => {

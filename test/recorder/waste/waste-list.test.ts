@@ -15,6 +15,17 @@ test('any number of processes share one note, but a full list says so', () => {
   expect(list.report.isIncomplete).toBe(true);
 });
 
+test.for(['python', 'python3', 'python3.11'])('%s has one note for similar habits', (program) => {
+  const list = new WasteList();
+  const scope = { program };
+  for (const count of [50, 70]) {
+    list.offer({ rule: 'repeated-search', scope, count, describe: String });
+  }
+  expect(list.report.notes).toMatchObject([
+    { subject: 'python repeats a search', seen: '70 It did the same for at least 1 more.' },
+  ]);
+});
+
 test.for([
   { pairs: 49, collectEvery: Infinity, usesLater: false, seen: undefined },
   { pairs: 50, collectEvery: Infinity, usesLater: false, seen: '50 generations left 100 ' },

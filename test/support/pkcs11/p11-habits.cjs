@@ -124,6 +124,16 @@ const HABITS = {
     const pool = [];
     repeat((round) => sign(key, (pool[round % times] ??= open())), 2 * times);
   },
+  'busy-sessions': () =>
+    repeat(() => {
+      const session = open();
+      repeat(() => sign(key, session), 11);
+    }),
+  'nears-the-limit': () =>
+    repeat((round) => {
+      process.env.PYTEST_CURRENT_TEST = `test_orders.py::test_${round} (call)`;
+      open();
+    }, 950),
   'keeps-keys': () => repeat(() => sign(generate())),
   'prepares-keys': () => repeat(() => generate()).map((handle) => sign(handle)),
   'only-signs': () => repeat(() => sign(key)),

@@ -25,6 +25,7 @@ test('waste fails only with --fail-on-waste, and a baseline accepts it', async (
   expect(plain.report).toMatchObject({ findings: [], notes: [], coversWaste: true });
   expect(plain.stderr).toMatch(/Wasteful \[open-sessions]: .*\n +Seen: keeps-sessions\[\d+]: /);
   expect(plain.stderr).toContain('52 signatures left 53 sessions open. CloudHSM allows 1,024.');
+  expect(plain.stderr).toContain('If these repetitions come from separate tests');
   expect(readFileSync(junit, 'utf8')).toMatch(/failures="0"[^]*open-sessions \(not failing\)/);
 
   const summary = join(temporaryDirectory(), 'summary.md');
