@@ -43,7 +43,7 @@ export function readProcessNames(pid: number): ProcessNames {
 const readExecutableName = (pid: number): string | undefined =>
   tryOr(() => basename(readlinkSync(`/proc/${pid}/exe`)).replace(/ \(deleted\)$/, ''), undefined);
 
-/** An interpreter such as `python3.11` is usually started through the link `python3` or `python`. */
+/** An interpreter such as `python3.11` is usually started as `python3` or `python`. */
 const listUsualNames = (executable: string): string[] => [
   executable,
   executable.replace(/(?:\.\d+)+$/, ''),

@@ -18,7 +18,7 @@ export interface FailedRequest extends DeniedEntry {
 }
 
 const HIDDEN = '…';
-const FILL_IN = `Replace ${HIDDEN} with the values that this condition has in your existing policy.`;
+const FILL_IN = `Replace ${HIDDEN} with the values of this condition in your existing policy.`;
 /** Their values are only flags, or the names of services and of a context's pairs. */
 const PUBLIC_OPERATOR = /^(?:Bool|Null)/;
 const PUBLIC_KEY = /^kms:(?:ViaService|EncryptionContextKeys)$/i;
