@@ -9,6 +9,8 @@ import { createTemporaryFolder } from '../../home/temporary-folder.js';
 const SETTING = 'cli_follow_urlparam = false';
 const HAS_SETTING = /^\s*cli_follow_urlparam\s*[=:]/im;
 const SECTION_START = /^(?=[ \t]*\[)/m;
+/** These options take a document, so a script that gives them a URL wants the download. */
+const DOCUMENT_OPTION = /^--[\w-]*(?:policy|document|json|cert|certificate|anchor|blob)$/;
 
 interface TemporaryConfig extends Disposable {
   readonly path: string;
@@ -20,11 +22,12 @@ export function preventDownloads(
   env: NodeJS.ProcessEnv,
 ): TemporaryConfig | undefined {
   const words = args.flatMap((arg) => /^(--[\w-]+)=(.*)$/s.exec(arg)?.slice(1) ?? arg);
-  const hasUrl = words.some(
-    (word, at) => /^https?:\/\//.test(word) && words[at - 1] !== '--endpoint-url',
+  const optionsWithUrl = words.filter(
+    (word, at) => word !== '--endpoint-url' && /^https?:\/\//.test(words[at + 1] ?? ''),
   );
+  if (optionsWithUrl.some((option) => DOCUMENT_OPTION.test(option))) return undefined;
   // `aws configure` must change the real file
-  if (!hasUrl || words.includes('configure')) return undefined;
+  if (optionsWithUrl.length === 0 || words.includes('configure')) return undefined;
 
   const named = words.findLast((_, at) => words[at - 1] === '--profile');
   const profile = named ?? env['AWS_DEFAULT_PROFILE'] ?? env['AWS_PROFILE'] ?? 'default';

@@ -40,7 +40,10 @@ test.each<[string, string, string[], object]>([
   expect(JSON.parse(read)).toEqual(profiles);
 });
 
-test.each([`--endpoint-url ${URL} kms list-keys`, `configure set endpoint_url ${URL}`])(
-  'aws %s uses the real configuration',
-  (command) => expect(preventDownloads(command.split(' '), {})).toBeUndefined(),
+test.each([
+  `--endpoint-url ${URL} kms list-keys`,
+  `configure set endpoint_url ${URL}`,
+  `kms create-key --policy ${URL}`,
+])('aws %s uses the real configuration', (command) =>
+  expect(preventDownloads(command.split(' '), {})).toBeUndefined(),
 );
