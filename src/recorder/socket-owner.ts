@@ -29,6 +29,12 @@ export function findSocketOwner(socket: ClientSocket): Owner | undefined {
 
 const list = (path: string): string[] => tryOr(() => readdirSync(path), []);
 
+/** A program that leaves its connections open gets the next descriptor, and is slow to search. */
+function listLikelyDescriptors(): readonly Descriptor[] {
+  const [last, ...earlier] = recent;
+  return last ? [last, { ...last, fd: String(Number(last.fd) + 1) }, ...earlier] : [];
+}
+
 function findProcess(inode: string | undefined): Owner | undefined {
   // a socket that its program has closed has the inode 0
   if (inode === undefined || inode === '0') return undefined;
@@ -42,7 +48,7 @@ function findProcess(inode: string | undefined): Owner | undefined {
     return undefined;
   };
   const found =
-    recent.find(holds) ??
+    listLikelyDescriptors().find(holds) ??
     search(new Set(recent.map(({ pid }) => pid))) ??
     // the command's processes are usually the newest
     search(
