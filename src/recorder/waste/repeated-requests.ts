@@ -57,6 +57,16 @@ interface KeyHistory {
   served: number;
 }
 
+const describeLookups =
+  ({ action, key }: KeyRequest) =>
+  (count: string): string =>
+    `${count} ${action} requests each preceded an operation with ${key}.`;
+
+const describeDecryptions =
+  ({ key }: KeyRequest) =>
+  (count: string): string =>
+    `${count} Decrypt requests had the same ciphertext, under ${key}.`;
+
 /** Counts the KMS requests that one process repeats within a scope. */
 export class RepeatedRequests {
   readonly scope: Scope;
@@ -87,7 +97,7 @@ export class RepeatedRequests {
         rule: 'repeated-key-lookup',
         habit: `repeats ${action}`,
         scope: this.scope,
-        describe: (count) => `${count} ${action} requests each preceded an operation with ${key}.`,
+        describe: describeLookups(request),
       });
     history.lookups.set(action, series);
     if (series.add(request)) history.pending.add(series);
@@ -101,7 +111,7 @@ export class RepeatedRequests {
       return new Series(this.#list, {
         rule: 'repeated-decrypt',
         scope: this.scope,
-        describe: (count) => `${count} Decrypt requests had the same ciphertext, under ${key}.`,
+        describe: describeDecryptions(request),
       });
     });
     if (series.add(request)) series.count();

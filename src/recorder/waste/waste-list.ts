@@ -14,7 +14,7 @@ export interface Tally {
   /** replaces the rule's words in the subject */
   readonly habit?: string;
   count: number;
-  /** words the note, given the formatted count */
+  /** words the note, given the formatted count. It must not keep the scope's counters alive */
   readonly describe: (count: string) => string;
 }
 
