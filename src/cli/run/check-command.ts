@@ -38,7 +38,7 @@ export function define(program: Command): void {
     .addOption(expectErrorsOption())
     .addOption(new Option('--fail').hideHelp())
     .option('--no-fail', "exit with the command's code, even if there are findings");
-  handleRun(withWatchingOptions(command, ['junit', 'expect-errors']), check);
+  handleRun(withWatchingOptions(command, ['junit', 'expect-errors', 'all']), check);
 }
 
 async function check(options: Options, command: Words): Promise<ExitStatus> {

@@ -2,7 +2,8 @@ import { LIMITS } from '../../core/limits.js';
 import { Accumulation } from './accumulation.js';
 import { formatNumber, type Scope, type WasteList } from './waste-list.js';
 
-export const SESSIONS_OUTCOME = `sessions open. CloudHSM allows ${formatNumber(LIMITS.p11_sessions_max)}.`;
+const SESSIONS_MAX = formatNumber(LIMITS.p11_sessions_max);
+export const SESSIONS_OUTCOME = `sessions open. CloudHSM allows ${SESSIONS_MAX}.`;
 const KEYS_OUTCOME =
   `session keys on the HSM. An hsm2m.medium holds ${formatNumber(LIMITS.hsm_keys_max)} keys, ` +
   `of which ${formatNumber(LIMITS.hsm_asymmetric_keys_max)} may be asymmetric.`;
