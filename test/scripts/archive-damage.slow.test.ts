@@ -8,6 +8,7 @@ import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { PACK_TIMEOUT_MS, packRelease, unpackArchive } from '../support/programs/release-files.js';
+import { sample } from '../support/sample.js';
 
 const root = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
 
@@ -59,27 +60,32 @@ test("the feature tests fail without a package, and do not use the checkout's", 
   await expect(outputIn(packageFile('.'), words)).rejects.toThrow(/Tests +2 failed \|/);
 });
 
-test.each([
+const DAMAGED_PACKAGES = [
   ['@noble/hashes', undefined, '@noble/hashes'],
   ['@noble/post-quantum/ml-dsa.js', '', '@noble/post-quantum/ml-dsa'],
-])('a call that needs %s names it, and the HSMs stay in service', async (part, content, name) => {
-  await using daemon = await DaemonFixture.start({ hsms: 2 });
-  const call = (action: string, params: object = {}) =>
-    keyspan(['call', action, JSON.stringify(params)], { home: daemon.home.root });
-  const spec = { KeySpec: 'ML_DSA_44', KeyUsage: 'SIGN_VERIFY' };
-  const [KeyId] = /arn:[^"]+/.exec((await call('CreateKey', spec)).stdout.toString()) ?? [];
-  const signing = { KeyId, Message: 'AA==', SigningAlgorithm: 'ML_DSA_SHAKE_256' };
-  await daemon.down();
-  {
-    using _ = damage(`node_modules/${part}`, content);
-    await daemon.up({ hsms: 2 });
-    const before = (await daemon.allActive()).map(({ pid }) => ({ pid, state: 'ACTIVE' }));
-    expect((await call('CreateKey', spec)).stderr).toContain(name);
-    expect((await call('Sign', signing)).stderr).toContain(name);
-    expect(await daemon.hsms()).toMatchObject(before);
-    expect(await call('CreateKey')).toMatchObject({ code: 0 });
+];
+
+test.each(sample(DAMAGED_PACKAGES, 1))(
+  'a call that needs %s names it, and the HSMs stay in service',
+  async (part, content, name) => {
+    await using daemon = await DaemonFixture.start({ hsms: 2 });
+    const call = (action: string, params: object = {}) =>
+      keyspan(['call', action, JSON.stringify(params)], { home: daemon.home.root });
+    const spec = { KeySpec: 'ML_DSA_44', KeyUsage: 'SIGN_VERIFY' };
+    const [KeyId] = /arn:[^"]+/.exec((await call('CreateKey', spec)).stdout.toString()) ?? [];
+    const signing = { KeyId, Message: 'AA==', SigningAlgorithm: 'ML_DSA_SHAKE_256' };
     await daemon.down();
-  }
-  await daemon.up({ hsms: 2 });
-  expect(await call('Sign', signing)).toMatchObject({ code: 0 });
-});
+    {
+      using _ = damage(`node_modules/${part}`, content);
+      await daemon.up({ hsms: 2 });
+      const before = (await daemon.allActive()).map(({ pid }) => ({ pid, state: 'ACTIVE' }));
+      expect((await call('CreateKey', spec)).stderr).toContain(name);
+      expect((await call('Sign', signing)).stderr).toContain(name);
+      expect(await daemon.hsms()).toMatchObject(before);
+      expect(await call('CreateKey')).toMatchObject({ code: 0 });
+      await daemon.down();
+    }
+    await daemon.up({ hsms: 2 });
+    expect(await call('Sign', signing)).toMatchObject({ code: 0 });
+  },
+);

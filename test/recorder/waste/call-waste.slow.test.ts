@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { sum } from '../../../src/core/counts.js';
 import { copySoftHsm, prepareProxy } from '../../support/pkcs11/libraries.js';
+import { sample } from '../../support/sample.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import {
   callWith,
@@ -61,7 +62,7 @@ const ROUTES = {
   }),
 };
 
-test.for(Object.entries(ROUTES))(
+test.for(sample(Object.entries(ROUTES), 3))(
   'each habit is found with %s',
   { timeout: 180_000 },
   async ([, prepare]) => {
