@@ -16,7 +16,7 @@ const RULES = {
     advice:
       'Search once after logging in, and keep the handle. ' +
       'Search again after a new login, or if the handle is refused as invalid. ' +
-      'To see the labels that it searches for, run keyspan pkcs11 trace beside it.',
+      'To see the labels, let your script start keyspan pkcs11 trace in the background.',
     javaAdvice:
       'Get the key from the KeyStore once, and keep the Key object. ' +
       'For TLS, the key manager SunX509 reads all keys once, but PKIX searches for each handshake.',
