@@ -1,0 +1,95 @@
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { keyspan } from '../support/daemon/command.js';
+import { unpackHome } from '../support/daemon/released-home.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { expectExternalKeysKept, expectRecordKept, expectReviewKept } from './released-reports.js';
+import {
+  expectBaselineKept,
+  expectKemKeyEndpointAndTags,
+  testReleasedHome,
+  VECTORS,
+} from './released-suite.js';
+
+const DESCRIBE_KEY = ['call', 'DescribeKey', '{"KeyId":"alias/seeded"}'];
+const LIST_USERS = ['cloudhsm-cli', 'user', 'list'];
+const DESCRIBED = { code: 0, output: expect.stringContaining('1234abcd') };
+const REVOKED = { code: 254, output: expect.stringContaining('has been revoked') };
+
+/** Runs commands with copies of a release's client folders, which get the endpoint's new port. */
+function useClients(release: string, endpoint: string) {
+  return async (client: string, command: string[]) => {
+    const folder = temporaryDirectory();
+    cpSync(join(VECTORS, `home-${release}/clients`, client), folder, { recursive: true });
+    const path = join(folder, 'installation.json');
+    const installation = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ ...installation, endpoint }));
+    const { code, stdout, stderr } = await keyspan(command, {
+      env: { KEYSPAN_CLIENT_DIR: folder },
+    });
+    return { code, output: stdout.toString() + stderr };
+  };
+}
+
+// test/tour does the same for the last release
+describe('a home of 0.9.0', () => void testReleasedHome('0.9.0'));
+
+describe.each(['0.9.0', '0.10.0'])('what %s has saved', (release) => {
+  test('a home keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', () =>
+    expectKemKeyEndpointAndTags(release));
+
+  test("the check's baseline keeps its findings", () => expectBaselineKept(release));
+
+  test('a review still matches its baseline', () => expectReviewKept(release));
+
+  test('an external key store and a saved run of xks check keep their ciphertexts', () =>
+    expectExternalKeysKept(release));
+
+  test('a record file keeps its finding and its permissions, and matches its baseline', () =>
+    expectRecordKept(release));
+
+  test('a home keeps its client folders, a revocation and a changed password', async () => {
+    await using daemon = unpackHome(join(VECTORS, `home-${release}/home.tar.gz`));
+    const runAs = useClients(release, (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws);
+    expect(await runAs('kept', DESCRIBE_KEY)).toEqual(DESCRIBED);
+    expect(await runAs('revoked', DESCRIBE_KEY)).toEqual(REVOKED);
+
+    const { code, stdout } = await keyspan(['cloudhsm-cli', 'key', 'list'], {
+      home: daemon.home.root,
+      env: { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: 'carol:second-password' },
+    });
+    expect(code, String(stdout)).toBe(0);
+  });
+});
+
+test('a home of 0.10.0 keeps its KMS-only certificates and its revoked principal', async () => {
+  await using daemon = unpackHome(join(VECTORS, 'home-0.10.0/home.tar.gz'));
+  const runAs = useClients('0.10.0', (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws);
+  expect(await runAs('kms-only', DESCRIBE_KEY)).toEqual(DESCRIBED);
+  expect(await runAs('kept', LIST_USERS)).toMatchObject({ code: 0 });
+  expect(await runAs('kms-only', LIST_USERS)).toEqual({
+    code: 1,
+    output: expect.stringContaining('KMS'),
+  });
+  expect(await runAs('kms-only-revoked', DESCRIBE_KEY)).toEqual(REVOKED);
+
+  // of the revoked principal's certificates, only the last was issued after the revocation
+  expect(await runAs('listed', DESCRIBE_KEY)).toEqual(REVOKED);
+  expect(await runAs('unlisted', DESCRIBE_KEY)).toEqual(REVOKED);
+  expect(await runAs('later', DESCRIBE_KEY)).toEqual(DESCRIBED);
+
+  const list = async (...options: string[]): Promise<string> =>
+    String((await keyspan(['cert', 'list', ...options], { home: daemon.home.root })).stdout);
+  const limited = JSON.parse(await list('--json')).filter(({ kmsOnly }) => kmsOnly);
+  expect(limited.map(({ state }) => state).sort()).toEqual(['revoked', 'valid']);
+  expect(await list()).toMatch(/unlisted.*\/leaver/);
+});
+
+test('a record file of 0.10.0 keeps its waste, and matches its baseline', async () => {
+  const folder = join(VECTORS, 'waste-0.10.0');
+  const report = ['report', folder, '--fail-on-waste'];
+  const { code, stdout } = await keyspan(report);
+  expect([code, String(stdout)]).toEqual([1, expect.stringContaining('repeated-decrypt')]);
+  expect((await keyspan([...report, '--baseline', join(folder, 'baseline.json')])).code).toBe(0);
+});
