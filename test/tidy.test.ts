@@ -64,7 +64,7 @@ function rule(ours: string, packages = ''): ImportRule {
 
 const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/iam aws/logs';
 const INSTALLATION = 'installation home native-files';
-const NESTED_RUNS = 'nested-runs nested-runs/state';
+const NESTED_RUNS = 'nested-runs run-state';
 const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
 
 /**
@@ -77,8 +77,8 @@ const PROCESSES: ImportRulesByProcess = {
     'rule-books': rule('core'),
     protocol: rule('core rule-books', '@peculiar/x509 reflect-metadata'),
     settings: rule('core protocol'),
-    'nested-runs/state': rule('core protocol'),
-    home: rule('core protocol nested-runs/state'),
+    'run-state': rule('core protocol'),
+    home: rule('core protocol run-state'),
     'native-files': rule('core protocol home'),
     'cluster-setup': rule('core protocol'),
     'xks-api': rule('core protocol'),
@@ -121,7 +121,7 @@ const PROCESSES: ImportRulesByProcess = {
     ),
     faults: rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
     recorder: rule(
-      'core protocol home nested-runs/state run-analysis auth audit cluster operator faults ' +
+      'core protocol home run-state run-analysis auth audit cluster operator faults ' +
         `pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
       'koffi',
     ),
@@ -154,10 +154,8 @@ const PROCESSES: ImportRulesByProcess = {
     'pkcs11/module': rule('core protocol native-files'),
     client: rule('core protocol home', 'ws'),
     terminal: rule('core protocol client', 'commander'),
-    installation: rule(
-      'core protocol settings home native-files nested-runs/state client terminal',
-    ),
-    'nested-runs': rule(`core protocol settings client terminal ${INSTALLATION} nested-runs/state`),
+    installation: rule('core protocol settings home native-files run-state client terminal'),
+    'nested-runs': rule(`core protocol settings client terminal ${INSTALLATION} run-state`),
     'cloudhsm-client': rule(
       `core protocol client terminal ${INSTALLATION} pkcs11/module`,
       'commander',
@@ -210,10 +208,7 @@ describe('the project', () => {
 
   test('has no import cycles', () => {
     expect(cycles(source)).toEqual([]);
-    // the import rules make this folder a shared one, which cannot import its parent
-    const apart = (text: string): string => text.replaceAll('nested-runs/state/', 'nested-state/');
-    const files = source.map(({ path, text }) => ({ path: apart(path), text: apart(text) }));
-    expect(subfolderCycles(files)).toEqual([]);
+    expect(subfolderCycles(source)).toEqual([]);
   });
 
   test('has no include cycles in its C code', () => {

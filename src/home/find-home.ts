@@ -1,5 +1,5 @@
 import { findOriginalHome, resolveRoot, type Home } from '../core/home-paths.js';
-import { findReplacementRoot } from '../nested-runs/state/run-folder.js';
+import { findReplacementRoot } from '../run-state/run-folder.js';
 
 /**
  * Finds the home that a command or a library works on. Inside a check, a script's `keyspan up` may

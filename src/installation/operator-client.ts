@@ -14,7 +14,7 @@ import {
   reportUnreadableFolders,
   isBeingStarted,
   type OuterCommand,
-} from '../nested-runs/state/run-folder.js';
+} from '../run-state/run-folder.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { findRunning, isSuspended } from '../core/processes/process-identity.js';

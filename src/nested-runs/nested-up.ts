@@ -10,7 +10,7 @@ import {
   readUpState,
   wasJoined,
   type OuterCommand,
-} from './state/run-folder.js';
+} from '../run-state/run-folder.js';
 import { DEFAULT_AWS_PORT, type SettingName } from '../settings/settings.js';
 import type { SettingValues } from '../settings/variables.js';
 import type { StartOptions } from '../installation/daemon-process.js';

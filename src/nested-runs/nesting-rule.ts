@@ -1,6 +1,6 @@
 // Which installation a script gets inside a command that judges it. Pure. It follows the tables in
 // docs/guides/nested-runs.md.
-import type { UpState } from './state/run-folder.js';
+import type { UpState } from '../run-state/run-folder.js';
 import type { SettingName } from '../settings/settings.js';
 
 /** `separate` is for everything that starts empty, such as `startKeyspan` and an inner check. */

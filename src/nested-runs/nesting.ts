@@ -6,7 +6,7 @@ import {
   readReplacement,
   noteJoined,
   type OuterCommand,
-} from './state/run-folder.js';
+} from '../run-state/run-folder.js';
 import { findHome } from '../home/find-home.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';

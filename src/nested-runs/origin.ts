@@ -1,7 +1,7 @@
 // What an inner installation takes over from the outer installation.
 import type { Home } from '../core/home-paths.js';
 import type { Inheritance } from '../installation/ephemeral-installation.js';
-import type { OuterCommand } from './state/run-folder.js';
+import type { OuterCommand } from '../run-state/run-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { addSeedAndTokens, type RunningInstallation } from '../installation/joining.js';
 import { callLongRunning, callOperator } from '../installation/operator-client.js';

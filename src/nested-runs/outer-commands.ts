@@ -1,7 +1,7 @@
 // The keyspan commands around this process, which each entry point reads once.
 import { readVariable } from '../core/processes/environment.js';
 import type { Home } from '../core/home-paths.js';
-import { listOuterCommands, type OuterCommand } from './state/run-folder.js';
+import { listOuterCommands, type OuterCommand } from '../run-state/run-folder.js';
 import { findProjectFile } from '../installation/project-settings.js';
 import { OUTER_ROLE } from '../installation/role-variables.js';
 

@@ -10,7 +10,7 @@ import {
   noteStartFinished,
   type Replacement,
   type OuterCommand,
-} from './state/run-folder.js';
+} from '../run-state/run-folder.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { readSettingsFile } from '../settings/read-settings.js';
 import { ALL_SETTINGS } from '../settings/settings.js';

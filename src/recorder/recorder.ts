@@ -1,11 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { hasEnded, identify, ownIdentity } from '../core/processes/process-identity.js';
-import {
-  listOuterCommands,
-  register,
-  reportUnreadableFolders,
-} from '../nested-runs/state/run-folder.js';
+import { listOuterCommands, register, reportUnreadableFolders } from '../run-state/run-folder.js';
 import type { OperatorHandlers } from '../operator/server.js';
 import type { RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { OwnRecording, type OwnRecordingParts } from './own-recording.js';

@@ -22,7 +22,7 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
-import { listOuterCommands } from '../../nested-runs/state/run-folder.js';
+import { listOuterCommands } from '../../run-state/run-folder.js';
 import { waitForRestart } from '../../home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 

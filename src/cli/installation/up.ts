@@ -27,7 +27,7 @@ import {
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import type { NestedUp } from '../../nested-runs/replacement.js';
-import { listOuterCommands } from '../../nested-runs/state/run-folder.js';
+import { listOuterCommands } from '../../run-state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand } from '../../installation/own-command.js';
 import { quoteWord } from '../../core/text/shell-words.js';

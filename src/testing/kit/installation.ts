@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { readVariable } from '../../core/processes/environment.js';
 import { findHome } from '../../home/find-home.js';
-import { noteGap } from '../../nested-runs/state/run-folder.js';
+import { noteGap } from '../../run-state/run-folder.js';
 import { addSeedAndTokens } from '../../installation/joining.js';
 import { findEphemeral, planNesting } from '../../nested-runs/nesting.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';

@@ -9,7 +9,7 @@ import { superviseChild, type ExitStatus } from '../../installation/child.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import { openSeed } from '../../installation/daemon-process.js';
 import { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
-import type { OuterCommand } from '../../nested-runs/state/run-folder.js';
+import type { OuterCommand } from '../../run-state/run-folder.js';
 import { JoinedInstallation } from '../../installation/joining.js';
 import type { InnerKind } from '../../nested-runs/nesting-rule.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';

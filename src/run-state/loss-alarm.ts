@@ -1,7 +1,7 @@
 // The socket by which a process that cannot use a command's folder tells the command so.
 import { createHash } from 'node:crypto';
 import { connect, createServer } from 'node:net';
-import { listen } from '../../core/network/server.js';
+import { listen } from '../core/network/server.js';
 
 export const shortDigest = (text: string): string =>
   createHash('sha256').update(text).digest('hex').slice(0, 24);

@@ -3,14 +3,14 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { tryOr } from '../../core/fallback.js';
-import { readVariable } from '../../core/processes/environment.js';
+import { tryOr } from '../core/fallback.js';
+import { readVariable } from '../core/processes/environment.js';
 import {
   findRunning,
   ownIdentity,
   type ProcessIdentity,
-} from '../../core/processes/process-identity.js';
-import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
+} from '../core/processes/process-identity.js';
+import type { Gap, RecordPlan, RunRecord } from '../protocol/keyspan/record.js';
 import { reportLoss, shortDigest } from './loss-alarm.js';
 
 /** Lists the folders of the commands that judge this process, the outermost first. */
