@@ -1,4 +1,4 @@
-import { open, readFile, rename, stat, type FileHandle } from 'node:fs/promises';
+import { open, readFile, stat, type FileHandle } from 'node:fs/promises';
 import {
   CHAIN_BEGIN,
   readContinued,
@@ -146,16 +146,6 @@ function parseTail(head: ChainHead, unsealed: Buffer): FileTail {
   const numbers = parts.map((line) => readSequence(line) ?? 0);
   const sequence = numbers.reduce((most, one) => Math.max(most, one), head.sequence);
   return { head, sequence, unsealed, unsealedLines: parts.length, isTorn };
-}
-
-/** Renames `audit.jsonl` to `audit.1.jsonl` and so on; the oldest file is overwritten. */
-export async function rotate(directory: string, filesMax: number): Promise<void> {
-  for (let age = filesMax - 1; age > 0; age -= 1) {
-    const [from, to] = [auditPath(directory, age - 1), auditPath(directory, age)];
-    await rename(from, to).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
-    });
-  }
 }
 
 /**

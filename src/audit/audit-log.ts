@@ -12,7 +12,9 @@ import {
 } from '../core/audit-seal.js';
 import { pause } from '../core/deadline.js';
 import { LIMITS } from '../core/limits.js';
-import { AuditFile, hasSeal, lastSealOfPreviousFile, rotate } from './audit-file.js';
+import { listAuditPaths } from '../core/logs/log-paths.js';
+import { rotateFiles } from '../core/logs/log-rotation.js';
+import { AuditFile, hasSeal, lastSealOfPreviousFile } from './audit-file.js';
 import { PendingLines } from './pending-lines.js';
 import { WriteBuffer } from './write-buffer.js';
 
@@ -284,7 +286,7 @@ export class AuditLog implements AsyncDisposable {
   async #rotate(): Promise<AuditFile> {
     const head = this.#head;
     await this.#closeFile();
-    await rotate(this.#directory, this.#filesMax);
+    rotateFiles(listAuditPaths(this.#directory, this.#filesMax));
     this.#file = await AuditFile.open(this.#directory);
     this.#continue(head);
     return this.#file;

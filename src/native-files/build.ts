@@ -1,9 +1,9 @@
 // Builds native files, and records what each was built from.
-import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
-import { statSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import { replaceAtomically } from '../core/files/atomic-file.js';
 import { packageFile } from '../core/package-file.js';
 import type { Artifact } from './artifacts.js';
 
@@ -65,11 +65,5 @@ function listFiles(path: string): string[] {
 /** Replaces a file in one step, because other processes may be reading or writing it. */
 export function replaceFile(path: string, content: string | Uint8Array, mode = 0o755): void {
   mkdirSync(dirname(path), { recursive: true });
-  const unfinished = `${path}.${randomBytes(4).toString('hex')}`;
-  try {
-    writeFileSync(unfinished, content, { mode });
-    renameSync(unfinished, path);
-  } finally {
-    rmSync(unfinished, { force: true });
-  }
+  replaceAtomically(path, content, { mode, hasOtherWriters: true });
 }

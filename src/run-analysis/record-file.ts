@@ -9,14 +9,12 @@ import {
   ftruncateSync,
   mkdirSync,
   openSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { deadlineIn, hasPassed, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
+import { replaceAtomically } from '../core/files/atomic-file.js';
 import { LIMITS } from '../core/limits.js';
 import { readInputBytes } from '../core/text/input-file.js';
 import { line } from '../core/text/printable-text.js';
@@ -127,14 +125,7 @@ export class RecordFile {
   #replace(): void {
     const text = formatLine(this.#source.read());
     createReadableFolder(this.#folder);
-    const next = `${this.#path}.new`;
-    try {
-      writeFileSync(next, text);
-      shareWithEveryone(next, 0o644);
-      renameSync(next, this.#path);
-    } finally {
-      rmSync(next, { force: true });
-    }
+    replaceAtomically(this.#path, text, { mode: 0o644, ignoresUmask: true });
     const fd = openSync(this.#path, 'a');
     if (this.#fd >= 0) closeSync(this.#fd);
     this.#fd = fd;

@@ -1,9 +1,10 @@
 // The folder through which a command that judges a program shares state with the processes inside
 // it. Only this module knows its files (src/nested-runs/DESIGN.md, "State").
 import { randomUUID } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
+import { replaceAtomically } from '../core/files/atomic-file.js';
 import { readVariable } from '../core/processes/environment.js';
 import {
   findRunning,
@@ -75,9 +76,7 @@ export function reportUnreadableFolders(): void {
 
 function write(folder: string, name: string, content: object): void {
   try {
-    const draft = join(folder, randomUUID());
-    writeFileSync(draft, JSON.stringify(content));
-    renameSync(draft, join(folder, name));
+    replaceAtomically(join(folder, name), JSON.stringify(content), { hasOtherWriters: true });
   } catch {
     reportLoss(folder);
   }

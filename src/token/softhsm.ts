@@ -9,10 +9,10 @@ import {
   readFileSync,
   readSync,
   renameSync,
-  writeFileSync,
 } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
+import { replaceAtomically } from '../core/files/atomic-file.js';
 import { packageFile } from '../core/package-file.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -92,9 +92,7 @@ export function prepareTokenDirectory(directory: string, module?: string): void 
   );
   // some file systems flush a file that replaces another, which takes milliseconds
   if (tryOr(() => readFileSync(join(root, file), 'utf8'), undefined) === text) return;
-  const fresh = join(root, `${file}.new`);
-  writeFileSync(fresh, text, { mode: 0o600 });
-  renameSync(fresh, join(root, file));
+  replaceAtomically(join(root, file), text, { mode: 0o600 });
 }
 
 /** The free space of a disk (statfs(2)). */
@@ -151,8 +149,7 @@ export function keepTokenFile(directory: string, { replace = false } = {}): void
     const copy = join(folder, TOKEN_COPY);
     if (!replace && existsSync(copy)) continue;
     try {
-      writeFileSync(`${copy}.new`, readFileSync(join(folder, TOKEN_OBJECT)), { mode: 0o600 });
-      renameSync(`${copy}.new`, copy);
+      replaceAtomically(copy, readFileSync(join(folder, TOKEN_OBJECT)), { mode: 0o600 });
     } catch {
       // the disk is full or read-only, so the HSM runs without a copy
     }

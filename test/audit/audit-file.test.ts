@@ -1,9 +1,10 @@
 // @module-tag disk
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { AuditFile, hasSeal, lastSealOfPreviousFile, rotate } from '../../src/audit/audit-file.js';
+import { AuditFile, hasSeal, lastSealOfPreviousFile } from '../../src/audit/audit-file.js';
 import { CHAIN_BEGIN, sealEnd, sealStart } from '../../src/core/audit-seal.js';
-import { auditPath } from '../../src/core/logs/log-paths.js';
+import { auditPath, listAuditPaths } from '../../src/core/logs/log-paths.js';
+import { rotateFiles } from '../../src/core/logs/log-rotation.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const fakeHash = (n: number): string => n.toString(16).padStart(64, '0');
@@ -53,7 +54,7 @@ test('files grow by appending, and rotate', async () => {
   await file.append(Buffer.from(line(1) + seal(2)));
   expect(file.bytes).toBe((line(1) + seal(2)).length);
   await file.close();
-  await rotate(directory, 3);
+  rotateFiles(listAuditPaths(directory));
   expect(readFileSync(auditPath(directory, 1), 'utf8')).toBe(line(1) + seal(2));
   expect(await lastSealOfPreviousFile(directory)).toEqual({ sequence: 2, hash: fakeHash(2) });
   expect(await hasSeal(directory, { sequence: 2, hash: fakeHash(2) })).toBe(true);

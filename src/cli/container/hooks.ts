@@ -1,8 +1,9 @@
 // LocalStack's initialization hooks.
 import { spawn, type SpawnOptions } from 'node:child_process';
-import { readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
+import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { waitForExit } from '../../installation/child.js';
 import {
@@ -112,7 +113,6 @@ export class Hooks {
 
   #save(): void {
     const scripts = this.#scripts.map(({ stage, name, state }) => ({ stage, name, state }));
-    writeFileSync(`${this.#file}.new`, JSON.stringify({ completed: this.#completed, scripts }));
-    renameSync(`${this.#file}.new`, this.#file);
+    replaceAtomically(this.#file, JSON.stringify({ completed: this.#completed, scripts }));
   }
 }

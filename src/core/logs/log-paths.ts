@@ -16,9 +16,13 @@ export const archivePaths = (path: string): string[] =>
 const listAges = (count: number): number[] => Array.from({ length: count }, (_, age) => age);
 
 /** The files of the daemon's audit log, the newest first. */
-export const listAuditPaths = (directory: string): string[] =>
-  listAges(LIMITS.audit_files_max).map((age) => auditPath(directory, age));
+export const listAuditPaths = (
+  directory: string,
+  count: number = LIMITS.audit_files_max,
+): string[] => listAges(count).map((age) => auditPath(directory, age));
 
 /** The files of an HSM's audit log, the newest first. */
-export const listHsmAuditPaths = (path: string): string[] =>
-  listAges(LIMITS.hsm_audit_files_max).map((age) => auditFile(path, age));
+export const listHsmAuditPaths = (
+  path: string,
+  count: number = LIMITS.hsm_audit_files_max,
+): string[] => listAges(count).map((age) => auditFile(path, age));

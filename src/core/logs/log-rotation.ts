@@ -1,5 +1,4 @@
 import {
-  existsSync,
   fstatSync,
   ftruncateSync,
   closeSync,
@@ -53,12 +52,24 @@ export class LogRotation {
       throw error;
     }
     ftruncateSync(this.#fd);
-    const paths = [copy, ...archivePaths(this.#path)];
-    paths.reduceRight((to, from) => {
-      if (existsSync(from)) renameSync(from, to);
-      return from;
-    });
+    rotateFiles([copy, ...archivePaths(this.#path)]);
   }
+}
+
+/**
+ * Renames each file of a log to the next path, which overwrites the oldest. Skips missing files.
+ * @param paths the newest first
+ * @throws the file system's error, before a file that could not be moved is overwritten
+ */
+export function rotateFiles(paths: readonly string[]): void {
+  paths.reduceRight((to, from) => {
+    try {
+      renameSync(from, to);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
+    return from;
+  });
 }
 
 /** The whole file, or only the last lines of one that grew without a limit in earlier releases. */

@@ -1,10 +1,9 @@
-import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
-import { tryOr } from '../fallback.js';
+import { replaceAtomically } from '../files/atomic-file.js';
 import { packageFile } from '../package-file.js';
 
 /**
@@ -34,15 +33,12 @@ function readCache(path: string, source: Buffer): Buffer | undefined {
 }
 
 function writeCache(path: string, source: Buffer, data: Buffer): void {
-  // write to a unique name first, because several processes may write the same file concurrently
-  const unfinished = `${path}.${randomBytes(4).toString('hex')}`;
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(unfinished, Buffer.concat([checksum(source, data), data]));
-    renameSync(unfinished, path);
+    const content = Buffer.concat([checksum(source, data), data]);
+    replaceAtomically(path, content, { hasOtherWriters: true });
   } catch {
     // the package belongs to another user or the disk is full, so the next start compiles again
-    tryOr(() => rmSync(unfinished), undefined);
   }
 }
 

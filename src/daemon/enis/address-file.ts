@@ -1,8 +1,9 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getEniIp } from '../../cluster/records/cluster.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { tryOr } from '../../core/fallback.js';
+import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import {
@@ -39,8 +40,7 @@ export class AddressFile {
     const text = JSON.stringify(addresses);
     if (text === JSON.stringify(this.#written)) return;
     try {
-      writeFileSync(`${this.#path}.new`, `${text}\n`, { mode: 0o644 });
-      renameSync(`${this.#path}.new`, this.#path);
+      replaceAtomically(this.#path, `${text}\n`, { mode: 0o644 });
       this.#written = addresses;
     } catch (error) {
       this.#log.error({ err: error }, 'could not publish the addresses of the HSMs');

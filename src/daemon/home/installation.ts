@@ -1,12 +1,4 @@
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
   findAwsPartition,
@@ -15,6 +7,7 @@ import {
   type AwsPartition,
 } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
 import { ownUserId, type Home } from '../../core/home-paths.js';
 import { isPermanent, removeState } from '../../home/home-contents.js';
@@ -137,8 +130,7 @@ export function recordDaemon(home: Home): void {
   prepareRuntime(home);
   const content = JSON.stringify({ v: 1, ...ownIdentity(), runtime: home.runtime });
   try {
-    writeFileSync(`${home.daemonRecord}.new`, content, { mode: 0o600 });
-    renameSync(`${home.daemonRecord}.new`, home.daemonRecord);
+    replaceAtomically(home.daemonRecord, content, { mode: 0o600 });
   } catch {
     // the disk may be full: at least remove the outdated record
     rmSync(home.daemonRecord, { force: true });

@@ -6,11 +6,11 @@ import {
   openSync,
   readFileSync,
   readSync,
-  renameSync,
   writeSync,
 } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
-import { auditFile } from '../../core/logs/log-paths.js';
+import { auditFile, listHsmAuditPaths } from '../../core/logs/log-paths.js';
+import { rotateFiles } from '../../core/logs/log-rotation.js';
 import { HSM_AUDIT_VERSION, readAuditLine, type HsmAuditEntry } from '../../protocol/hsm/audit.js';
 import type { HsmLog } from './deferred-log.js';
 
@@ -168,10 +168,7 @@ export class HsmAuditLog {
   /** Renames the files and overwrites the oldest. */
   #rotate(): number {
     this.#closeFile();
-    for (let age = this.#filesMax - 1; age > 0; age -= 1) {
-      const from = auditFile(this.#path, age - 1);
-      if (existsSync(from)) renameSync(from, auditFile(this.#path, age));
-    }
+    rotateFiles(listHsmAuditPaths(this.#path, this.#filesMax));
     return this.#open();
   }
 }

@@ -1,7 +1,8 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBuffer } from '../../core/bytes.js';
+import { replaceAtomically } from '../../core/files/atomic-file.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import { digestRecord, type DataObject, type KeyRecord } from '../authority/records.js';
@@ -97,8 +98,7 @@ export function writeManifest(location: ManifestLocation, manifest: Manifest): v
   const sealed = [cipher.update(encodeCbor(body)), cipher.final()];
   const file = Buffer.concat([Buffer.of(VERSION), iv, cipher.getAuthTag(), ...sealed]);
   const path = join(location.directory, FILE);
-  writeFileSync(`${path}.new`, file, { mode: 0o600 });
-  renameSync(`${path}.new`, path);
+  replaceAtomically(path, file, { mode: 0o600 });
 }
 
 /** Returns undefined if there is no readable manifest for this fingerprint. */

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
+import { replaceAtomically } from '../../core/files/atomic-file.js';
 import type { Home } from '../../core/home-paths.js';
 import { object, oneOf, optional, text, type Infer } from '../../protocol/schema.js';
-import { flushPathSync } from '../../core/files/flush.js';
 
 const schema = object({
   v: oneOf(1),
@@ -28,10 +28,8 @@ export function loadIdentity(
   return { v: 1, id: before?.id ?? randomBytes(16).toString('hex'), advertise, shared };
 }
 
-export function saveIdentity({ machine: path, root }: Home, identity: MachineIdentity): void {
-  writeFileSync(`${path}.new`, `${JSON.stringify(identity)}\n`, { mode: 0o600, flush: true });
-  renameSync(`${path}.new`, path);
-  flushPathSync(root);
+export function saveIdentity({ machine: path }: Home, identity: MachineIdentity): void {
+  replaceAtomically(path, `${JSON.stringify(identity)}\n`, { mode: 0o600, flush: true });
 }
 
 function readIdentity(path: string): MachineIdentity | undefined {
