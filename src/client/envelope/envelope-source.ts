@@ -40,6 +40,10 @@ export class OwnedSource implements ByteSource {
     if (isNodeStream(source)) source.on('error', (error) => (this.#error ??= error));
   }
 
+  get hasStarted(): boolean {
+    return this.#hasStarted;
+  }
+
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     if (this.#error) throw this.#error;
     this.#hasStarted = true;

@@ -30,9 +30,10 @@ export type { ByteSource };
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
  * memory and applies backpressure to the source. It owns the source from the call on, and releases
  * it if you stop reading. If KMS fails, the unread source stays open for 30 seconds, so that you
- * can pass it to another call.
+ * can pass it to another call. Close it yourself if you will not retry.
  * @throws KeyspanError (KeyspanUsage) for a stream or generator that an earlier call has read or
- * released; any error from the source or from GenerateDataKey
+ * released, or from which other code has taken data since the call; any error from the source or
+ * from GenerateDataKey
  */
 export function encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
@@ -53,7 +54,7 @@ export function encryptStream(
   };
   return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, options), async () => {
     endCall?.();
-    if (hasKmsFailed) plaintext.holdForRetry();
+    if (hasKmsFailed) await plaintext.holdForRetry();
     else await plaintext.release();
   });
 }
@@ -65,7 +66,7 @@ async function* encryptUnderNewKey(
   source: PlaintextSource,
   options: { readonly keyId: string; readonly context?: EncryptionContext },
 ): AsyncGenerator<Uint8Array> {
-  source.requireWhole();
+  source.requireUnused();
   const context = options.context ?? {};
   const answer = await generateDataKey({
     KeyId: options.keyId,

@@ -1,5 +1,7 @@
 // Decides when to release a source that `encryptStream` has held for a retry.
 import { LIMITS } from '../../core/limits.js';
+import type { ByteSource } from './envelope-source.js';
+import { registerHeldFile } from './held-files.js';
 
 /** Calls are numbered in the order in which they start. */
 let lastCall = 0;
@@ -26,20 +28,23 @@ function expireAll(): void {
  */
 export class RetryHold {
   readonly #release: () => void;
+  readonly #unregisterFile: () => void;
   readonly #firstRetry = lastCall + 1;
   #lastRetry: number | undefined;
   #timer: NodeJS.Timeout;
 
-  constructor(release: () => void) {
+  constructor(source: ByteSource, release: () => void) {
     this.#release = release;
     this.#timer = this.#wait();
     if (holds.size === 0) process.on('beforeExit', expireAll);
     holds.add(this);
+    this.#unregisterFile = registerHeldFile(source, () => this.expire());
   }
 
   /** Ends the hold, and leaves the source open. */
   cancel(): void {
     clearTimeout(this.#timer);
+    this.#unregisterFile();
     holds.delete(this);
     if (holds.size === 0) process.off('beforeExit', expireAll);
   }

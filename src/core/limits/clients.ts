@@ -28,6 +28,12 @@ export const CLIENT_LIMITS = {
   client_answer_max_bytes: 4 << 20,
   /** how long `encryptStream` keeps an unread source open for a retry after KMS has failed */
   client_source_hold_ms: 30_000,
+  /** with fewer free descriptors, `encryptStream` closes the oldest files that it holds */
+  client_free_descriptors_min: 48,
+  /** this many of the newest files stay open even then, so that an immediate retry works */
+  client_held_files_min: 8,
+  /** how long it waits for such a file to open or close; a named pipe may never open */
+  client_file_wait_ms: 1_000,
   // operator's tools
   /** the certificates of `cert issue` that have neither expired nor been revoked */
   client_certificates_max: 10_000,
