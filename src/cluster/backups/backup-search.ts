@@ -5,6 +5,7 @@ import type { SimulatedTime } from '../../core/clock.js';
 import type { BackupId, ClusterId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import { toFileError } from '../../core/text/input-file.js';
 import type { HoldingBackup } from '../../protocol/keyspan/repair-actions.js';
 import { newestFirst, shownBackupState, type BackupRecord } from './backup-record.js';
 import type { Backups } from './backups.js';
@@ -38,6 +39,8 @@ interface Answer {
   readonly fingerprint: string;
   /** undefined if the file cannot be read */
   readonly found: Pick<Holder, 'keys' | 'earlier'> | undefined;
+  /** true after a system error, which may be temporary; damage lasts until the file changes */
+  readonly needsRetry: boolean;
 }
 
 const digest = ({ wanted, listEarlier }: Question): string =>
@@ -113,19 +116,29 @@ export class BackupSearch {
     return wanted.length > 0 ? this.list(isCandidate) : [];
   }
 
-  async #ask(id: BackupId, { wanted, listEarlier }: Question, name: string): Promise<Answer> {
+  async #ask(id: BackupId, question: Question, name: string): Promise<Answer> {
     const stats = await stat(this.#backups.getPath(id)).catch(() => undefined);
     const fingerprint = `${stats?.size} ${stats?.ctimeMs}`;
     const known = this.#answers.get(`${id} ${name}`);
-    // a failure may have been temporary
-    if (known?.found && known.fingerprint === fingerprint) return known;
-    const opened = await this.#backups.read(id).catch(() => undefined);
-    const found = opened && {
-      keys: new Set(wanted.filter((key) => opened.keys.has(key))),
-      earlier: new Set(listEarlier?.(opened)),
-    };
-    this.#answers.set(`${id} ${name}`, { fingerprint, found });
-    return { fingerprint, found };
+    if (known?.fingerprint === fingerprint && !known.needsRetry) return known;
+    const answer = { fingerprint, ...(await this.#read(id, question)) };
+    this.#answers.set(`${id} ${name}`, answer);
+    return answer;
+  }
+
+  async #read(
+    id: BackupId,
+    { wanted, listEarlier }: Question,
+  ): Promise<Omit<Answer, 'fingerprint'>> {
+    let opened: OpenedBackup;
+    try {
+      opened = await this.#backups.read(id);
+    } catch (error) {
+      const systemError = toFileError((error as Error).cause, this.#backups.getPath(id), 'read');
+      return { found: undefined, needsRetry: systemError !== undefined };
+    }
+    const keys = new Set(wanted.filter((key) => opened.keys.has(key)));
+    return { found: { keys, earlier: new Set(listEarlier?.(opened)) }, needsRetry: false };
   }
 
   #toResult(

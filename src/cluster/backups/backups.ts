@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { isEphemeral, type Home } from '../../core/home-paths.js';
 import { isBackupId, newBackupId, type BackupId } from '../../core/ids.js';
@@ -33,6 +33,7 @@ import {
 } from './backup-record.js';
 import { BackupKey } from './backup-key.js';
 import { OpenedBackup } from './restoring.js';
+import { listClusterRecords } from '../records/cluster-records.js';
 import type { Secrets } from '../records/secrets.js';
 import { flushPath } from '../../core/files/flush.js';
 
@@ -150,11 +151,22 @@ export class Backups implements AsyncDisposable {
     return record as BackupRecord;
   }
 
-  /** Removes a backup with its tags. */
+  /**
+   * Removes a backup with its tags. The record goes last, because a file without a record makes the
+   * store look old. The record is first marked as deleted, so that the next purge finishes an
+   * interrupted removal.
+   */
   async remove(id: BackupId): Promise<void> {
+    try {
+      await this.change(id, (record) => ({ ...record, deleteMs: 0 }));
+    } catch (error) {
+      if (!isKeyspanError(error, 'CloudHsmResourceNotFoundException')) throw error;
+    }
+    const { home } = this.#options;
+    await rm(this.getPath(id), { force: true });
+    if (!isEphemeral(home)) await flushPath(home.backups);
     const keys = [KEYSPACE.backup(id), KEYSPACE.resourceTags(id)];
     await this.#commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });
-    await rm(this.getPath(id), { force: true });
   }
 
   /**
@@ -239,11 +251,32 @@ export class Backups implements AsyncDisposable {
     return found;
   }
 
-  /** Gives one of those files a record. */
-  async addRecord(id: BackupId, head: BackupHead, place: Place): Promise<void> {
-    const readyMs = Math.floor(this.#options.steady());
-    const value = encodeBackup({ ...this.#describe(head, place), id, readyMs });
-    await this.#commit({ compares: [], writes: [{ op: 'put', key: KEYSPACE.backup(id), value }] });
+  /**
+   * Gives those files records. They never expire, because only the lost records said which of them
+   * were exempt from the retention policy.
+   * @param fallback the account and region for a backup whose cluster the store does not know
+   */
+  async adoptUnrecorded(fallback: Place): Promise<void> {
+    const { store, steady } = this.#options;
+    const clusters = await listClusterRecords(store);
+    const originals = this.all().filter(({ copiedMs }) => copiedMs === null);
+    for (const { id, head } of await this.listUnrecorded()) {
+      const place =
+        clusters.find((cluster) => cluster.id === head.cluster) ??
+        originals.find((backup) => backup.cluster === head.cluster) ??
+        fallback;
+      const readyMs = Math.floor(steady());
+      const value = encodeBackup({
+        ...this.#describe(head, place),
+        id,
+        readyMs,
+        neverExpires: true,
+      });
+      await this.#commit({
+        compares: [],
+        writes: [{ op: 'put', key: KEYSPACE.backup(id), value }],
+      });
+    }
   }
 
   async #commit(part: CommitPart): Promise<void> {
@@ -252,7 +285,7 @@ export class Backups implements AsyncDisposable {
 
   /** Removes incomplete records and unfinished files. */
   async #sweep(files: readonly string[]): Promise<void> {
-    for (const { id, readyMs } of this.all()) if (readyMs === null) await this.remove(id);
+    for (const { id, readyMs } of this.present()) if (readyMs === null) await this.remove(id);
     const { backups } = this.#options.home;
     const isOurs = (name: string): boolean => isBackupId(name.slice(0, name.indexOf('.')));
     // a complete file without a record stays, because the store may be an old copy

@@ -135,9 +135,7 @@ export class Recovery {
   /** Adopts an old copy of the store, and gives it the backups that were taken since. */
   async adoptStore(cluster: RunningCluster): Promise<void> {
     const { backups, store } = this.#options;
-    for (const { id, head } of await backups.listUnrecorded()) {
-      await backups.addRecord(id, head, cluster.record);
-    }
+    await backups.adoptUnrecorded(cluster.record);
     let newestStamp = 0;
     for (const { id } of this.#listCandidates(cluster)) {
       const head = (await backups.read(id).catch(() => undefined))?.head;

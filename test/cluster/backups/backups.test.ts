@@ -2,13 +2,23 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { BackupWriter, type BackupContent } from '../../../src/cluster/backups/backup-file.js';
-import { encodeBackup, shownBackupState } from '../../../src/cluster/backups/backup-record.js';
+import {
+  encodeBackup,
+  excess,
+  expired,
+  shownBackupState,
+} from '../../../src/cluster/backups/backup-record.js';
 import type { BackupRecord } from '../../../src/cluster/backups/backup-record.js';
+import { BackupSearch } from '../../../src/cluster/backups/backup-search.js';
+import { encodeCluster } from '../../../src/cluster/records/cluster.js';
 import { ResourceTags } from '../../../src/cluster/records/resource-tags.js';
+import { KeyspanError } from '../../../src/core/errors.js';
 import { newBackupId } from '../../../src/core/ids.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { backupContent, backupRecord } from '../../support/cluster/backup-content.js';
 import { newBackupsFixture, type BackupsFixture } from '../../support/cluster/backups-fixture.js';
+import { clusterRecord } from '../../support/cluster/cluster-record.js';
+import { neverRewound } from '../../support/simulated-time.js';
 
 const REFUSED = expect.objectContaining({ code: 'KeyspanBackupRefused' });
 const KEY_BYTES = Buffer.alloc(32, 7);
@@ -197,5 +207,123 @@ describe('an export with a passphrase', () => {
     await expect(there.backups.importFrom(path, PASSPHRASE, LOCATION)).rejects.toEqual(REFUSED);
     expect(there.backups.all()).toEqual([]);
     expect(readdirSync(there.home.backups)).toEqual([]);
+  });
+});
+
+describe('an interrupted removal', () => {
+  const failure = new Error('the daemon has died');
+
+  test('leaves no file without a record, and the next purge finishes it', async () => {
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf);
+    const commit = shelf.store.commit.bind(shelf.store);
+    vi.spyOn(shelf.store, 'commit').mockImplementationOnce(async (part) => {
+      await commit(part);
+      throw failure;
+    });
+    await expect(shelf.backups.remove(record.id)).rejects.toBe(failure);
+
+    const backups = await shelf.reopened();
+    expect(await backups.listUnrecorded()).toEqual([]);
+    expect(backups.present()).toEqual([]);
+    for (const { id } of expired(backups.all(), shelf.clock.nowMs, () => 90))
+      await backups.remove(id);
+    expect([backups.all(), readdirSync(shelf.home.backups)]).toEqual([[], []]);
+  });
+
+  test('keeps the file if the store refuses the change', async () => {
+    const shelf = await newBackupsFixture();
+    const { record, content } = await addBackup(shelf);
+    vi.spyOn(shelf.store, 'commit').mockRejectedValueOnce(failure);
+    await expect(shelf.backups.remove(record.id)).rejects.toBe(failure);
+    expect((await shelf.backups.read(record.id)).head).toEqual(content.head);
+  });
+});
+
+describe('an adopted backup', () => {
+  const OWN = { account: '111122223333', region: 'eu-west-1' };
+  const FALLBACK = { account: '123456789012', region: 'us-east-1' };
+
+  type Evidence = (lost: BackupRecord) => { key: string; value: Uint8Array };
+  const itsCluster: Evidence = ({ cluster: id }) => ({
+    key: KEYSPACE.cluster(id),
+    value: encodeCluster(clusterRecord({ id, ...OWN })),
+  });
+  const otherBackup =
+    (changes: Partial<BackupRecord>): Evidence =>
+    (lost) => {
+      const id = newBackupId();
+      return { key: KEYSPACE.backup(id), value: encodeBackup({ ...lost, id, ...changes }) };
+    };
+
+  /** Replaces a backup's record with the evidence, and then adopts its file. */
+  async function adopt(evidence: Evidence): Promise<BackupRecord[]> {
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf, OWN);
+    await shelf.store.commit({
+      compares: [],
+      writes: [
+        { op: 'delete', key: KEYSPACE.backup(record.id) },
+        { op: 'put', ...evidence(record) },
+      ],
+    });
+    const backups = await shelf.reopened();
+    await backups.adoptUnrecorded(FALLBACK);
+    return backups.present().filter(({ id }) => id === record.id);
+  }
+
+  test.each([
+    ['its cluster', itsCluster, OWN],
+    ['another backup of its deleted cluster', otherBackup({}), OWN],
+    ['the fallback, and not of a copy', otherBackup({ copiedMs: 1 }), FALLBACK],
+  ])('gets the account and region of %s', async (_, evidence, place) => {
+    expect(await adopt(evidence)).toMatchObject([place]);
+  });
+
+  test('does not expire or make room, because it may have been exempt', async () => {
+    const [adopted] = await adopt(itsCluster);
+    const newer = backupRecord({ cluster: adopted.cluster, createdMs: adopted.createdMs + 1 });
+    expect(expired([adopted, newer], Date.UTC(2100, 0), () => 7)).toEqual([]);
+    expect(excess([adopted], 0, new Set())).toEqual([]);
+  });
+});
+
+describe('a search', () => {
+  async function prepare() {
+    const shelf = await newBackupsFixture();
+    const { record, content } = await addBackup(shelf);
+    const search = new BackupSearch(
+      shelf.backups,
+      neverRewound(() => shelf.clock.nowMs),
+    );
+    const question = { wanted: [...content.keys.keys()], isCandidate: () => true };
+    return {
+      id: record.id,
+      path: shelf.backups.getPath(record.id),
+      read: vi.spyOn(shelf.backups, 'read'),
+      ask: () => search.search(question),
+    };
+  }
+
+  test('reads a damaged file again only after it has changed', async () => {
+    const { id, path, read, ask } = await prepare();
+    const intact = readFileSync(path);
+    writeFileSync(path, intact.subarray(0, -1));
+    expect((await ask()).unreadable).toEqual([id]);
+    expect((await ask()).unreadable).toEqual([id]);
+    expect(read).toHaveBeenCalledOnce();
+    writeFileSync(path, intact);
+    expect((await ask()).holders).toMatchObject([{ id }]);
+  });
+
+  test('reads an unchanged file again after a system error', async () => {
+    const { id, read, ask } = await prepare();
+    const cause = Object.assign(new Error('too many open files'), {
+      code: 'EMFILE',
+      syscall: 'open',
+    });
+    read.mockRejectedValueOnce(new KeyspanError('KeyspanBackupRefused', undefined, { cause }));
+    expect((await ask()).unreadable).toEqual([id]);
+    expect((await ask()).holders).toMatchObject([{ id }]);
   });
 });
