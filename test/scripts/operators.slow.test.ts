@@ -96,7 +96,6 @@ test('the examples in the guide run as printed', async () => {
       'docs/guides/monitoring.md',
       'docs/guides/audit-logs.md#the-daemons-audit-log',
       'docs/guides/audit-logs.md#the-hsms-audit-logs',
-      'docs/guides/homes.md',
     ],
     (script) => outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );

@@ -26,6 +26,10 @@ export interface FileOptions extends SharedOptions {
   readonly passphraseFile?: string;
 }
 
+const KMS_WARNING =
+  'The file alone cannot restore KMS keys, because their records are in the store. ' +
+  'To keep them, save the whole home: see docs/guides/homes.md, "Saving and restoring a home".';
+
 export function define(program: Command): void {
   const backup = program.add('backup', 'backups of clusters');
   backup.addHelpText('after', '\nTo restore one: keyspan cluster create --from-backup ID');
@@ -129,9 +133,17 @@ async function exportBackup(
   const params = { id, path: file.path, passphrase };
   const backup = await file.during(callLongRunning(home, 'BackupExport', params));
   if (path === undefined) await writeOutput(readChunks(file.path), out);
-  if (reachesStandardOutput(out)) return EXIT.ok;
-  const warning = 'Anyone with the passphrase can use its keys.';
-  return printResult(options, backup, line`${backup.id} was written to ${out}. ${warning}`);
+  if (reachesStandardOutput(out)) {
+    // after 2>&1, the warning would become part of the backup and damage it
+    if (!reachesStandardOutput('/dev/stderr')) note(KMS_WARNING);
+    return EXIT.ok;
+  }
+  const access = 'Anyone with the passphrase can use its keys.';
+  return printWithWarning(options, backup, line`${backup.id} was written to ${out}. ${access}`);
+}
+
+function printWithWarning(options: SharedOptions, backup: BackupStatus, text: string): number {
+  return printResult(options, { ...backup, warning: KMS_WARNING }, `${text} ${KMS_WARNING}`);
 }
 
 /** The regular file that the daemon replaces; undefined for output that this process writes. */
@@ -154,7 +166,7 @@ async function importBackup(
     importWithPassphrases(findHome(options.home), params, passphrases),
   );
   const text = line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`;
-  return printResult(options, backup, text);
+  return printWithWarning(options, backup, text);
 }
 
 /** Tries the passphrases in order. */

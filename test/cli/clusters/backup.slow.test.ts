@@ -14,6 +14,7 @@ import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const PASSPHRASE = 'correct horse';
+const KMS_WARNING = 'cannot restore KMS keys';
 const PLAINTEXT = Buffer.from('what only the first installation knew');
 
 /** A cluster with a KMS key, and a second installation without a cluster. */
@@ -91,8 +92,9 @@ describe('backup', () => {
     const key = file('passphrase', `${PASSPHRASE}\nand a remark\n`);
     const written = await run(['export', newer.id, '-o', exported, '--passphrase-file', key]);
     expect([written.code, written.stderr]).toEqual([0, '']);
-    expect(text(written)).toBe(
-      `${newer.id} was written to ${exported}. Anyone with the passphrase can use its keys.\n`,
+    expect(text(written)).toContain(KMS_WARNING);
+    expect(text(written)).toContain(
+      `${newer.id} was written to ${exported}. Anyone with the passphrase can use its keys.`,
     );
     expect(readFileSync(exported).includes('app_user')).toBe(false);
 
@@ -103,6 +105,7 @@ describe('backup', () => {
       stderr: expect.stringContaining('encrypted with another'),
     });
     const outcome = await run(['import', exported, '--json'], home, `${PASSPHRASE}\n`);
+    expect(JSON.parse(text(outcome)).warning).toContain(KMS_WARNING);
     const { id, cluster, region } = JSON.parse(text(outcome)) as BackupStatus;
     expect({ cluster, region }).toEqual({
       cluster: (await here.status()).cluster.id,
@@ -192,6 +195,16 @@ test('a backup can be exported to a pipe and imported from one', async () => {
   const { stdout, stderr } = await inShell(script, { env });
   expect(stdout).toMatch(/^Imported backup-[^\n]+\n$/);
   expect(stderr).toContain('/dev/full cannot be written: the disk is full');
+  for (const output of [stdout, stderr]) expect(output).toContain(KMS_WARNING);
+});
+
+test('the warning stays out of a backup that shares its output with standard error', async () => {
+  const { id } = await firstBackup();
+  const key = `--passphrase-file ${file('passphrase', PASSPHRASE)}`;
+  const script = `keyspan backup export ${id} -o /dev/stdout ${key} > merged 2>&1
+    keyspan backup import merged --region eu-north-1 ${key}`;
+  const { stdout } = await inShell(script, { env: { KEYSPAN_HOME: here.home.root }, cwd: folder });
+  expect(stdout).toMatch(/^Imported backup-/);
 });
 
 test('an exported backup can be imported into the same installation', async () => {
