@@ -265,6 +265,14 @@ describe('the project', () => {
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);
   });
 
+  test('has no daemon code that relies on the socket paths of its start', () => {
+    const folders = Object.keys(PROCESSES['daemon']).map((folder) => `src/${folder}/`);
+    const files = source.filter(({ path }) => folders.some((folder) => path.startsWith(folder)));
+    // use `locateRuntime(home)` instead
+    const banned = /\bhome\.(?:runtime|operatorSocket|pkcs11Socket)\b/;
+    expect(wordViolations(files, { banned, inComments: false })).toEqual([]);
+  });
+
   test('reads messages only where it has no data to decide by', () => {
     const allowed = Object.keys(TEXT_MATCHES).map((path) => `src/${path}`);
     expect(listTextMatches(source).sort()).toEqual(allowed.sort());

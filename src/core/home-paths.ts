@@ -50,7 +50,7 @@ export interface Home {
   readonly machine: string;
   /**
    * the socket directory (0700); it is outside the home and short, because socket paths are limited
-   * to 107 bytes, and to 103 on macOS
+   * to 107 bytes, and to 103 on macOS. A daemon may move it (src/core/files/runtime-folder.ts)
    */
   readonly runtime: string;
   readonly operatorSocket: string;
@@ -83,14 +83,6 @@ export function newHome(option?: string): Home {
   const root = resolveRoot(option);
   const name = createHash('sha256').update(root).digest('hex').slice(0, 12);
   return layOut(root, join(runtimeBase(), `keyspan-${ownUserId()}-${name}`));
-}
-
-/**
- * Moves the socket directory of a running daemon to where a start would put it now. The home is
- * changed in place, because all parts of the daemon share it.
- */
-export function relocateRuntime(home: Home): void {
-  Object.assign(home, newHome(home.root));
 }
 
 /** The numeric user id. Users in containers often have no name. */
@@ -158,7 +150,7 @@ function layOut(root: string, runtime: string): Home {
   const secrets = join(root, 'secrets');
   const shared = join(root, 'public');
   const logs = join(root, 'logs');
-  return {
+  return Object.freeze({
     root,
     config: join(root, 'keyspan.yaml'),
     secrets,
@@ -185,7 +177,7 @@ function layOut(root: string, runtime: string): Home {
     runtime,
     operatorSocket: join(runtime, 'admin.sock'),
     pkcs11Socket: join(runtime, 'pkcs11.sock'),
-  };
+  });
 }
 
 /** Whether the installation is deleted when it stops, so that none of its files needs flushing. */

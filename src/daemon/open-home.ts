@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
+import { removeRuntime } from '../core/files/runtime-folder.js';
 import { loadKoffiBinary } from '../core/packaging/optional-package.js';
 import { readVariable } from '../core/processes/environment.js';
 import { removeHome } from '../home/home-contents.js';
@@ -96,7 +97,7 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   if (store.status === 'fulfilled') {
     cleanup.use(store.value);
     // only the owner of the store may remove the sockets
-    cleanup.defer(() => rmSync(home.runtime, { recursive: true, force: true }));
+    cleanup.defer(() => removeRuntime(home));
     cleanup.defer(() => rmSync(home.daemonRecord, { force: true }));
     recordDaemon(home);
   }

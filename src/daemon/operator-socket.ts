@@ -1,5 +1,6 @@
 import type { ServedClusters } from '../cluster/clusters.js';
 import { KeyspanError } from '../core/errors.js';
+import { locateRuntime } from '../core/files/runtime-folder.js';
 import type { DataPlane } from '../hsm-users/data-plane.js';
 import { repairHandlers } from '../operator/repair-actions.js';
 import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
@@ -132,7 +133,7 @@ export async function listenForOperator(
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  await sockets.keep(() => operator.listen(config.home.operatorSocket));
+  await sockets.keep(() => operator.listen(locateRuntime(config.home).operatorSocket));
   cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);

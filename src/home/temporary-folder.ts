@@ -20,8 +20,7 @@ const findPidNamespace = (): string => String(tryOr(() => statSync('/proc/self/n
  * leaves a folder whose owner is unknown.
  * @throws FileError when the temporary directory cannot be used
  */
-export function createTemporaryFolder(): string {
-  const place = tmpdir();
+export function createTemporaryFolder(place = tmpdir()): string {
   try {
     return mkdtempSync(join(place, `${PREFIX}${process.pid}-${findPidNamespace()}-`));
   } catch (error) {

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
+import { removeRuntime } from '../core/files/runtime-folder.js';
 import { HSM_PID_FILE, newHome, type Home } from '../core/home-paths.js';
 import { findHome } from '../home/find-home.js';
 import { isHome, removeHome } from '../home/home-contents.js';
@@ -30,7 +31,7 @@ import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from './softhsm/token-option.js';
-import { wrapSofthsmUtil } from './softhsm/util-wrapper.js';
+import { createWrapperFolder, wrapSofthsmUtil } from './softhsm/util-wrapper.js';
 import { warnOfFipsMode } from './softhsm/fips-warning.js';
 import { warnOnce } from '../terminal/warn-once.js';
 
@@ -65,6 +66,7 @@ export class EphemeralInstallation implements AsyncDisposable {
   #lifeline: Socket | undefined;
   #stopping: Promise<void> | undefined;
   #wrapsUtil = false;
+  #wrapperFolder: string | undefined;
   /** the library of `--module` */
   library: string | undefined;
   #isRedirecting = false;
@@ -164,7 +166,9 @@ export class EphemeralInstallation implements AsyncDisposable {
   /** The environment variables for the command of `keyspan run`. Call it only once. */
   async variables(): Promise<Readonly<Record<string, string>>> {
     const { variables } = await readVariables(this.home);
-    return { ...variables, ...(this.#wrapsUtil && { PATH: await wrapSofthsmUtil(this.home) }) };
+    if (!this.#wrapsUtil) return variables;
+    this.#wrapperFolder = createWrapperFolder();
+    return { ...variables, PATH: await wrapSofthsmUtil(this.home, this.#wrapperFolder) };
   }
 
   /** an empty folder for AWS's client, if `start` was asked for one */
@@ -189,7 +193,9 @@ export class EphemeralInstallation implements AsyncDisposable {
     if (child) await stopDaemon(child, LIMITS.ephemeral_stop_timeout_ms);
     killHsms(this.home);
     this.#remove(child?.pid);
-    if (this.#clientPrefix) rmSync(this.#clientPrefix, { recursive: true, force: true });
+    for (const folder of [this.#clientPrefix, this.#wrapperFolder]) {
+      if (folder) rmSync(folder, { recursive: true, force: true });
+    }
   }
 
   /** Deletes the daemon's files, unless another daemon has taken over the home in the meantime. */
@@ -198,7 +204,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     if (mark ? mark.pid !== pid : isHome(this.home)) return;
     removeHome(this.home);
     removeWatchFolder(this.home);
-    rmSync(this.home.runtime, { recursive: true, force: true });
+    removeRuntime(this.home);
     if (this.#isTemporary) rmSync(this.home.root, { recursive: true, force: true });
   }
 
@@ -224,7 +230,8 @@ function removeAbandoned(): void {
       const home = findHome(path);
       killHsms(home);
       removeWatchFolder(home);
-      for (const folder of [home.runtime, path]) rmSync(folder, { recursive: true, force: true });
+      removeRuntime(home);
+      rmSync(path, { recursive: true, force: true });
     }
   } catch {
     // another process is removing it, or a later run will

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { locateRuntime } from '../../core/files/runtime-folder.js';
 import { hsmAuditPath, isEphemeral, type Home } from '../../core/home-paths.js';
 import { newBootId, type HsmId } from '../../core/ids.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
@@ -13,7 +14,8 @@ interface LaunchingCluster {
   readonly faults: FaultInjector | undefined;
 }
 
-export const getHsmSocket = (home: Home, hsm: HsmId): string => join(home.runtime, `${hsm}.sock`);
+export const getHsmSocket = (home: Home, hsm: HsmId): string =>
+  join(locateRuntime(home).runtime, `${hsm}.sock`);
 
 /** Collects the paths, PINs and settings for one start of an HSM's process. */
 export async function prepareLaunch(

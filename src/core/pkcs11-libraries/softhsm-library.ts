@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { tryOr } from '../fallback.js';
+import { locateRuntime } from '../files/runtime-folder.js';
 import type { Home } from '../home-paths.js';
 
 /** The files at SoftHSM2's place. All but `path` exist only while Keyspan is installed there. */
@@ -45,7 +46,8 @@ function nameSoftHsmFiles(path: string): SoftHsmFiles {
 }
 
 /** A link to the socket for the programs' records. It exists only with `--softhsm`. */
-export const softHsmLink = ({ runtime }: Home): string => join(runtime, 'softhsm.sock');
+export const softHsmLink = (home: Home): string =>
+  join(locateRuntime(home).runtime, 'softhsm.sock');
 
 /** That socket, which is in a folder that other users can enter. */
 export const softHsmSocket = (home: Home): string =>
@@ -55,12 +57,13 @@ export const WATCH_FOLDER_SUFFIX = '-softhsm';
 
 /** Removes that folder, and makes the programs that still use it look for the next daemon. */
 export function removeWatchFolder(home: Home): void {
+  const { runtime } = locateRuntime(home);
   const folder = dirname(softHsmSocket(home));
   rmSync(softHsmLink(home), { force: true });
   // the link of older versions leads to the PKCS #11 socket
-  if (folder === home.runtime || !folder.endsWith(WATCH_FOLDER_SUFFIX)) return;
+  if (folder === runtime || !folder.endsWith(WATCH_FOLDER_SUFFIX)) return;
   tryOr(() => {
-    if (lstatSync(folder).uid !== statSync(home.runtime).uid) return;
+    if (lstatSync(folder).uid !== statSync(runtime).uid) return;
     const control = readdirSync(folder).find((name) => /^[\da-f]+$/.test(name));
     if (control) writeFileSync(join(folder, control), new Uint32Array(1), { flag: 'r+' });
     rmSync(folder, { recursive: true });

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
   findAwsPartition,
@@ -9,7 +9,8 @@ import {
 import { KeyspanError } from '../../core/errors.js';
 import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
-import { ownUserId, type Home } from '../../core/home-paths.js';
+import { prepareRuntime } from '../../core/files/runtime-folder.js';
+import type { Home } from '../../core/home-paths.js';
 import { isPermanent, removeState } from '../../home/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../../core/processes/process-identity.js';
 import {
@@ -127,26 +128,13 @@ const inUse = (home: Home): KeyspanError =>
  * The socket directory is recreated, because a previous daemon may just have removed it.
  */
 export function recordDaemon(home: Home): void {
-  prepareRuntime(home);
-  const content = JSON.stringify({ v: 1, ...ownIdentity(), runtime: home.runtime });
+  const runtime = prepareRuntime(home);
+  const content = JSON.stringify({ v: 1, ...ownIdentity(), runtime });
   try {
     replaceAtomically(home.daemonRecord, content, { mode: 0o600 });
   } catch {
     // the disk may be full: at least remove the outdated record
     rmSync(home.daemonRecord, { force: true });
-  }
-}
-
-/**
- * Creates the socket directory and checks that it is ours and private, because someone else could
- * have created it first.
- */
-export function prepareRuntime(home: Home): void {
-  mkdirSync(home.runtime, { recursive: true, mode: 0o700 });
-  const { uid, mode } = statSync(home.runtime);
-  if (uid !== ownUserId() || (mode & 0o077) !== 0) {
-    const message = `${home.runtime} belongs to another user or is open to others. Remove it.`;
-    throw new KeyspanError('KeyspanConfig', message);
   }
 }
 

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { relocateRuntime, type Home } from '../../core/home-paths.js';
+import { locateRuntime, prepareRuntime, relocateRuntime } from '../../core/files/runtime-folder.js';
+import type { Home } from '../../core/home-paths.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { findRunning } from '../../core/processes/process-identity.js';
 import { reopenHsmSockets } from '../../supervision/process.js';
-import { prepareRuntime, recordDaemon } from './installation.js';
+import { recordDaemon } from './installation.js';
 
 /**
  * Creates the daemon's sockets, and the record that leads to them, again when they vanish. A logout
@@ -45,7 +46,8 @@ export class SocketKeeper implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
-    const { installationKey, daemonRecord, operatorSocket, pkcs11Socket } = this.#home;
+    const { installationKey, daemonRecord } = this.#home;
+    const { operatorSocket, pkcs11Socket } = locateRuntime(this.#home);
     const recorded = findRunning(daemonRecord)?.pid;
     // the home has been deleted, and may have another daemon by now
     if (!existsSync(installationKey) || (recorded ?? process.pid) !== process.pid) return;
@@ -55,7 +57,8 @@ export class SocketKeeper implements AsyncDisposable {
       if (areIntact) return;
       await this.#reopen();
       this.#hasFailed = false;
-      this.#log.warn({ runtime: this.#home.runtime }, 'the sockets had vanished, and are back');
+      const { runtime } = locateRuntime(this.#home);
+      this.#log.warn({ runtime }, 'the sockets had vanished, and are back');
     } catch (err) {
       if (!this.#hasFailed) this.#log.error({ err }, 'the vanished sockets cannot be created');
       this.#hasFailed = true;
@@ -64,9 +67,9 @@ export class SocketKeeper implements AsyncDisposable {
 
   async #reopen(): Promise<void> {
     const home = this.#home;
-    if (this.#hasFailed || !existsSync(dirname(home.runtime))) relocateRuntime(home);
-    prepareRuntime(home);
-    reopenHsmSockets(home.runtime);
+    if (this.#hasFailed || !existsSync(dirname(locateRuntime(home).runtime))) relocateRuntime(home);
+    const runtime = prepareRuntime(home);
+    reopenHsmSockets(runtime);
     await Promise.all(this.#openers.map((open) => open()));
     // this comes last, because commands follow the record
     recordDaemon(home);

@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
+import { locateRuntime } from '../../core/files/runtime-folder.js';
 import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { storeShownPassword } from '../../hsm-users/user-change.js';
 import type { OperatorHandlers } from '../../operator/server.js';
@@ -76,7 +77,7 @@ async function listenLocally(endpoint: P11Endpoint, config: DaemonConfig): Promi
   const { home, pkcs11Group } = config;
   const path = getPkcs11SocketPath(config);
   if (pkcs11Group !== undefined && !existsSync(dirname(path))) openGroupFolder(config);
-  await endpoint.listen(path, pkcs11Group && home.pkcs11Socket);
+  await endpoint.listen(path, pkcs11Group && locateRuntime(home).pkcs11Socket);
 }
 
 function tokenContentHandlers(

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { locateRuntime } from '../../core/files/runtime-folder.js';
 import { ownUserId, type Home } from '../../core/home-paths.js';
 import type { DaemonConfig } from '../config.js';
 
@@ -19,12 +20,14 @@ const FOLDER_MODE = 0o2710;
  */
 function groupFolder(home: Home): string {
   const base = ownUserId() === 0 && existsSync('/run') ? '/run' : '/tmp';
-  return join(base, `${basename(home.runtime)}-pkcs11`);
+  return join(base, `${basename(locateRuntime(home).runtime)}-pkcs11`);
 }
 
 /** The path of the PKCS #11 socket. */
 export const getPkcs11SocketPath = ({ home, pkcs11Group }: DaemonConfig): string =>
-  pkcs11Group === undefined ? home.pkcs11Socket : join(groupFolder(home), 'pkcs11.sock');
+  pkcs11Group === undefined
+    ? locateRuntime(home).pkcs11Socket
+    : join(groupFolder(home), 'pkcs11.sock');
 
 /**
  * Creates the directory for the group's socket if a group is configured, replacing any left by a

@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { locateRuntime } from '../../core/files/runtime-folder.js';
 import { ownUserId, type Home } from '../../core/home-paths.js';
 import {
   entryPrefix,
@@ -26,14 +27,15 @@ import type { DaemonContext } from '../context.js';
  * @returns the socket's path
  */
 export function createWatchFolder(home: Home): string {
-  let folder = join('/tmp', `${basename(home.runtime)}${WATCH_FOLDER_SUFFIX}`);
+  const { runtime } = locateRuntime(home);
+  let folder = join('/tmp', `${basename(runtime)}${WATCH_FOLDER_SUFFIX}`);
   try {
     if (lstatSync(folder, { throwIfNoEntry: false })?.uid === ownUserId()) {
       rmSync(folder, { recursive: true });
     }
     mkdirSync(folder, { mode: 0o700 });
   } catch {
-    folder = join(home.runtime, `own${WATCH_FOLDER_SUFFIX}`);
+    folder = join(runtime, `own${WATCH_FOLDER_SUFFIX}`);
     mkdirSync(folder, { recursive: true });
   }
   chmodSync(folder, 0o711);

@@ -1,10 +1,12 @@
 import { accessSync, constants, existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { packageFile } from '../../core/package-file.js';
 import { isOnPath, readVariable } from '../../core/processes/environment.js';
 import type { Home } from '../../core/home-paths.js';
 import { ownNode } from '../../core/packaging/distribution.js';
 import { quoteForScript } from '../../core/text/shell-words.js';
+import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { applicationSocket, formatSocketAddress } from '../../native-files/client-module.js';
 import { applicationModule } from '../../native-files/own-module.js';
 
@@ -13,25 +15,37 @@ const PROGRAM = 'softhsm2-util';
 const DEFAULT_PATH = '/usr/bin:/bin';
 
 /**
- * Sets up a `softhsm2-util` wrapper that acts on a running installation and exists for as long as
- * the installation's sockets do. The wrapper is a symlink into the package, because temporary
- * directories may be mounted with `noexec`.
+ * Creates a folder that the caller must keep for as long as its script runs: without the wrapper, a
+ * shell finds the real tool. A logout may delete the runtime folder, and `keyspan down` the home.
+ */
+export function createWrapperFolder(): string {
+  const place = resolve(tmpdir());
+  // PATH has no way to escape its delimiter
+  const isUsable = existsSync(place) && !place.includes(delimiter);
+  return createTemporaryFolder(isUsable ? place : '/tmp');
+}
+
+/**
+ * Sets up a `softhsm2-util` wrapper that acts on a running installation. The wrapper is a symlink
+ * into the package, because temporary directories may be mounted with `noexec`.
+ * @param root the result of `createWrapperFolder`
  * @returns a PATH value with the wrapper's folder first
  * @throws KeyspanError KeyspanConfig if there is no PKCS #11 module
  */
-export async function wrapSofthsmUtil(home: Home): Promise<string> {
+export async function wrapSofthsmUtil(home: Home, root: string): Promise<string> {
   const path = readVariable('PATH') ?? DEFAULT_PATH;
-  const [folder, tokens] = [join(home.runtime, 'bin'), join(home.runtime, 'no-tokens')];
+  const [folder, tokens] = [join(root, 'bin'), join(root, 'no-tokens')];
   const socket = applicationSocket(home);
   const variables = {
     real: findRealProgram(path) ?? '',
     module: (await applicationModule()).path,
     socket,
     address: formatSocketAddress(socket),
-    configuration: join(home.runtime, 'softhsm2.conf'),
+    configuration: join(root, 'softhsm2.conf'),
     node: ownNode(),
     delete_token: packageFile('dist/cli/delete-token.cjs'),
     home: home.root,
+    daemon_record: home.daemonRecord,
   };
   const script = packageFile(`native-config/bin/${PROGRAM}`);
   // a shell would skip a non-executable wrapper and run the real tool, which would change the

@@ -1,7 +1,7 @@
 // @module-tag archive
 // @module-tag archive-sample
 // @module-tag gnutls
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
@@ -131,3 +131,30 @@ test('a script that names another module reaches that module', async () => {
   expect(output).toContain('has been deleted');
   expect(readdirSync(join(folder, 'tokens'))).toHaveLength(1);
 }, 120_000);
+
+test.each([
+  ['a logout empties the runtime directory', 'mv "$XDG_RUNTIME_DIR"/* gone', 0],
+  ['a logout removes the runtime directory', 'mv "$XDG_RUNTIME_DIR" gone', 0],
+  ['the daemon stops', '"$@" down', 1],
+])("the machine's own tokens stay out of reach after %s", async (_event, cause, exitCode) => {
+  const folder = temporaryDirectory();
+  const script = `
+    mkdir gone
+    command -v softhsm2-util > wrapper
+    ${cause}
+    "$@" status
+    util --init-token --free --label test --so-pin 5678 --pin 1234`;
+  const command = [...RUN, 'bash', '-c', PREAMBLE + script, 'bash', ...KEYSPAN];
+  const output = await outputIn(folder, command, { XDG_RUNTIME_DIR: temporaryDirectory() });
+  expect(readdirSync(join(folder, 'tokens'))).toEqual([]);
+  expect(output).toContain(`--pin 1234 => ${exitCode}\n`);
+  expect(existsSync(readFileSync(join(folder, 'wrapper'), 'utf8').trim())).toBe(false);
+});
+
+test('the wrapper is found even if the temporary directory has a colon in its name', async () => {
+  const folder = temporaryDirectory();
+  const env = { TMPDIR: join(folder, 'a:b') };
+  mkdirSync(env.TMPDIR);
+  const command = [...RUN, 'sh', '-c', 'command -v softhsm2-util'];
+  expect(await outputIn(folder, command, env)).toContain('/keyspan-run-');
+});
