@@ -45,6 +45,13 @@ export function hsmTable(hsms: readonly (HsmStatus & { readonly cluster?: string
   );
 }
 
+/** @returns a paragraph if all HSMs of the cluster keep failing to start, or else nothing */
+export function formatOutage({ id, recovery }: ClusterStatus): string[] {
+  if (!recovery) return [];
+  const remedy = formatRemedy({ advice: recovery.text, commands: recovery.commands });
+  return ['', line`${id} has no active HSM.`, ...remedy];
+}
+
 const formatEni = ({ eniIp, privateIp = eniIp }: HsmStatus): string =>
   privateIp === eniIp ? eniIp : `${privateIp} (listens on ${eniIp})`;
 
@@ -110,6 +117,8 @@ export function statusText(status: InstallationStatus): string {
     typeof profile === 'string' && profile !== 'pkcs11' && `${profile} profile`,
   ].filter(Boolean);
   const kind = status.ephemeral ? ', ephemeral' : '';
+  const isUnexplained = ({ id }: ClusterStatus): boolean =>
+    !status.keyTroubles?.some((trouble) => trouble.cluster === id);
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
     line`home      ${status.home}`,
@@ -127,6 +136,7 @@ export function statusText(status: InstallationStatus): string {
     ...(status.machines ? ['', machineTable(status.machines)] : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
+    ...[cluster ?? [], clusters].flat().filter(isUnexplained).flatMap(formatOutage),
     ...(tokens ? ['', tokenTable(tokens)] : []),
     ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
     ...(keyStores ?? []).flatMap((store) => describeTrouble(store)),

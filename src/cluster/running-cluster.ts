@@ -242,8 +242,12 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
 
   /** Waits until the HSMs are active; see `waitUntilReady`. */
   ready(options: ReadyOptions): Promise<void> {
-    const isStoreShared = this.state.store.isShared;
-    return waitUntilReady(this, this.#progress, { ...options, isStoreShared });
+    return waitUntilReady(this, this.#progress, options);
+  }
+
+  /** @see MemberStartup.logInToCopy */
+  logInToCopy(copy: Member, channel: Channel): Promise<void> {
+    return this.#startup.logInToCopy(copy, channel);
   }
 
   /**

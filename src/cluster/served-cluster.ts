@@ -138,6 +138,10 @@ export abstract class ServedCluster<S extends HsmSupervisor = HsmSupervisor> {
     return false;
   }
 
+  get isStoreShared(): boolean {
+    return this.state.store.isShared;
+  }
+
   /** the number of creates that run or wait on this daemon */
   get creates(): number {
     return 0;

@@ -188,3 +188,6 @@ export const hsmAuditPath = (home: Home, hsm: HsmId): string => join(home.audit,
 
 /** The file in an HSM's directory that identifies its process. */
 export const HSM_PID_FILE = 'pid';
+
+/** The folder in `hsms` in which a recovery tries a token. */
+export const TRIAL_FOLDER = '.trial';

@@ -1,3 +1,4 @@
+import { json } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import { isAccount } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
@@ -18,6 +19,7 @@ import {
   type SettingName,
   type Settings,
 } from '../settings/settings.js';
+import { exportedBackup, type ExportedBackup } from '../protocol/keyspan/repair-actions.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
@@ -36,6 +38,8 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly fromVariables: readonly string[];
   /** about the variables that were ignored */
   readonly warnings: readonly string[];
+  /** for `up --recover --backup-file` */
+  readonly backupFile?: ExportedBackup | undefined;
   /** for `keyspan restart` */
   readonly startedWith: StartSettings;
 }
@@ -76,7 +80,18 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     source === 'variable' ? name : [],
   );
   const given = { softhsm, hsmsGiven, bindGiven, pkcs11ProfileGiven, fromVariables, warnings };
-  return { ...others, ...splitAccount(settings), ...given, home, accessKey, startedWith };
+  // other users can read a process's arguments, so the passphrase comes through a pipe
+  const backupFile =
+    'backup-on-stdin' in values ? exportedBackup(await json(process.stdin)) : undefined;
+  return {
+    ...others,
+    ...splitAccount(settings),
+    ...given,
+    home,
+    accessKey,
+    backupFile,
+    startedWith,
+  };
 }
 
 function splitAccount({ account, seed }: Settings): Pick<DaemonConfig, 'account' | 'arnAccount'> {
@@ -128,7 +143,7 @@ function parseArguments(argv: readonly string[]): Record<string, unknown> {
   for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd']) {
     options[long] = { type: 'string' };
   }
-  for (const long of ['detached', 'check']) options[long] = { type: 'boolean' };
+  for (const long of ['detached', 'check', 'backup-on-stdin']) options[long] = { type: 'boolean' };
   for (const { long, type } of FLAGS) {
     const multiple = type.kind === 'list';
     options[long] = { type: type.kind === 'switch' ? 'boolean' : 'string', multiple };

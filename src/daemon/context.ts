@@ -72,6 +72,8 @@ export interface DaemonContext extends SimulatedTime {
   readonly announce: (text: string) => void;
   /** a service adds here what the command that starts the daemon should print */
   readonly warnings: string[];
+  /** what `--recover` has changed, which that command prints even if the start fails */
+  readonly recoveryChanges: string[];
   /** absent if the closing line is switched off */
   readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */

@@ -26,6 +26,7 @@ import { PermissionLog } from '../recorder/permissions/permission-log.js';
 import { startJobs, startServices } from './services.js';
 import { warnOfMutualTls } from './xks/tls.js';
 import { RequiredWaits } from '../core/tasks/required-waits.js';
+import { mentionChanges } from '../cluster/recovery/refusal.js';
 
 export interface Daemon {
   /** for whoever started it */
@@ -88,6 +89,7 @@ export async function startDaemon(
     await cleanup.run((err) => log.error({ err }, 'a service could not be stopped cleanly'));
   };
   const seeding = new AbortController();
+  const recoveryChanges: string[] = [];
   try {
     if ('error' in parts) throw parts.error;
     const { key, store, local, seed } = parts;
@@ -116,6 +118,7 @@ export async function startDaemon(
         tellOwner?.(text);
       },
       warnings: listWarnings(config, store.isShared),
+      recoveryChanges,
       leniencies: config.closingLine ? countLeniencies(events) : undefined,
       faults: createFaults(config, events, store),
       isRestarted: !config.ephemeral && readLastStart(config.home) !== undefined,
@@ -136,10 +139,14 @@ export async function startDaemon(
     cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const warnings = [...context.warnings, ...(seedWarning ? [seedWarning] : [])];
+    const warnings = [
+      ...recoveryChanges,
+      ...context.warnings,
+      ...(seedWarning ? [seedWarning] : []),
+    ];
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();
-    throw error;
+    throw mentionChanges(error, recoveryChanges);
   }
 }

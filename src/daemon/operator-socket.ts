@@ -35,6 +35,8 @@ import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../recorder/permissions/roles.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
 import type { NameLost } from '../operator/diagnosis/key-troubles.js';
+import { discardHandlers } from '../operator/discard-actions.js';
+import { recoverRunning } from './clusters/recover-tokens.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
@@ -67,7 +69,10 @@ export async function openOperatorSocket(
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),
     ...clusterHandlers(clusters, context.locateEni),
-    ...repairHandlers({ ...hsms, events, status, nameLost }),
+    ...repairHandlers({ clusters, recovery: hsms.recovery, events, status, nameLost }),
+    ClusterRecoverHsms: async ({ backupFile }) => ({
+      messages: await recoverRunning(context, hsms, backupFile),
+    }),
     ...faultHandlers(context.faults, clusters),
     ...recorder.handlers(),
     ...backupHandlers({ ...context, ...hsms, region: config.region, nameLost }),
@@ -162,7 +167,7 @@ export function serviceHandlers(
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget; recorder: Recorder },
 ) {
   const { config, store, clock, simulated, events, cleanup } = context;
-  const { clusters, control, search, account, region } = parts.hsms;
+  const { clusters, control, search, recovery, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = {
     store,
@@ -177,7 +182,8 @@ export function serviceHandlers(
   let snapshots: InstallationSnapshots | undefined;
   return {
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
-    ...keyHandlers({ kms, callers, clusters, control, search, account, region }),
+    ...keyHandlers({ kms, callers, clusters, control, search, recovery, account, region }),
+    ...discardHandlers({ kms, clusters, recovery, events }),
     ...credentialHandlers({ callers, account, events }),
     ...revocationHandlers({
       store,

@@ -20,6 +20,7 @@ import {
   type DiagnosisParts,
 } from '../operator/diagnosis/key-troubles.js';
 import type { KeyTrouble } from '../protocol/keyspan/key-actions.js';
+import { adviseOnOutage } from '../operator/diagnosis/remedies.js';
 
 export type KeyStoreSource = DiagnosedKms;
 
@@ -29,7 +30,7 @@ export type KeyStoreSource = DiagnosedKms;
  */
 export async function collectStatus(
   context: DaemonContext,
-  hsms: ServedClusters & Pick<DiagnosisParts, 'search'>,
+  hsms: ServedClusters & Pick<DiagnosisParts, 'search' | 'recovery'>,
   kms: KeyStoreSource | undefined,
 ): Promise<InstallationStatus> {
   const { config, version } = context;
@@ -88,12 +89,14 @@ async function clusterStatus(
   const { id, region, account } = cluster.record;
   const hsms = await cluster.status();
   const { record } = cluster;
+  const recovery = isActivated(record) && adviseOnOutage(cluster);
   const status: ClusterStatus = {
     id,
     state: shownState(record, nowMs),
     region,
     account,
     hsms,
+    ...(recovery && { recovery }),
     ...(cluster.mtls.isEnforced && { mtlsEnforced: true }),
     ...(record.mode === 'FIPS' && { fips: true }),
   };
@@ -120,17 +123,21 @@ const NO_TROUBLES: Troubles = { keyTroubles: [], obstacles: [] };
 type DiagnosedClusters = Omit<DiagnosisParts, 'kms'>;
 
 /** The status must also work on a machine that is cut off, or with a record that is unreadable. */
-const findTroubles = (kms: KeyStoreSource, { control, search }: DiagnosedClusters): Troubles => ({
-  keyTroubles: tryOr(() => listKeyTroubles({ kms, control, search }), []),
-  obstacles: tryOr(() => listConnectionObstacles({ kms, control, search }), []),
+const findTroubles = (
+  kms: KeyStoreSource,
+  { control, search, recovery }: DiagnosedClusters,
+): Troubles => ({
+  keyTroubles: tryOr(() => listKeyTroubles({ kms, control, search, recovery }), []),
+  obstacles: tryOr(() => listConnectionObstacles({ kms, control, search, recovery }), []),
 });
 
 /** Like `findTroubles`, but waits briefly for the backups that the advice should name. */
 async function searchTroubles(kms: KeyStoreSource, hsms: DiagnosedClusters): Promise<Troubles> {
   const find = (): Troubles => findTroubles(kms, hsms);
-  if (!hsms.search) return find();
+  if (!hsms.recovery) return find();
   const deadline = deadlineIn(LIMITS.status_search_wait_ms);
-  return await within(hsms.search.diagnose(find), deadline, 'searching the backups').catch(find);
+  const searching = hsms.recovery.losses.diagnose(find);
+  return await within(searching, deadline, 'searching the backups').catch(find);
 }
 
 export function summarizeKeyStores(

@@ -1,7 +1,7 @@
 import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import type { Home } from '../core/home-paths.js';
+import { TRIAL_FOLDER, type Home } from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
 import { isBackupId, isHsmId } from '../core/ids.js';
 import { readIdentity } from '../core/processes/process-identity.js';
@@ -35,7 +35,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['public', (name) => [CERTIFICATE, ADDRESSES, CLIENT].some((names) => names.test(name))],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
-  ['hsms', (name) => isHsmId(name.replace(/\.damaged-\d+$/, ''))],
+  ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
   ['objects', matching(/^[0-9a-f]{32}$/)],
   ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],

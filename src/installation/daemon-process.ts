@@ -21,6 +21,7 @@ import { DaemonFile } from './daemon-file.js';
 import type { TokenOption } from './softhsm/token-option.js';
 import { note } from '../terminal/output.js';
 import { warnOnce } from '../terminal/warn-once.js';
+import type { ExportedBackup } from '../protocol/keyspan/repair-actions.js';
 
 /** The file descriptor on which the daemon reports whether it started. */
 const READY_FD = 3;
@@ -61,6 +62,7 @@ interface ProcessSettings {
   readonly lifeline?: boolean;
   /** further arguments of the daemon, which are not settings */
   readonly args?: readonly string[];
+  readonly backupFile?: ExportedBackup | undefined;
 }
 
 /**
@@ -82,14 +84,17 @@ export function startDaemon(
     if (settings.lifeline) program.push('--lifeline-fd', String(LIFELINE_FD));
     else if (settings.detached) program.push('--detached');
     else program.push('--closing-fd', String(CLOSING_FD));
+    if (settings.backupFile) program.push('--backup-on-stdin');
+    const stdin = settings.backupFile ? 'pipe' : 'ignore';
     const hasSecondPipe = settings.lifeline === true || !settings.detached;
     const child = spawn('/bin/sh', ['-c', EXEC_WITHOUT_CORE_DUMPS, ...program], {
       detached: settings.detached,
       // Node.js does not let other child processes inherit our end of a pipe
-      stdio: ['ignore', log, log, 'pipe', ...(hasSecondPipe ? ['pipe' as const] : [])],
+      stdio: [stdin, log, log, 'pipe', ...(hasSecondPipe ? ['pipe' as const] : [])],
       cwd: home.root,
       env: { ...process.env, ...resolvePathVariables() },
     });
+    child.stdin?.on('error', () => undefined).end(JSON.stringify(settings.backupFile));
     const ready = readReady(child);
     // callers that await `ready` still see the failure
     ready.catch(() => undefined);

@@ -36,7 +36,7 @@ export function keyHandlers(parts: KeyParts) {
       const details = kms.inventory.describe(found, (vault, id) =>
         listHolders(clusters, vault, id as HsmKeyId),
       );
-      const trouble = await parts.search.diagnose(() => diagnoseKmsKey(parts, found));
+      const trouble = await parts.recovery.losses.diagnose(() => diagnoseKmsKey(parts, found));
       return { ...details, trouble };
     },
     KeyStoreCompare: ({ id }) => comparer.compare(id),

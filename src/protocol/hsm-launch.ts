@@ -32,6 +32,8 @@ export const launch = object({
   audit: path,
   /** the serial number of the expected token, or null to create a new token */
   serial: nullable(text({ max: 64 })),
+  /** whether the token is a copy with an unknown serial number, which is never replaced */
+  isCopy: optional(flag),
   /** whether changes are flushed to the disk before they are acknowledged */
   flushes: optional(flag),
   /** whether this HSM will generate the RSA key for the cluster's CSR */

@@ -15,7 +15,6 @@ import { tryOr } from '../core/fallback.js';
 import { replaceAtomically } from '../core/files/atomic-file.js';
 import { packageFile } from '../core/package-file.js';
 import { KeyspanError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
 import { findModuleLibrary, readModuleProfile } from '../core/pkcs11-libraries/module-profile.js';
 import { CKR } from '../core/pkcs11.js';
 import { GENERATION_BYTES, hasWholeAttributes, tornReason } from './keys/object-file.js';
@@ -93,27 +92,6 @@ export function prepareTokenDirectory(directory: string, module?: string): void 
   // some file systems flush a file that replaces another, which takes milliseconds
   if (tryOr(() => readFileSync(join(root, file), 'utf8'), undefined) === text) return;
   replaceAtomically(join(root, file), text, { mode: 0o600 });
-}
-
-/** The free space of a disk (statfs(2)). */
-export interface DiskSpace {
-  readonly bavail: number;
-  readonly bsize: number;
-  /** 0 where the file system does not count files */
-  readonly files: number;
-  readonly ffree: number;
-}
-
-/**
- * Whether a disk has enough space for an object. On a full disk SoftHSM returns CKR_OK and the
- * object works from memory, but its file is truncated.
- */
-export function hasFreeSpace({ bavail, bsize, files, ffree }: DiskSpace): boolean {
-  const isCounted = files > 0;
-  return (
-    bavail * bsize >= LIMITS.token_disk_reserve_bytes &&
-    (!isCounted || ffree >= LIMITS.token_disk_reserve_files)
-  );
 }
 
 /** The number of tokens in a directory, including damaged ones. */

@@ -17,7 +17,8 @@ import {
 import type { Flusher } from './flusher.js';
 import { GCM_IV_BYTES } from './mechanism.js';
 import { SessionPool } from './session-pool.js';
-import { countTokens, hasFreeSpace, type ModuleProfile } from './softhsm.js';
+import { countTokens, type ModuleProfile } from './softhsm.js';
+import { hasFreeSpace } from '../core/files/free-space.js';
 
 export type { Handle } from './cryptoki.js';
 

@@ -24,11 +24,11 @@ import {
   keepTokenFile,
   quarantineTornFiles,
   restoreTokenFile,
-  hasFreeSpace,
 } from '../../src/token/softhsm.js';
 import { withAes256Length, storedAesKey } from '../../src/token/template.js';
 import { TokenFixture } from '../support/hsm/token-fixture.js';
 import { listData, listKeys } from '../support/hsm/token-state.js';
+import { hasFreeSpace } from '../../src/core/files/free-space.js';
 
 const config = (): unknown => expect.objectContaining({ code: 'KeyspanConfig' });
 

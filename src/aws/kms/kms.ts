@@ -21,7 +21,7 @@ import type { Entry, Store } from '../../store/store.js';
 import { checkCluster } from './actions/key-stores.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
-import { KeyInventory } from './keys/key-inventory.js';
+import { KeyInventory, type AffectedKey } from './keys/key-inventory.js';
 import { findNamedKeys } from './keys/named-keys.js';
 import { takeMaterialTag } from './formats/custom-tags.js';
 import { RecordCache } from './cache/record-cache.js';
@@ -50,6 +50,7 @@ import { getDeclaration, parseKmsRequest } from './action-table.js';
 import type { KmsForwarder } from './following.js';
 import { toBlockableRequest } from './key-stores/key-store-waits.js';
 import { FailureExplainer, type FailureExplainerOptions } from './keys/failure-explainer.js';
+import { discardVersion } from './keys/lost-versions.js';
 
 export interface KmsDependencies extends Pick<KmsContext, 'waits' | 'listClusterSteps'> {
   readonly store: Store;
@@ -300,6 +301,11 @@ export class Kms implements AsyncDisposable {
   /** The custom key stores of all accounts and regions. */
   listKeyStores(): readonly StoredKeyStore[] {
     return this.#parts.records.keyStores();
+  }
+
+  /** @see discardVersion */
+  discardVersion(owners: readonly AffectedKey[]): Promise<void> {
+    return discardVersion(this.#parts, owners);
   }
 
   /** @see checkCluster */

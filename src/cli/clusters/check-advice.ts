@@ -8,6 +8,9 @@ import {
   type LostKey,
 } from '../../protocol/keyspan/repair-actions.js';
 import { nameKmsKey } from '../../protocol/keyspan/key-actions.js';
+import { adviseOnPlan } from '../../core/recovery/recovery-advice.js';
+import type { RecoveryPlan } from '../../core/recovery/recovery-rule.js';
+import { formatRemedy } from '../kms/trouble-text.js';
 
 export interface CheckOptions {
   readonly cluster?: string | undefined;
@@ -20,12 +23,16 @@ export function advise(
   check: ClusterCheck,
   { cluster, repair: isRepaired }: CheckOptions,
 ): string[] {
-  const { lostKeys = [], hsms } = check;
+  const { lostKeys = [], hsms, plan } = check;
+  const isOutage = plan?.step === 'examine-tokens' || plan?.step === 'leave-etcd';
+  if (isOutage) return formatPlan(plan, cluster);
+  // while an HSM is down, no key is listed as lost
+  const canProceed = plan?.step === 'copy-keys' || plan?.step === 'fix-hsms';
   const discardUnknown = sh`keyspan cluster discard-unknown --all` + formatOptions({ cluster });
   const repair = sh`keyspan cluster check --repair` + formatOptions({ cluster });
   const lines = [
     ...lostKeys.map((key) => `lost: ${nameWithBackup(key)}`),
-    ...adviseOnLost(lostKeys, cluster),
+    ...(lostKeys.length > 0 || canProceed ? adviseOnLost(lostKeys, cluster, plan) : []),
   ];
   if (hsms.some(({ unknown }) => unknown > 0)) {
     lines.push(`To destroy the unknown copies: ${discardUnknown}`);
@@ -63,33 +70,58 @@ function adviseRevival(hsm: HsmCheck, cluster: string | undefined): string {
   return `${problem}. See why: ${sh`keyspan hsm list`}${formatOptions({ cluster })}`;
 }
 
-/** Says how to get lost keys back, and only if no backup has any, how to give them up. */
-export function adviseOnLost(lost: readonly LostKey[], cluster: string | undefined): string[] {
-  if (lost.length === 0) return [];
-  if (lost.some(({ backup }) => backup)) {
-    const recover = sh`keyspan cluster recover-lost` + formatOptions({ cluster });
-    return [`Bring back what the backups have: ${recover}`];
+function formatPlan(plan: RecoveryPlan, cluster: string | undefined): string[] {
+  const { text, commands } = adviseOnPlan(plan, { cluster });
+  return formatRemedy({ advice: text, commands });
+}
+
+/** @param plan absent from the answer of a daemon before 0.11.0 */
+export function adviseOnLost(
+  lost: readonly LostKey[],
+  cluster: string | undefined,
+  plan: RecoveryPlan = { step: 'search' },
+): string[] {
+  const { text, commands } = adviseOnPlan(plan, { cluster });
+  if (plan.step === 'copy-keys') {
+    const sources = lost.some(({ folder }) => folder) ? 'backups and old tokens' : 'backups';
+    return [`Bring back what the ${sources} have: ${commands.join()}`];
   }
-  if (lost.some(({ earlierIn }) => earlierIn)) {
-    const revert = sh`keyspan cluster recover-lost --earlier-versions` + formatOptions({ cluster });
+  if (plan.step === 'put-backups-back') {
+    const damaged = plan.unreadable.join(', ');
     return [
-      'An earlier version has the label, PINs or attributes that it had at the time of its backup.',
-      `Bring those back, and then repeat the later changes: ${revert}`,
+      line`If you have intact copies of the damaged backups, put them back first: ${damaged}`,
+      ...adviseOnLost(lost, cluster, { step: plan.otherwise }),
     ];
   }
+  if (plan.step === 'revert') {
+    return [text, `Bring those back, and then repeat the later changes: ${commands.join()}`];
+  }
+  if (plan.step !== 'give-up') return formatPlan(plan, cluster);
   return [
     "No repair brings these back. If Keyspan's database is an old copy, restore the current one.",
     ...adviseGivingUp(lost, cluster),
+    ...adviseOnVersions(lost, cluster),
   ];
+}
+
+function adviseOnVersions(lost: readonly LostKey[], cluster: string | undefined): string[] {
+  const option = formatOptions({ cluster });
+  const commands = lost
+    .filter(({ isOldVersion }) => isOldVersion)
+    .map(({ key }) => sh`keyspan cluster discard-lost --key-version ${key}` + option);
+  const advice = 'To give up an old version alone, with all that it has encrypted:';
+  return commands.length > 0 ? formatRemedy({ advice, commands }) : [];
 }
 
 export function nameWithBackup(key: LostKey): string {
   const name = nameLostKey(key);
   if (key.backup) return name + line`; ${nameBackup(key.backup)} has it`;
+  if (key.folder) return name + line`; ${key.folder} has it`;
   return key.earlierIn ? name + line`; ${nameBackup(key.earlierIn)} has an earlier version` : name;
 }
 
-export function nameLostKey({ key, kind, token, kmsKeys = [] }: LostKey): string {
+export function nameLostKey({ key, kind, token, kmsKeys = [], owner, label }: LostKey): string {
+  if (owner !== undefined) return line`${key}, the key "${label ?? ''}" of ${owner}`;
   if (kmsKeys.length > 0) {
     return line`${key}, material of the KMS key ${kmsKeys.map(nameKmsKey).join(' and ')}`;
   }

@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
@@ -45,7 +46,7 @@ export function define(program: Command): void {
   cluster
     .add(
       'recover-lost',
-      'copy what no HSM has back from the backups; exit code 1 if some is not there',
+      'copy what no HSM has back from backups and old tokens; exit code 1 if some is not there',
     )
     .option('--backup <id>', 'use only this backup')
     .option('--earlier-versions', 'undo the changes to lost tokens and objects that no backup has')
@@ -53,6 +54,11 @@ export function define(program: Command): void {
     .handleLazily(async () => (await import('./lost-keys.js')).recoverLost);
   cluster
     .add('discard-lost', 'give up the keys, objects and tokens that no HSM has')
+    .option(
+      '--key-version <id>',
+      'give up only this old version of a KMS key',
+      checked(isHsmKeyId, 'an id from cluster check'),
+    )
     .addOption(clusterOption())
     .handleLazily(async () => (await import('./lost-keys.js')).discardLost);
 }

@@ -5,7 +5,7 @@ import { callOperator, callLongRunning } from '../../installation/operator-clien
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { hsmTable } from '../status-text.js';
+import { formatOutage, hsmTable } from '../status-text.js';
 import { note, printResult } from '../../terminal/output.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
 import { findCluster, listClusters, resolveHsm } from '../../installation/cluster-selection.js';
@@ -61,7 +61,9 @@ async function listHsms(options: ClusterOptions): Promise<number> {
   const all = id === undefined ? listClusters(status) : [findCluster(status, id)];
   const hsms = all.flatMap((cluster) => cluster.hsms);
   const rows = all.flatMap((one) => one.hsms.map((hsm) => ({ ...hsm, cluster: one.id })));
-  return printResult(options, hsms, hsmTable(rows));
+  const code = printResult(options, hsms, hsmTable(rows));
+  if (!options.json) for (const text of all.flatMap(formatOutage)) note(text);
+  return code;
 }
 
 async function changeHsm(

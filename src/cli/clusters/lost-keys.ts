@@ -91,7 +91,7 @@ function describeRecovery(
   );
   const left = [
     ...lost.map((key) => `still lost: ${nameWithBackup(key)}`),
-    ...adviseOnRest(outcome, cluster),
+    ...(lost.length > 0 ? adviseOnLost(lost, cluster, outcome.plan) : []),
     ...damagedHsms.flatMap((hsm) => adviseRestart(hsm, cluster)),
     ...inStores.map(formatTrouble),
   ];
@@ -99,20 +99,16 @@ function describeRecovery(
   return { lines: [...done, line`${outcome.cluster} has all its keys.`], isComplete: true };
 }
 
-function nameSource({ backup, earlierIn }: LostKey): string {
+function nameSource({ backup, folder, earlierIn }: LostKey): string {
+  if (folder) return line`, from ${folder}`;
   if (earlierIn) return line`, as it was in ${earlierIn.id}`;
   return backup ? line`, from ${backup.id}` : '';
 }
 
-function adviseOnRest({ lost, unasked, unreadable }: Recovery, cluster?: string): string[] {
-  if (lost.length === 0) return [];
-  if (unasked.length > 0) return [line`Start ${unasked.join(' and ')}, which may have these.`];
-  const ofDamaged = 'If you have intact copies of the damaged backups, put them back first.';
-  return [...(unreadable.length > 0 ? [ofDamaged] : []), ...adviseOnLost(lost, cluster)];
-}
-
-export async function discardLost(options: ClusterOptions): Promise<number> {
-  const params = { cluster: options.cluster };
+export async function discardLost(
+  options: ClusterOptions & { readonly keyVersion?: string },
+): Promise<number> {
+  const params = { cluster: options.cluster, keyVersion: options.keyVersion };
   const home = findHome(options.home);
   const outcome = await callLongRunning(home, 'ClusterDiscardLost', params);
   const tokens = outcome.discarded.filter(({ kind }) => kind === 'token');
@@ -152,9 +148,10 @@ async function noteKeptMaterial({ home, cluster }: ClusterOptions): Promise<void
   const kept = check.lostKeys?.filter(({ kind }) => kind === 'kms-material') ?? [];
   if (kept.length === 0) return;
   for (const key of kept) note(`kept ${nameWithBackup(key)}`);
-  if (kept.some(({ backup }) => backup)) {
+  if (check.plan?.step === 'copy-keys') {
     note(`Bring it back with: ${sh`keyspan cluster recover-lost`}${formatOptions({ cluster })}`);
-  } else {
-    note('Lost material stays listed until its KMS key is deleted. Back up with --skip-lost.');
+    return;
   }
+  for (const text of adviseOnLost(kept, cluster, check.plan)) note(text);
+  note('While material is lost, back up with --skip-lost.');
 }

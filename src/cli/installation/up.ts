@@ -51,13 +51,14 @@ import {
 import { notifySystemd, refuseSecondDaemon, warnOfService } from './service-start.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 import { requireMode } from '../../settings/cluster-mode.js';
+import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 
 const LOG_LINES = 20;
 const POLL_MS = 100;
 /** how often to try starting while the store is locked by a daemon that has not registered yet */
 const TRIES_MAX = 5;
 
-export interface UpOptions extends SharedOptions, StartOptions {
+export interface UpOptions extends SharedOptions, StartOptions, BackupFileOptions {
   readonly detach?: boolean;
   /** for the entry points of containers */
   readonly stages?: Stages;
@@ -74,7 +75,11 @@ export function define(program: Command): void {
     .add('up', 'start the installation, or print its status if it is already running')
     .alias('start')
     .option('-d, --detach', 'return when it is ready, and leave it running');
-  withStartOptions(command, FLAGS).addHelpText('after', SEED_EXAMPLE).handle(up);
+  withStartOptions(command, FLAGS)
+    .option('--backup-file <file>', 'with --recover: also use this exported backup')
+    .option('--passphrase-file <file>', "file whose first line is that backup's passphrase")
+    .addHelpText('after', SEED_EXAMPLE)
+    .handle(up);
 }
 
 /**
@@ -89,6 +94,7 @@ export async function up(flags: UpOptions): Promise<number> {
   using seed = openSeed(given);
   const own = { ...given, ...profile, ...(seed && { seed: seed.path }) };
   const { options, ...nested } = await followOuterCommands(own);
+  using backup = await openBackupIfGiven(options);
   const timeoutMs = startTimeoutMs(options);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
@@ -101,6 +107,9 @@ export async function up(flags: UpOptions): Promise<number> {
       if (seed) await applySeed(home, seed);
       for (const warning of await describeIgnoredSettings(home, options, running))
         warnOnce(warning);
+      if (options.recover) {
+        await (await import('./recovery.js')).recoverHsms(home, running, backup?.request);
+      }
       const { status, code } = await recoverIfAsked(home, running, options);
       announce(home, await addTokens(tokens, home, status), { ...options, already: true });
       return code;
@@ -109,10 +118,22 @@ export async function up(flags: UpOptions): Promise<number> {
     await checkRequirements(home);
     if (tries === 1) warnOfService(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
-    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens, ...nested });
+    const code = await start(home, options, {
+      timeoutMs,
+      mayWait,
+      seed,
+      backup,
+      tokens,
+      ...nested,
+    });
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
+}
+
+async function openBackupIfGiven(options: UpOptions): Promise<OpenBackupFile | undefined> {
+  if (options.backupFile === undefined && options.passphraseFile === undefined) return undefined;
+  return await (await import('./recovery.js')).openBackupFile(findHome(options.home), options);
 }
 
 /** Inside a check, the default home is that of the check. */
@@ -193,6 +214,7 @@ interface Attempt extends Omit<NestedUp<UpOptions>, 'options'> {
   readonly timeoutMs: number;
   readonly mayWait: boolean;
   readonly seed: DaemonFile | undefined;
+  readonly backup: OpenBackupFile | undefined;
   readonly tokens: readonly TokenSpec[];
 }
 
@@ -200,12 +222,16 @@ interface Attempt extends Omit<NestedUp<UpOptions>, 'options'> {
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait, seed, tokens, settings, afterStart }: Attempt,
+  { timeoutMs, mayWait, seed, backup, tokens, settings, afterStart }: Attempt,
 ): Promise<number | undefined> {
   const detached = options.detach ?? false;
   const file = settings && (await writeSettings(home, settings));
   const args = file ? ['--settings', file.path] : [];
-  const { child, ready } = startDaemon(home, options, { detached, args });
+  const { child, ready } = startDaemon(home, options, {
+    detached,
+    args,
+    backupFile: backup?.request,
+  });
   void ready.catch(() => undefined).then(() => file?.[Symbol.dispose]());
   const ended = new Promise<number>((resolve) => {
     child.once('exit', (code) => resolve(code ?? EXIT.failed));

@@ -7,7 +7,7 @@ import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { isEphemeral, type Home } from '../../core/home-paths.js';
-import { isBackupId, newBackupId, type BackupId } from '../../core/ids.js';
+import { isBackupId, newBackupId, type BackupId, type ClusterId } from '../../core/ids.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { sealerFromPassphrase, type Sealer } from '../../store/sealed.js';
@@ -212,7 +212,11 @@ export class Backups implements AsyncDisposable {
    * Imports a file written by `exportTo`.
    * @throws KeyspanError KeyspanBackupRefused for a wrong passphrase or a damaged file
    */
-  async importFrom(path: string, passphrase: string, place: Place): Promise<BackupRecord> {
+  async importFrom(
+    path: string,
+    passphrase: string,
+    findPlace: (cluster: ClusterId) => Place,
+  ): Promise<BackupRecord> {
     const file = await readExported(path);
     const sealing = {
       sealer: await sealerFromPassphrase(passphrase, readSalt(file)),
@@ -228,6 +232,7 @@ export class Backups implements AsyncDisposable {
     wipe(head.wrapped.wrap, head.wrapped.seal, head.wrapped.auth);
     const content = { head: { ...head, wrapped }, keys };
     const { simulated, steady } = this.#options;
+    const place = findPlace(head.cluster);
     const record = { ...this.#describe(head, place), copiedMs: Math.floor(simulated()) };
     return await this.add(record, (id) => this.#write(id, content), steady());
   }

@@ -18,7 +18,7 @@ import {
   takenAt,
   type BackupRecord,
 } from '../backups/backup-record.js';
-import { askForLost, isBackupOf } from './recovery.js';
+import { askForLost, isBackupOf } from './backup-questions.js';
 import { isInService } from '../keys/key-diagnosis.js';
 import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
 import { listUserNames } from '../backups/backup-gains.js';
@@ -28,6 +28,7 @@ import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
 import { takeBackup, unlessStalled } from './take-backup.js';
 import { doubtLoss, objectToOmissions } from './backup-omissions.js';
+import type { Member } from '../records/member.js';
 
 export interface BackupJobsOptions extends BackupRequestsOptions {
   readonly store: Store;
@@ -96,6 +97,11 @@ export class BackupJobs implements AsyncDisposable {
     return await this.#takeUnless(cluster, (omitted) =>
       objectToOmissions(cluster, omitted, options),
     );
+  }
+
+  /** Takes a backup from an HSM that is no member, with whichever live keys that one has. */
+  async takeFrom(cluster: RunningCluster, source: Member): Promise<BackupId> {
+    return (await this.#take(cluster, source)).record.id;
   }
 
   /** Takes a backup, and removes it again if there is an objection to what it lacks. */
@@ -200,11 +206,11 @@ export class BackupJobs implements AsyncDisposable {
     return !latest || steady() >= takenAt(latest) + BACKUP_INTERVAL_MS;
   }
 
-  #take(cluster: RunningCluster): Promise<TakenBackup> {
-    return this.#turns.run(cluster.id, () => this.#takeNow(cluster));
+  #take(cluster: RunningCluster, source?: Member): Promise<TakenBackup> {
+    return this.#turns.run(cluster.id, () => this.#takeNow(cluster, source));
   }
 
-  async #takeNow(cluster: RunningCluster): Promise<TakenBackup> {
+  async #takeNow(cluster: RunningCluster, source?: Member): Promise<TakenBackup> {
     const { backups, store, secrets, simulated, steady, rewound, timeScale, log } = this.#options;
     await this.#freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
@@ -232,7 +238,7 @@ export class BackupJobs implements AsyncDisposable {
           const { backupKey } = backups;
           const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, log, ...watch };
           await cluster.faults?.step('backup.begun');
-          omitted = await takeBackup(what);
+          omitted = await takeBackup({ ...what, source });
           await cluster.faults?.step('backup.written');
         }),
       dueAt('backup', steady(), timeScale),

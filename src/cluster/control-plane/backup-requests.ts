@@ -150,7 +150,7 @@ export class BackupRequests {
     passphrase: string,
     place: { readonly account: string; readonly region: string },
   ): Promise<BackupRecord> {
-    return await this.#options.backups.importFrom(path, passphrase, place);
+    return await this.#options.backups.importFrom(path, passphrase, () => place);
   }
 
   #requireState(record: BackupRecord, wanted: 'READY' | 'PENDING_DELETION'): void {

@@ -24,6 +24,8 @@ const STEP_MS = LIMITS.request_timeout_ms;
 
 export interface TakeBackupOptions {
   readonly cluster: RunningCluster;
+  /** by default the cluster's members */
+  readonly source?: Member | undefined;
   readonly backupKey: BackupKey;
   readonly secrets: Secrets;
   readonly store: { readonly id: string };
@@ -70,8 +72,8 @@ export async function unlessStalled<T>(
  * @throws KeyspanError VaultUnavailable if no HSM is available
  */
 export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]> {
-  const { cluster, path, sealing, log } = options;
-  const sources = cluster.members
+  const { cluster, path, sealing, log, source } = options;
+  const sources = (source ? [source] : cluster.members)
     .filter((member) => member.isReachable)
     .sort((a, b) => Number(b.channel !== undefined) - Number(a.channel !== undefined));
   const head = await buildHead(options, sources);

@@ -39,8 +39,8 @@ interface Source {
   readonly give: () => Promise<Uint8Array>;
 }
 
-/** Masked keys from backups. */
-type SavedKeys = ReadonlyMap<HsmKeyId, { readonly backup: string; readonly masked: Uint8Array }>;
+/** Masked keys from backups and old tokens. */
+type SavedKeys = ReadonlyMap<HsmKeyId, { readonly from: string; readonly masked: Uint8Array }>;
 
 /** Copies keys to an HSM that lacks them, whether it is new, restarted or damaged. */
 export class KeyCopier {
@@ -236,8 +236,8 @@ export class KeyCopier {
     keyId: HsmKeyId,
     saved: SavedKeys | undefined,
   ): Promise<Source[]> {
-    const inBackup = saved?.get(keyId);
-    if (inBackup) return [{ from: inBackup.backup, give: async () => inBackup.masked }];
+    const found = saved?.get(keyId);
+    if (found) return [{ from: found.from, give: async () => found.masked }];
     const { members, record, backup } = this.#options;
     const others = members().filter((other) => other !== member && other.isReachable);
     const sources = others.map((other) => ({

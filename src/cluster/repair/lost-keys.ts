@@ -26,6 +26,19 @@ export async function examineForLost(
   return findLost(await Promise.all(members.map(examine)));
 }
 
+/** Lists the live keys of which no HSM in service has a usable copy. */
+export async function listUnavailable(cluster: {
+  readonly members: readonly Member[];
+  readonly ledger: ClusterState['ledger'];
+  readonly copier: KeyCopier;
+}): Promise<HsmKeyId[]> {
+  const { members, ledger, copier } = cluster;
+  const live = [...ledger.all()].flatMap(([id, { state }]) => (state === 'live' ? id : []));
+  const serving = members.filter(({ channel }) => channel);
+  const examined = await Promise.all(serving.map((member) => copier.examine(member)));
+  return live.filter((key) => !examined.some(({ held }) => held.has(key)));
+}
+
 /** Says what each key was, as far as the ledger knows. */
 export function describeLost(
   keys: readonly HsmKeyId[],

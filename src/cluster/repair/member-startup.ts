@@ -3,7 +3,7 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Channel } from '../../supervision/channel.js';
 import { USERS } from '../records/new-cluster.js';
-import { Member } from '../records/member.js';
+import { Member, type HsmLogin } from '../records/member.js';
 import { Joining, type JoiningOptions } from './joining.js';
 import type { KeyCopier } from './key-copier.js';
 
@@ -34,7 +34,7 @@ export class MemberStartup {
     channel: Channel,
     attachSessions: () => Promise<void>,
   ): Promise<void> {
-    const { secrets, id, clusterRecords, tokens, users } = this.#options;
+    const { clusterRecords, tokens, users } = this.#options;
     member.appliance = undefined;
     if (channel.peer.phase === 'new') await this.#joining.enter(member, channel);
     // this also covers a crash between the join and this commit
@@ -44,9 +44,7 @@ export class MemberStartup {
         joined: true,
       }));
     }
-    const password = await secrets.getPassword(id, USERS.appliance);
-    const user = { username: USERS.appliance, password, isRepeated: true };
-    const appliance = await Member.login(channel, user, deadlineIn(LIMITS.hsm_step_timeout_ms));
+    const appliance = await this.#logIn(channel);
     await this.#options.age.compare(member.id, appliance);
     member.appliance = appliance;
     await this.#options.step?.('rise.entered');
@@ -62,6 +60,19 @@ export class MemberStartup {
       bringUsers(),
     ]);
     await this.#finishRestoring(held);
+  }
+
+  /** Logs in to an HSM that runs on a copy of a token, after repairing the copy if necessary. */
+  async logInToCopy(copy: Member, channel: Channel): Promise<void> {
+    if (channel.peer.phase === 'new') await this.#joining.enter(copy, channel);
+    copy.appliance = await this.#logIn(channel);
+  }
+
+  async #logIn(channel: Channel): Promise<HsmLogin> {
+    const { secrets, id } = this.#options;
+    const password = await secrets.getPassword(id, USERS.appliance);
+    const user = { username: USERS.appliance, password, isRepeated: true };
+    return await Member.login(channel, user, deadlineIn(LIMITS.hsm_step_timeout_ms));
   }
 
   /** Marks a restore as complete once an HSM holds every live key of the backup. */

@@ -170,15 +170,17 @@ export class Membership {
   /**
    * Replaces every HSM in one commit, and sets their tokens aside. The new ones start in the
    * background, and join from the backup.
+   * @param moved gets the new path of each token's folder
    */
-  restoreAll(restoreFrom: BackupId): Promise<void> {
+  restoreAll(restoreFrom: BackupId, moved: (folder: string) => void): Promise<void> {
     return this.#turns.run(async () => {
       const { id, members, host, secrets, clusterRecords, applyChange, step } = this.#options;
       const changes = members().map((member) => ({ member, join: replacementFor(member) }));
       for (const { member } of changes) {
         member.supervisor.setIntent('kill');
         await member.supervisor[Symbol.asyncDispose]();
-        await host.setAside?.(member.id);
+        const folder = await host.setAside?.(member.id);
+        if (folder !== undefined) moved(folder);
       }
       const parts = changes.map(({ member, join }) => {
         const records = { record: join, secret: secrets.newPins(id, join.id) };

@@ -36,8 +36,11 @@ export interface HsmHost {
    * @returns false if its machine cannot be reached
    */
   erase(hsm: HsmId): Promise<boolean>;
-  /** Keeps a damaged token under another name. Only a single machine can. */
-  setAside?(hsm: HsmId): Promise<void>;
+  /**
+   * Keeps a damaged token under another name. Only a single machine can.
+   * @returns the new path, unless the HSM had no folder
+   */
+  setAside?(hsm: HsmId): Promise<string | undefined>;
 }
 
 /** Runs the HSMs as children of this daemon. */
@@ -58,11 +61,14 @@ export class LocalHost implements HsmHost {
     await rm(mounts, { recursive: true, force: true });
   }
 
-  async setAside(hsm: HsmId): Promise<void> {
+  async setAside(hsm: HsmId): Promise<string | undefined> {
     await this.killLeftover(hsm);
     const directory = join(this.#home.hsms, hsm);
+    if (!existsSync(directory)) return undefined;
     // an interrupted recovery may have set an earlier directory aside
-    if (existsSync(directory)) await rename(directory, `${directory}.damaged-${Date.now()}`);
+    const path = `${directory}.damaged-${Date.now()}`;
+    await rename(directory, path);
+    return path;
   }
 
   async erase(hsm: HsmId): Promise<boolean> {

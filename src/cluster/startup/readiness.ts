@@ -13,25 +13,13 @@ const TOO_FEW_HSMS_WAIT_FACTOR = 3;
 /** After this many consecutive failures, startup no longer waits for an HSM. */
 const HOPELESS_FAILURES = 3;
 
-/** What to do when every token is gone and the store is shared, which rules out `up --recover`. */
-export const RECOVERY_WITH_ETCD =
-  'If this is the only machine, run `keyspan store move --to sqlite`, and then ' +
-  '`keyspan up --recover`. Otherwise, put back a copy of the folder hsms on one machine, ' +
-  'however old, start it, and run `keyspan cluster recover-lost`.';
-
-const explainNoNewKeys = ({ isStoreShared }: ReadyOptions): string =>
-  'Keyspan will not regenerate the masking keys of an existing cluster. ' +
-  'If all its tokens are damaged, restore a copy of the home, or ' +
-  (isStoreShared
-    ? `restore the backups. ${RECOVERY_WITH_ETCD}`
-    : 'run `keyspan up --recover` to set them aside and restore the backups.');
+export const isFailing = ({ supervisor }: Member): boolean =>
+  supervisor.failures >= HOPELESS_FAILURES;
 
 export interface ReadyOptions {
   readonly timeoutMs: number;
   readonly settleMs: number;
   readonly signal: AbortSignal;
-  /** decides which way of recovery an error names */
-  readonly isStoreShared?: boolean;
 }
 
 /** Whether an HSM is alive and merely slow. Copying keys is not waited for, as they may be many. */
@@ -58,25 +46,18 @@ export async function waitUntilReady(
     const active = wanted.filter((member) => member.channel).length;
     if (active === wanted.length) return;
     const hasTooFew = active < cluster.record.availability;
-    const isHopeless = ({ supervisor }: Member): boolean =>
-      supervisor.failures >= HOPELESS_FAILURES;
     // a cluster that has no key yet must generate one, which requires enough HSMs
     if (active > 0 && !(hasTooFew && cluster.record.clusterKey === null)) {
       const isGivenUp = (member: Member): boolean =>
-        isHopeless(member) || member.supervisor.state === 'HUNG';
+        isFailing(member) || member.supervisor.state === 'HUNG';
       if (wanted.every((member) => member.channel ?? isGivenUp(member))) return;
       const waitMs = hasTooFew ? TOO_FEW_HSMS_WAIT_FACTOR * settleMs : settleMs;
       settled = Math.min(settled, deadlineIn(waitMs));
       if (hasPassed(wanted.some(isOnItsWay) ? deadline : settled)) return;
     }
-    if (wanted.every(isHopeless)) {
+    if (wanted.every(isFailing)) {
       const message = `No HSM could be brought into service. ${formatReasons(wanted)}`;
-      const isNew = cluster.record.clusterKey === null;
-      throw new KeyspanError(
-        'KeyspanRefused',
-        isNew ? message : `${message} ${explainNoNewKeys(options)}`,
-        withKind('no-hsm-started'),
-      );
+      throw new KeyspanError('KeyspanRefused', message, withKind('no-hsm-started'));
     }
     if (hasPassed(deadline)) {
       const what = 'the HSMs did not come up (startTimeoutSeconds)';

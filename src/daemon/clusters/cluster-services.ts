@@ -1,5 +1,5 @@
 import { BackupSearch } from '../../cluster/backups/backup-search.js';
-import { Recovery } from '../../cluster/control-plane/recovery.js';
+import { createRecovery, type Recovery } from '../../cluster/recovery/recovery.js';
 import type { SimulatedTime } from '../../core/clock.js';
 import { BackupJobs } from '../../cluster/control-plane/backup-jobs.js';
 import { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
@@ -122,7 +122,7 @@ export async function openClusterServices(
   const requests = new BackupRequests({ backups, search, ...time, timeScale, clusters: present });
   // first, because the control plane waits for changes that may be waiting for a backup
   cleanup.defer(() => jobs[Symbol.asyncDispose]());
-  const recovery = new Recovery({ backups, search, store });
+  const recovery = createRecovery({ home, store, secrets, clusters, backups, search, jobs });
   return { block, clusters, control, networks, backups: requests, search, recovery, jobs };
 }
 

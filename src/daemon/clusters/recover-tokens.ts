@@ -1,11 +1,14 @@
-// `keyspan up --recover`: what a start does about a cluster of which no HSM can be started.
-import type { Recovery } from '../../cluster/control-plane/recovery.js';
+// `keyspan up --recover`, during a start and in a running daemon.
+import type { Recovery } from '../../cluster/recovery/recovery.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import { RECOVERY_WITH_ETCD, type ReadyOptions } from '../../cluster/startup/readiness.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import { findDetail } from '../../core/errors/released-wording.js';
+import type { ReadyOptions } from '../../cluster/startup/readiness.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { RECOVERY_WITH_ETCD } from '../../core/recovery/recovery-advice.js';
+import type { ExportedBackup } from '../../protocol/keyspan/repair-actions.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
+import type { ClusterServices } from './cluster-services.js';
 
 /** @throws KeyspanError KeyspanConfig */
 export function requireRecoverable({ recover, adoptStore }: DaemonConfig, isShared: boolean): void {
@@ -16,59 +19,60 @@ export function requireRecoverable({ recover, adoptStore }: DaemonConfig, isShar
   throw new KeyspanError('KeyspanConfig', message);
 }
 
-const isHopeless = (error: unknown): boolean => findDetail(error)?.kind === 'no-hsm-started';
+export const getReadyOptions = ({ config, ending }: DaemonContext): ReadyOptions => ({
+  timeoutMs: config.startTimeoutSeconds * 1_000,
+  settleMs: LIMITS.start_settle_ms,
+  signal: ending.signal,
+});
 
-/** @returns whether an HSM has come into service */
-function tryStart(cluster: RunningCluster, options: ReadyOptions): Promise<boolean> {
-  return cluster.ready(options).then(
-    () => true,
-    (error: unknown) => (isHopeless(error) ? false : Promise.reject(error as Error)),
-  );
+/** The log has each change too, because the command that waits for them may be killed. */
+function noteChange({ log, recoveryChanges }: DaemonContext, message: string): void {
+  log.warn(message);
+  recoveryChanges.push(message);
 }
 
-/** Like `cluster.ready`, but replaces the HSMs if none of them starts. */
-export async function startOrRestore(
-  { config, events, warnings }: DaemonContext,
-  cluster: RunningCluster,
-  options: ReadyOptions & { readonly recovery: Recovery },
+export async function importBackupFile(
+  context: DaemonContext,
+  { ownBackups }: Recovery,
+  file: ExportedBackup,
 ): Promise<void> {
-  const { recovery } = options;
-  if (await waitWhileCopying(cluster, () => tryStart(cluster, options))) return;
-  // an HSM that the operator has stopped may have every key
-  for (const { id } of cluster.members) await cluster.setIntent(id, 'run');
-  if (await tryStart(cluster, options)) return;
-
-  if (config.adoptStore) {
-    await recovery.adoptStore(cluster);
-    warnings.push('The store was accepted. Keys that are newer than it stay only in the backups.');
-  }
-  const backup = await recovery.replaceHsms(cluster).catch(adviseAdoption);
-  events.operatorEvent({ action: 'up --recover', target: backup });
-  warnings.push(
-    `No HSM of ${cluster.id} could be started, so new ones were restored from ${backup}. ` +
-      `If anything was left of the tokens, it is in ${config.home.hsms}/*.damaged-*.`,
-  );
-  await waitWhileCopying(cluster, () => cluster.ready(options));
+  const { id, cluster } = await ownBackups.importFile(file);
+  context.events.operatorEvent({ action: 'backup import', target: id });
+  noteChange(context, `The file was imported as ${id} of ${cluster}.`);
 }
 
-/** `keyspan store adopt` needs a running daemon. */
-function adviseAdoption(error: unknown): never {
-  if (isKeyspanError(error) && findDetail(error)?.kind === 'old-store') {
-    error.message += ' While no HSM starts, add --adopt-store to this command instead.';
-  }
-  throw error;
+/** Like `cluster.ready`, but replaces the HSMs if all their tokens are missing or damaged. */
+export async function startOrRestore(
+  context: DaemonContext,
+  { hsms }: Recovery,
+  cluster: RunningCluster,
+): Promise<void> {
+  const isStarting = context.state() === 'STARTING';
+  const backup = await hsms.startOrRestore(cluster, {
+    ...getReadyOptions(context),
+    adoptStore: isStarting && context.config.adoptStore,
+    isFatal: isStarting && cluster.record.origin === 'installation',
+    changed: (message) => noteChange(context, message),
+  });
+  if (backup) context.events.operatorEvent({ action: 'up --recover', target: backup });
 }
 
-/** A restore may take longer than a start is allowed to. */
-async function waitWhileCopying<T>(cluster: RunningCluster, wait: () => Promise<T>): Promise<T> {
-  const countCopied = (): number => cluster.members.reduce((sum, { copied }) => sum + copied, 0);
-  for (;;) {
-    const before = countCopied();
-    try {
-      return await wait();
-    } catch (error) {
-      const isSlow = isKeyspanError(error, 'KeyspanDeadlineExceeded') && countCopied() > before;
-      if (!isSlow) throw error;
-    }
+/** @returns what was changed, and a warning for each cluster that is still out of service */
+export async function recoverRunning(
+  daemon: DaemonContext,
+  { recovery, clusters }: ClusterServices,
+  file: ExportedBackup | undefined,
+): Promise<string[]> {
+  const messages: string[] = [];
+  const context = { ...daemon, recoveryChanges: messages };
+  if (file) await importBackupFile(context, recovery, file);
+  // the tokens may be on other machines
+  if (daemon.store.isShared) return messages;
+  for (const cluster of clusters.all) {
+    if (cluster.members.some(({ channel }) => channel)) continue;
+    await startOrRestore(context, recovery, cluster).catch((error: unknown) => {
+      messages.push(`Warning: ${(error as Error).message}`);
+    });
   }
+  return messages;
 }

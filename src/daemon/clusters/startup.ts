@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { askForLost, type Recovery } from '../../cluster/control-plane/recovery.js';
+import type { Recovery } from '../../cluster/recovery/recovery.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';
@@ -9,7 +9,12 @@ import { isLoopback } from '../../core/network/server.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';
-import { requireRecoverable, startOrRestore } from './recover-tokens.js';
+import {
+  getReadyOptions,
+  importBackupFile,
+  requireRecoverable,
+  startOrRestore,
+} from './recover-tokens.js';
 
 /** The clusters and their services, as the other parts of the daemon use them. */
 export interface HsmServices
@@ -27,6 +32,7 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
     changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
     repaired: (cluster, hsm, repair) => events.repairEvent({ cluster, hsm, ...repair }),
   });
+  if (config.backupFile) await importBackupFile(context, services.recovery, config.backupFile);
   const { block } = services;
   if (!context.isUnlisted && block.mode === 'ports' && !isLoopback(block.bind)) {
     log.warn({ bind: block.bind }, 'the HSMs are reachable from other machines');
@@ -40,7 +46,7 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
     services.control.hsmActive(cluster);
     // so that the first failed request can name a backup
     const { own } = services.clusters;
-    if (own?.id === cluster) services.search.recall(askForLost(own));
+    if (own?.id === cluster) services.recovery.losses.recall(own);
   });
   const { account, region } = services.clusters.own?.record ?? config;
   return { ...services, account, region, changes };
@@ -69,15 +75,16 @@ async function completeStartup(
   cluster: RunningCluster,
   recovery: Recovery,
 ): Promise<void> {
-  const { config, ending, host, log, warnings } = context;
-  const timeoutMs = config.startTimeoutSeconds * 1_000;
+  const { config, host, log, warnings } = context;
+  const isRequired = (): boolean =>
+    cluster.record.origin === 'installation' && !host?.hasOtherMachines;
   try {
-    const options = { timeoutMs, settleMs: LIMITS.start_settle_ms, signal: ending.signal };
-    if (config.recover) await startOrRestore(context, cluster, { ...options, recovery });
-    else await cluster.ready(options);
+    if (config.recover) await startOrRestore(context, recovery, cluster);
+    else if (isRequired()) await recovery.hsms.requireStart(cluster, getReadyOptions(context));
+    else await cluster.ready(getReadyOptions(context));
     await cluster.abandonLeftIntents();
   } catch (err) {
-    if (cluster.record.origin === 'installation' && !host?.hasOtherMachines) throw err;
+    if (isRequired()) throw err;
     log.warn({ err }, 'a cluster is not ready yet');
     if (config.recover) warnings.push(`Warning: ${(err as Error).message}`);
   }

@@ -49,7 +49,14 @@ interface RoleOptions extends Pick<KmsDependencies, 'forward' | 'listClusterStep
  */
 export async function openKms(
   context: DaemonContext,
-  { clusters, control, search, account, region }: ServedClusters & Pick<DiagnosisParts, 'search'>,
+  {
+    clusters,
+    control,
+    search,
+    recovery,
+    account,
+    region,
+  }: ServedClusters & Pick<DiagnosisParts, 'search' | 'recovery'>,
   cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
   { forward, findService, listClusterSteps }: RoleOptions,
 ): Promise<ClientServices> {
@@ -70,7 +77,7 @@ export async function openKms(
   const callers = cleanup.use(await Callers.open({ ...callerOptions, deriveSecret }));
   callers.directory.observeAlways(context.permissions);
   const kms: Kms = await Kms.open({
-    diagnose: (call, keys) => diagnoseRequest({ kms, control, search }, call, keys),
+    diagnose: (call, keys) => diagnoseRequest({ kms, control, search, recovery }, call, keys),
     forward,
     waits: context.waits,
     listClusterSteps,

@@ -15,6 +15,8 @@ interface Pins {
   readonly userPin: Buffer;
 }
 
+const expectsNewToken = ({ serial, isCopy }: Launch): boolean => serial === null && !isCopy;
+
 /** Opens the token that the daemon expects. It never replaces a missing token. */
 export function openToken(settings: Launch, pins: Pins, log: HsmLog): Token {
   const { directory } = settings;
@@ -24,7 +26,7 @@ export function openToken(settings: Launch, pins: Pins, log: HsmLog): Token {
   try {
     return initializeAndLogin(token, settings, pins);
   } catch (error) {
-    const isUnused = settings.serial === null;
+    const isUnused = expectsNewToken(settings);
     if (!isUnused && !(isKeyspanError(error) && differsFromCopy(directory))) throw error;
     token[Symbol.dispose]();
     if (isUnused) {
@@ -43,7 +45,7 @@ export function openToken(settings: Launch, pins: Pins, log: HsmLog): Token {
 function initializeAndLogin(token: Token, settings: Launch, pins: Pins): Token {
   const { directory } = settings;
   const { initialized, serial } = token.info;
-  if (settings.serial === null && !initialized) {
+  if (expectsNewToken(settings) && !initialized) {
     token.initialize({ label: settings.hsm, ...pins });
   } else if (!initialized || (settings.serial !== null && serial !== settings.serial)) {
     const found = initialized ? `the token ${serial}` : 'no token';

@@ -56,6 +56,3 @@ function listMoveCommands(store: PlacedStore, backup: string, placeholder?: stri
 /** Among backups that are equally good, one in the store's region needs the fewest steps. */
 export const preferRegion = ({ holders }: SearchResult, { region }: PlacedStore): Holder[] =>
   holders.toSorted((a, b) => Number(b.region === region) - Number(a.region === region));
-
-export const describeUnreadable = (backups: readonly string[]): string =>
-  `These backups cannot be read, and may have it: ${backups.join(', ')}.`;

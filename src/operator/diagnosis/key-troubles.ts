@@ -17,6 +17,8 @@ import {
   describeDisconnected,
   type Backing,
 } from './remedies.js';
+import { areOldVersions } from '../../aws/kms/keys/lost-versions.js';
+import type { Recovery } from '../../cluster/recovery/recovery.js';
 
 export type DiagnosedKms = Pick<Kms, 'inventory' | 'listKeyStores'>;
 
@@ -26,6 +28,8 @@ export interface DiagnosisParts {
   readonly control: { present(): readonly ServedCluster[] };
   /** absent on a follower */
   readonly search?: BackupSearch | undefined;
+  /** absent on a follower */
+  readonly recovery?: Recovery | undefined;
 }
 
 /** The causes that can affect single keys. Those that are easiest to repair come first. */
@@ -36,7 +40,7 @@ const getClusterId = ({ place }: StoredKeyStore): string | undefined =>
 
 /** @param vault the id of a cluster or of a CloudHSM key store */
 export function findBacking(
-  { kms, control, search }: DiagnosisParts,
+  { kms, control, search, recovery }: DiagnosisParts,
   vault: string,
 ): Backing | undefined {
   const store = kms.listKeyStores().find(({ id }) => id === vault);
@@ -44,7 +48,7 @@ export function findBacking(
   const cluster = control.present().find(({ id }) => id === wanted);
   // a machine that is cut off cannot tell what the HSMs have
   cluster?.requireCurrent();
-  return cluster && { cluster, store, search };
+  return cluster && { cluster, store, search, losses: recovery?.losses };
 }
 
 /**
@@ -199,9 +203,15 @@ export function nameLostKeys(kms: DiagnosedKms | undefined, lost: readonly LostK
   );
   return lost.map((entry) => {
     if (entry.kind !== 'kms-material') return entry;
-    const own = owners.filter(({ materials }) =>
-      materials.some(({ hsmKey }) => hsmKey === entry.key),
-    );
-    return { ...entry, kmsKeys: own.map(({ name }) => name) };
+    const own = owners.flatMap((owner) => {
+      const materials = owner.materials.filter(({ hsmKey }) => hsmKey === entry.key);
+      return materials.length > 0 ? { ...owner, materials } : [];
+    });
+    const isOldVersion = own.length > 0 && own.every(areOldVersions);
+    return {
+      ...entry,
+      kmsKeys: own.map(({ name }) => name),
+      ...(isOldVersion && { isOldVersion }),
+    };
   });
 }

@@ -3,7 +3,8 @@ import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
 import { isReplica } from '../../aws/kms/records/records.js';
 import type { BackupRecord } from '../../cluster/backups/backup-record.js';
 import type { BackupSearch, SearchResult } from '../../cluster/backups/backup-search.js';
-import { askForLost } from '../../cluster/control-plane/recovery.js';
+import { observeCluster, summarizeSearches } from '../../cluster/recovery/evidence.js';
+import type { LossSearch } from '../../cluster/recovery/loss-search.js';
 import { ZONES_MIN } from '../../cluster/key-stores/key-store-vault.js';
 import {
   diagnoseMaterial,
@@ -12,15 +13,16 @@ import {
 } from '../../cluster/keys/key-diagnosis.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
-import { findRevival } from '../../core/advice.js';
+import { findRevival, type AdviceStep } from '../../core/advice.js';
 import { rootArn } from '../../core/arn.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { sh } from '../../core/text/shell-words.js';
+import { inlineSh, sh } from '../../core/text/shell-words.js';
 import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
 import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
-import { nameBackup } from '../../protocol/keyspan/repair-actions.js';
-import { adviseRestore, describeUnreadable, preferRegion } from './backup-advice.js';
+import { adviseOnPlan, describeUnreadable } from '../../core/recovery/recovery-advice.js';
+import { planRecovery, type RecoveryPlan } from '../../core/recovery/recovery-rule.js';
+import { adviseRestore, preferRegion } from './backup-advice.js';
 
 interface NamedStore {
   readonly id: string;
@@ -34,6 +36,7 @@ export interface Backing {
   /** absent for KMS's own clusters */
   readonly store?: NamedStore | undefined;
   readonly search?: BackupSearch | undefined;
+  readonly losses?: LossSearch | undefined;
 }
 
 type Explanation = Remedy & Pick<KeyTrouble, 'reason'>;
@@ -61,7 +64,7 @@ function explain(cause: ClusterCause, backing: Backing, keys: readonly AffectedK
     case 'no-hsm':
       return {
         reason: `${unusable}: ${cluster.id} has no active HSM.`,
-        commands: listRevivals(cluster, 1),
+        ...adviseOnNoHsm(cluster),
       };
     case 'mtls-enforced':
       return {
@@ -77,8 +80,7 @@ function explain(cause: ClusterCause, backing: Backing, keys: readonly AffectedK
     case 'holder-down':
       return {
         reason: `${unusable}: no active HSM of ${cluster.id} has the material.`,
-        advice: `An HSM that is down may have it: ${describeAbsent(cluster)}.`,
-        commands: listRevivals(cluster, 1),
+        ...toRemedy(planForKeys(backing, keys), cluster),
       };
     case 'material-lost':
       return {
@@ -105,10 +107,22 @@ function nameSubject(store: NamedStore | undefined, keys: readonly AffectedKey[]
 const listAbsent = ({ members }: ServedCluster): Member[] =>
   members.filter((member) => !isInService(member));
 
-const describeAbsent = (cluster: ServedCluster): string =>
-  listAbsent(cluster)
-    .map(({ id, supervisor }) => `${id} is ${supervisor.state}`)
-    .join(', ');
+/** @returns undefined unless all HSMs of the cluster keep failing to start */
+export function adviseOnOutage(cluster: ServedCluster): AdviceStep | undefined {
+  const plan = planRecovery(observeCluster(cluster));
+  const needsRecovery = plan.step === 'examine-tokens' || plan.step === 'leave-etcd';
+  return needsRecovery ? adviseOnPlan(plan, { cluster: cluster.id }) : undefined;
+}
+
+function adviseOnNoHsm(cluster: ServedCluster): Remedy {
+  const advice = adviseOnOutage(cluster)?.text;
+  return { ...(advice && { advice }), commands: listRevivals(cluster, 1) };
+}
+
+export function toRemedy(plan: RecoveryPlan, { id }: ServedCluster): Required<Remedy> {
+  const { text, commands } = adviseOnPlan(plan, { cluster: id });
+  return { advice: text, commands };
+}
 
 /** The commands that bring all HSMs of a cluster into service, in at least this many zones. */
 export function listRevivals(cluster: ServedCluster, zones: number): string[] {
@@ -118,7 +132,8 @@ export function listRevivals(cluster: ServedCluster, zones: number): string[] {
   const usedZones = new Set(cluster.members.map(({ record }) => record.az));
   const length = Math.max(0, zones - usedZones.size);
   const additions = Array.from({ length }, () => sh`keyspan hsm add --cluster ${cluster.id}`);
-  return [...new Set(listAbsent(cluster).map(revive)), ...additions];
+  const revivals = adviseOnOutage(cluster)?.commands ?? new Set(listAbsent(cluster).map(revive));
+  return [...revivals, ...additions];
 }
 
 function adviseOnLogin({ cluster, store }: Backing): Remedy {
@@ -132,86 +147,59 @@ function adviseOnLogin({ cluster, store }: Backing): Remedy {
   };
 }
 
-function adviseOnLoss({ cluster, store, search }: Backing, keys: readonly AffectedKey[]): Remedy {
-  if (cluster.isStoreBehind) {
-    return {
-      advice:
-        "The daemon's database is an old copy, so nothing is repaired. Put the current one back, " +
-        'or else adopt this one.',
-      commands: [sh`keyspan store adopt --cluster ${cluster.id}`],
-    };
-  }
-  const unconfirmed = keys.find(({ materials }) =>
-    materials.some(({ hsmKey }) => diagnoseMaterial(cluster, hsmKey) === undefined),
-  );
-  if (unconfirmed) {
-    return {
-      advice: 'The loss is newer than the last repair, so have the tokens examined first.',
-      commands: [
-        sh`keyspan cluster check --repair --cluster ${cluster.id}`,
-        sh`keyspan key show ${unconfirmed.key.arn}`,
-      ],
-    };
-  }
-  if (store) {
-    const isCandidate = ({ account }: BackupRecord): boolean => account === cluster.record.account;
-    const wanted = listHsmKeys(keys);
-    const { names, hasAll } = nameSources(wanted, search?.recall({ wanted, isCandidate }));
-    const subject = hasAll ? 'Lost material' : 'Only some of the lost material';
-    return {
-      advice: names
-        ? `${subject} is in ${names}. Look up the steps.`
-        : 'Look for a backup or a related cluster that has it.',
-      commands: [sh`keyspan key-store show ${store.id}`],
-    };
-  }
-  const inBackup = adviseRecovery(cluster, keys, search?.recall(askForLost(cluster)));
-  if (inBackup) return inBackup;
+function planForKeys({ cluster, losses }: Backing, keys: readonly AffectedKey[]): RecoveryPlan {
+  const wanted = listHsmKeys(keys);
+  const isConfirmed = wanted.every((key) => diagnoseMaterial(cluster, key) !== undefined);
+  // what kmsuser has deleted does not return in place, wherever a copy of it is
+  const live = wanted.filter((key) => cluster.ledger.get(key)?.state === 'live');
+  const loss = { ...summarizeSearches(live, losses?.recall(cluster) ?? {}), isConfirmed };
+  return planRecovery({ ...observeCluster(cluster), loss });
+}
+
+function adviseOnLoss(backing: Backing, keys: readonly AffectedKey[]): Remedy {
+  const { cluster, store } = backing;
   const [first] = keys;
-  if (first && keys.length === 1) return adviseOnOrdinaryKey(first);
+  const plan = planForKeys(backing, keys);
+  const remedy = toRemedy(plan, cluster);
+  if (plan.step === 'adopt-store' || !first) return remedy;
+  if (plan.step === 'confirm-loss') {
+    return { ...remedy, commands: [...remedy.commands, sh`keyspan key show ${first.key.arn}`] };
+  }
+  if (store) return adviseOnStore({ ...backing, store }, keys, plan);
+  const canImport = keys.every(({ key }) => key.origin === 'EXTERNAL');
+  const isUpToKey = plan.step === 'give-up' || (canImport && plan.step === 'put-backups-back');
+  if (!isUpToKey) return remedy;
+  if (keys.length === 1) return adviseOnOrdinaryKey(first, cluster);
   return { advice: 'The way out depends on the key.', commands: ['keyspan key show KEY'] };
+}
+
+/** AWS's procedure comes first, and it can also use the backups of related clusters. */
+function adviseOnStore(
+  { cluster, store, search }: Backing & { readonly store: NamedStore },
+  keys: readonly AffectedKey[],
+  plan: RecoveryPlan,
+): Remedy {
+  const isCandidate = ({ account }: BackupRecord): boolean => account === cluster.record.account;
+  const wanted = listHsmKeys(keys);
+  const backups = search?.recall({ wanted, isCandidate });
+  const { sources, hasAll } = summarizeSearches(wanted, { backups });
+  const commands = [sh`keyspan key-store show ${store.id}`];
+  if (sources.length > 0) {
+    const subject = hasAll ? 'Lost material' : 'Only some of the lost material';
+    return { advice: `${subject} is in ${sources.join(' and ')}. Look up the steps.`, commands };
+  }
+  if (backups && plan.step === 'copy-keys') return toRemedy(plan, cluster);
+  return { advice: 'Look for a backup or a related cluster that has it.', commands };
 }
 
 const listHsmKeys = (keys: readonly AffectedKey[]): HsmKeyId[] =>
   keys.flatMap(({ materials }) => materials.map(({ hsmKey }) => hsmKey));
 
-/** Names the best backup for each key. `names` is empty if no backup has any of them. */
-function nameSources(
-  wanted: readonly HsmKeyId[],
-  found: SearchResult | undefined,
-): { names: string; hasAll: boolean } {
-  const sources = wanted.map((key) => found?.holders.find(({ keys }) => keys.has(key)));
-  const holders = new Set(sources.filter((source) => source !== undefined));
-  return {
-    names: [...holders].map(nameBackup).join(' and '),
-    hasAll: !sources.includes(undefined),
-  };
-}
-
-/**
- * @param found undefined if the backups have not been searched yet
- * @returns undefined if it is certain that no backup helps
- */
-function adviseRecovery(
-  cluster: ServedCluster,
-  keys: readonly AffectedKey[],
-  found: SearchResult | undefined,
-): Remedy | undefined {
-  const commands = [sh`keyspan cluster recover-lost --cluster ${cluster.id}`];
-  if (!found) return { advice: 'A backup may have it.', commands };
-  const { names, hasAll } = nameSources(listHsmKeys(keys), found);
-  if (names) return { advice: `${hasAll ? 'It' : 'Some of it'} is in ${names}.`, commands };
-  const canImport = keys.every(({ key }) => key.origin === 'EXTERNAL');
-  if (found.unreadable.length === 0 || canImport) return undefined;
-  const putBack = 'Put intact copies of their files back. If you have none, it is lost for good.';
-  return { advice: `${describeUnreadable(found.unreadable)} ${putBack}`, commands };
-}
-
-/** For material that no backup has. */
-function adviseOnOrdinaryKey(affected: AffectedKey): Remedy {
+/** For material that is in no backup and on no old token. */
+function adviseOnOrdinaryKey(affected: AffectedKey, cluster: ServedCluster): Remedy {
   const { key, materials, hasOthers } = affected;
   if (key.origin === 'EXTERNAL') return adviseReimport(affected);
-  const restore = 'Only an earlier copy of the installation can bring it back.';
+  const restore = toRemedy({ step: 'give-up' }, cluster).advice;
   if (key.manager === 'AWS' || key.state.endsWith('Deletion')) {
     return { advice: restore, commands: [] };
   }
@@ -222,7 +210,9 @@ function adviseOnOrdinaryKey(affected: AffectedKey): Remedy {
     };
   }
   if (!materials.some(({ id }) => id === key.currentMaterial)) {
-    return { advice: `${restore} The current version is not affected.`, commands: [] };
+    const check = inlineSh`keyspan cluster check --cluster ${cluster.id}`;
+    const giveUp = `${check} shows how to give up a lost version.`;
+    return { advice: `${restore} The current version is not affected. ${giveUp}`, commands: [] };
   }
   const rotate = isReplica(key)
     ? sh`keyspan key rotate ${key.id} --region ${key.primaryRegion ?? key.region}`

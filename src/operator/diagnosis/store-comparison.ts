@@ -16,12 +16,17 @@ import {
   type Remedy,
   type StoreComparison,
 } from '../../protocol/keyspan/key-actions.js';
-import { adviseRestore, describeUnreadable, formatMove, preferRegion } from './backup-advice.js';
+import { adviseRestore, formatMove, preferRegion } from './backup-advice.js';
 import { findBacking, type DiagnosisParts } from './key-troubles.js';
-import { listRevivals } from './remedies.js';
+import { listRevivals, toRemedy } from './remedies.js';
+import type { Clusters } from '../../cluster/clusters.js';
+import type { Recovery } from '../../cluster/recovery/recovery.js';
+import { describeUnreadable } from '../../core/recovery/recovery-advice.js';
 
 export interface ComparisonParts extends DiagnosisParts {
   readonly search: BackupSearch;
+  readonly recovery: Recovery;
+  readonly clusters: Pick<Clusters, 'get'>;
 }
 
 /** A key store's materials, divided by whether its cluster has lost them. */
@@ -84,6 +89,8 @@ export class StoreComparer {
       const whole = [advice, ...mentionRecovery(contents, found)].join(' ');
       return { ...named, source: best.id, advice: whole, commands };
     }
+    const inPlace = await this.#adviseRecovery(contents);
+    if (inPlace) return { ...named, ...inPlace };
     const notFound = 'The material was not found in a related cluster or a backup.';
     if (found.unreadable.length > 0) {
       const advice = `${notFound} ${describeUnreadable(found.unreadable)}`;
@@ -93,6 +100,19 @@ export class StoreComparer {
       `${notFound} If an exported backup has it, import that one and look again. ` +
       'Otherwise, delete these keys.';
     return { ...named, advice, commands: ['keyspan key delete KEY'] };
+  }
+
+  /** @returns undefined if nothing more can be tried on the cluster itself */
+  async #adviseRecovery(contents: Contents): Promise<Remedy | undefined> {
+    const { clusters, recovery } = this.#parts;
+    const cluster = clusters.get(contents.cluster.id);
+    const live = contents.lost
+      .map(({ hsmKey }) => hsmKey)
+      .filter((key) => cluster?.ledger.get(key)?.state === 'live');
+    if (!cluster || live.length === 0) return undefined;
+    const plan = await recovery.losses.plan(cluster, live);
+    const isExhausted = plan.step === 'give-up' || plan.step === 'put-backups-back';
+    return isExhausted ? undefined : toRemedy(plan, cluster);
   }
 
   #nameKeys(materials: readonly HeldMaterial[]) {

@@ -38,7 +38,7 @@ export interface ReplicationResults {
   };
   'record-prepare': AuthenticatedRecord;
   'record-apply': { readonly revision: number; readonly digest: Uint8Array };
-  'record-extract': AuthenticatedRecord;
+  'record-extract': AuthenticatedRecord & { readonly owner: string; readonly label: string };
   'key-renew': { readonly masked: Uint8Array; readonly record: AuthenticatedRecord };
   'store-seen': {
     /** the last `note`; null and 0 if there was none */

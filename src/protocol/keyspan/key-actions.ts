@@ -114,7 +114,7 @@ export interface MaterialSummary {
   readonly rotation?: string | undefined;
   /** the id of the cluster or custom key store that holds it */
   readonly vault: string;
-  /** absent if imported material was deleted or has expired */
+  /** absent if imported material was deleted or has expired, or a lost version was given up */
   readonly hsmKey?: string | undefined;
   /** the HSMs in service that hold a copy */
   readonly hsms: readonly string[];

@@ -129,6 +129,8 @@ export interface ClusterStatus {
   readonly hsms: readonly HsmStatus[];
   /** only while the cluster is not active yet */
   readonly nextStep?: NextStep | undefined;
+  /** only while all its HSMs keep failing to start */
+  readonly recovery?: AdviceStep;
   /** whether only clients with a certificate from a registered trust anchor are admitted */
   readonly mtlsEnforced?: true;
   /** whether the cluster is in FIPS mode */

@@ -2,8 +2,9 @@
 import { isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { flag, id, list, object, optional, orElse, text } from '../schema.js';
+import { flag, id, list, object, optional, orElse, text, type Infer } from '../schema.js';
 import type { NamedKey } from './key-actions.js';
+import type { RecoveryPlan } from '../../core/recovery/recovery-rule.js';
 
 /** The keys of one HSM, compared with the ledger. All numbers except `held` count discrepancies. */
 export interface HsmCheck {
@@ -55,8 +56,15 @@ export interface LostKey {
   readonly objects?: number;
   /** the KMS keys whose material it is */
   readonly kmsKeys?: readonly NamedKey[];
+  /** set if those keys have a newer version, so that this one can be given up alone */
+  readonly isOldVersion?: true;
+  /** of a `key`, once it has been recovered */
+  readonly owner?: string;
+  readonly label?: string;
   /** the best of the cluster's backups that have it */
   readonly backup?: HoldingBackup;
+  /** if no backup has it: the folder of an old token that does */
+  readonly folder?: string;
   /** if no backup has a token or an object as it was last: the newest with an earlier version */
   readonly earlierIn?: HoldingBackup;
 }
@@ -72,6 +80,8 @@ export interface Recovery {
   readonly unasked: readonly string[];
   /** HSMs with damaged files, which may hide a loss until they restart */
   readonly damagedHsms: readonly string[];
+  /** the next step; absent if nothing is lost */
+  readonly plan?: RecoveryPlan;
 }
 
 export interface ClusterCheck {
@@ -88,6 +98,8 @@ export interface ClusterCheck {
   readonly lost: number;
   /** the first of the keys that are lost, if there are any and every HSM responded */
   readonly lostKeys?: readonly LostKey[];
+  /** the next step; absent if `lost` is 0 */
+  readonly plan?: RecoveryPlan;
   readonly hsms: readonly HsmCheck[];
 }
 
@@ -100,6 +112,13 @@ export interface DiscardedCopies {
 
 /** a cluster's id; if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
+
+/** The absolute path of an exported backup, and the passphrases to try on it. */
+export const exportedBackup = object({
+  path: text({ max: 4_096 }),
+  passphrases: list(text({ max: LIMITS.backup_passphrase_max_chars }), { min: 1, max: 2 }),
+});
+export type ExportedBackup = Infer<typeof exportedBackup>;
 
 export const REPAIR_ACTIONS = {
   ClusterCheck: action(object({ cluster, repair: orElse(flag, false) }), returns<ClusterCheck>()),
@@ -116,8 +135,14 @@ export const REPAIR_ACTIONS = {
     object({ cluster, backup: optional(text({ max: 64 })), earlierVersions: optional(flag) }),
     returns<Recovery>(),
   ),
+  /** does in a running daemon what `up --recover` does during a start */
+  ClusterRecoverHsms: action(
+    object({ backupFile: optional(exportedBackup) }),
+    returns<{ readonly messages: readonly string[] }>(),
+  ),
+  /** with `keyVersion`: only that old version of a KMS key */
   ClusterDiscardLost: action(
-    object({ cluster }),
+    object({ cluster, keyVersion: optional(id(isHsmKeyId)) }),
     returns<{ readonly discarded: readonly LostKey[] }>(),
   ),
 };

@@ -13,8 +13,9 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { CKA, CKF } from '../../core/pkcs11.js';
 import { GENERATION_BYTES, splitAttributes, type FileAttribute } from '../keys/object-file.js';
-import { hasFreeSpace, prepareTokenDirectory, tokenFolders } from '../softhsm.js';
+import { prepareTokenDirectory, tokenFolders } from '../softhsm.js';
 import { ExpectedFiles, readVersion } from './expected-files.js';
+import { hasFreeSpace } from '../../core/files/free-space.js';
 
 const SUFFIX = '.object';
 const LOCK = '.lock';

@@ -10,6 +10,7 @@ test('one line gives up everything that discard-lost removes, and counts the obj
       { key: 'c3', kind: 'kms-material' },
     ],
     undefined,
+    { step: 'give-up' },
   );
   expect(advice.slice(1)).toEqual([
     'Otherwise, give up the lost keys and objects, and delete the token test with all its ' +

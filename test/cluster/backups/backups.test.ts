@@ -179,7 +179,7 @@ describe('an export with a passphrase', () => {
     const path = join(here.home.root, 'exported');
     await here.backups.exportTo(record.id, path, PASSPHRASE);
     expect(readFileSync(path).includes(KEY_BYTES)).toBe(false);
-    const imported = await there.backups.importFrom(path, PASSPHRASE, LOCATION);
+    const imported = await there.backups.importFrom(path, PASSPHRASE, () => LOCATION);
     expect(imported).toMatchObject({
       ...LOCATION,
       cluster: record.cluster,
@@ -197,14 +197,16 @@ describe('an export with a passphrase', () => {
     const { record } = await addBackup(here);
     const path = join(here.home.root, 'exported');
     await here.backups.exportTo(record.id, path, PASSPHRASE);
-    const other = there.backups.importFrom(path, `${PASSPHRASE} `, LOCATION);
+    const other = there.backups.importFrom(path, `${PASSPHRASE} `, () => LOCATION);
     await expect(other).rejects.toEqual(REFUSED);
     // an installation's internal backup file cannot be decrypted with a passphrase
     const inside = here.backups.getPath(record.id);
-    const local = there.backups.importFrom(inside, PASSPHRASE, LOCATION);
+    const local = there.backups.importFrom(inside, PASSPHRASE, () => LOCATION);
     await expect(local).rejects.toEqual(REFUSED);
     writeFileSync(path, readFileSync(path).subarray(0, -1));
-    await expect(there.backups.importFrom(path, PASSPHRASE, LOCATION)).rejects.toEqual(REFUSED);
+    await expect(there.backups.importFrom(path, PASSPHRASE, () => LOCATION)).rejects.toEqual(
+      REFUSED,
+    );
     expect(there.backups.all()).toEqual([]);
     expect(readdirSync(there.home.backups)).toEqual([]);
   });

@@ -28,11 +28,13 @@ const UNKNOWN_FORMAT =
 export function ciphertextFault(
   code: ErrorCode,
   request: KmsRequest,
-  records: Pick<RecordCache, 'findFreeId' | 'findKeyAccount' | 'key'>,
+  records: Pick<RecordCache, 'findFreeId' | 'findKeyAccount' | 'key' | 'material'>,
 ): string | undefined {
   const { blob, context, keyId: givenKey, algorithm } = getDecryptionInput(request);
   if (!blob) return undefined;
   const ciphertext = parseCiphertext(blob, records);
+  const account = ciphertext && records.findKeyAccount(ciphertext.keyId);
+  const key = account && records.key(account, request.caller.region, ciphertext.keyId);
   if (code === 'InvalidCiphertextException') {
     if (!ciphertext) {
       const isRsa = algorithm?.startsWith('RSA');
@@ -42,6 +44,8 @@ export function ciphertextFault(
     }
     if (wasConvertedToText(blob))
       return 'the ciphertext is damaged: its bytes were converted to text';
+    const material = key && records.material(key, ciphertext.materialId);
+    if (material && !material.hsmKey) return 'its version of the key was deleted or given up';
     const names = context && context.size > 0 ? [...context.keys()].join(', ') : 'none';
     return `wrong encryption context (given: ${names}), or a damaged ciphertext`;
   }
@@ -49,10 +53,7 @@ export function ciphertextFault(
   if (code === 'IncorrectKeyException')
     return `the ciphertext belongs to the key ${ciphertext.keyId}`;
   if (code !== 'AccessDeniedException') return undefined;
-  const { keyId } = ciphertext;
-  const account = records.findKeyAccount(keyId);
-  const isHere = account !== undefined && records.key(account, request.caller.region, keyId);
-  return isHere ? undefined : `the ciphertext refers to an unknown key: ${keyId}`;
+  return key ? undefined : `the ciphertext refers to an unknown key: ${ciphertext.keyId}`;
 }
 
 interface DecryptionInput {

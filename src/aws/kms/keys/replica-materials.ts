@@ -8,7 +8,7 @@ import type { KmsContext } from '../requests/request.js';
 import { rememberPart } from './imported-materials.js';
 import { copyKeys } from './key-copies.js';
 import { keyUnchanged } from './key-change.js';
-import { putMaterial } from './materials.js';
+import { isHeld, putMaterial } from './materials.js';
 import { relatedKeys } from './related-keys.js';
 
 /** What a new replica needs besides its record, and the HSM keys that go with it. */
@@ -53,10 +53,12 @@ async function copiedMaterials(
     throw new KeyspanError('LimitExceededException', message);
   }
   const vault = replica.sharedVault;
-  const copies = materials.map((from) => ({ from, to: vault }));
+  const held = materials.filter(isHeld);
+  const copies = held.map((from) => ({ from, to: vault }));
   const prepared = await copyKeys(kms, copies, call);
-  const parts = materials.map((material, at) =>
-    putMaterial(replica, { ...material, vault, hsmKey: prepared[at]?.id }),
+  const hsmKeys = new Map(held.map(({ id }, at) => [id, prepared[at]?.id]));
+  const parts = materials.map((material) =>
+    putMaterial(replica, { ...material, vault, hsmKey: hsmKeys.get(material.id) }),
   );
   return { prepared, part: joinParts(...parts) };
 }

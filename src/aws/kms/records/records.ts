@@ -155,7 +155,7 @@ const materialRecord = object({
   key: keyId,
   /** the vault that holds the HSM key */
   vault: text({ max: 256 }),
-  /** absent if the imported material was deleted or has expired; it can then be reimported */
+  /** absent if imported material was deleted or has expired, or a lost version was given up */
   hsmKey: optional(hsmKeyId),
   /** for a key pair: SubjectPublicKeyInfo, DER */
   publicKey: optional(bytes({ min: 16, max: 8_192 })),

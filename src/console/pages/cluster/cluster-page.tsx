@@ -17,7 +17,7 @@ import { DeleteCluster, explainMigration } from './removal.js';
 import { ClusterReview } from './review.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
-import { KeyTroubles } from '../components/key-troubles.js';
+import { Finding, KeyTroubles } from '../components/key-troubles.js';
 import { TokenLosses } from '../components/token-losses.js';
 
 export function ClusterPage() {
@@ -65,6 +65,14 @@ export function ClusterPage() {
         current={cluster.id}
         linkTo={(id) => link('cluster', { id })}
       />
+      {cluster.recovery &&
+        !latest.keyTroubles?.some((trouble) => trouble.cluster === cluster.id) && (
+          <Finding
+            tone="bad"
+            title={`${cluster.id} has no active HSM.`}
+            remedy={{ advice: cluster.recovery.text, commands: cluster.recovery.commands }}
+          />
+        )}
       {cluster.nextStep && (
         <Notice tone="warn">
           {cluster.nextStep.text}{' '}

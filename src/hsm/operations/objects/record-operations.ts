@@ -61,7 +61,7 @@ export function extractRecord(
 ): HsmResults['record-extract'] {
   const { record } = heldKey(hsm, undefined, fields.keyId);
   enforce(checkTransfer(session, record));
-  return authenticated(hsm, record);
+  return { ...authenticated(hsm, record), owner: record.owner, label: record.label };
 }
 
 /**

@@ -1,0 +1,23 @@
+import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
+import { summarizePlan, type AdviceContext } from '../../core/recovery/recovery-advice.js';
+import type { RecoveryPlan } from '../../core/recovery/recovery-rule.js';
+
+/** The error of a recovery whose next step is up to the operator. */
+export function refuseWithPlan(
+  problem: string,
+  plan: RecoveryPlan,
+  context: AdviceContext,
+): KeyspanError {
+  const kind = plan.step === 'adopt-store' ? 'old-store' : 'no-hsm-started';
+  const message = `${problem} ${summarizePlan(plan, context)}`;
+  return new KeyspanError('KeyspanRefused', message, withKind(kind));
+}
+
+/** Adds to an error what a recovery had changed before it. */
+export function mentionChanges(error: unknown, changes: readonly string[]): unknown {
+  if (error instanceof Error && changes.length > 0) {
+    error.message += `\nThe recovery had already made these changes: ${changes.join(' ')}`;
+  }
+  return error;
+}
