@@ -5,12 +5,20 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { takeCoverage } from 'node:v8';
 import * as fc from 'fast-check';
-import { afterAll, beforeEach, expect, inject } from 'vitest';
+import { afterAll, beforeEach, expect, inject, TestRunner } from 'vitest';
 import { findTier, listToolLines, readTags } from '../../../scripts/test-files.mjs';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { fuzzSeed } from '../faults/mutation.js';
+import { readCpuSeconds } from './cpu-time.js';
 import { linkPrograms } from './declared-programs.js';
+
+const { file } = TestRunner.getCurrentSuite();
+const cpuSecondsBefore = readCpuSeconds();
+// the first hook runs last, when the file's own hooks have stopped its daemons
+afterAll(() => {
+  file.meta['cpuSeconds'] = readCpuSeconds() - cpuSecondsBefore;
+});
 
 const { env } = process;
 const [before, limits] = [{ ...env }, { ...LIMITS }];

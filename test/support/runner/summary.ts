@@ -1,9 +1,11 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Reporter, TestCase, TestModule, TestSpecification, Vitest } from 'vitest/node';
 
 /** The files whose last run failed, one on each line. `scripts/test --failed` reads it. */
 const FAILED = 'node_modules/.cache/keyspan/failed';
+/** A line for each file of the last run: its CPU seconds, its duration, its path and project. */
+const COSTS = 'node_modules/.cache/keyspan/costs.tsv';
 const PROGRESS_INTERVAL_MS = 30_000;
 const SLOWEST_SHOWN = 5;
 
@@ -21,6 +23,8 @@ export default class Summary implements Reporter {
 
   onTestRunStart({ length }: readonly TestSpecification[]): void {
     this.#ended = [];
+    mkdirSync(dirname(COSTS), { recursive: true });
+    writeFileSync(COSTS, '');
     // the list is that of all shards
     const total = this.#config.shard ? '' : ` of ${length}`;
     this.#timer = setInterval(() => {
@@ -32,6 +36,7 @@ export default class Summary implements Reporter {
 
   onTestModuleEnd(module: TestModule): void {
     this.#ended.push(module.state());
+    recordCost(module);
   }
 
   onTestRunEnd(modules: readonly TestModule[], errors: readonly object[]): void {
@@ -65,8 +70,14 @@ function describeSkip(test: TestCase): string[] {
   return reason ? [`skipped (${reason}): ${test.module.relativeModuleId} > ${test.fullName}`] : [];
 }
 
+const seconds = (module: TestModule): number => module.diagnostic().duration / 1_000;
+
+function recordCost(module: TestModule): void {
+  const costs = [module.meta()['cpuSeconds'] ?? 0, seconds(module)].map((cost) => cost.toFixed(1));
+  appendFileSync(COSTS, `${[...costs, module.relativeModuleId, module.project.name].join('\t')}\n`);
+}
+
 function printSlowest(modules: readonly TestModule[]): void {
-  const seconds = (module: TestModule): number => module.diagnostic().duration / 1_000;
   print('keyspan: the slowest files:');
   for (const one of modules.toSorted((a, b) => seconds(b) - seconds(a)).slice(0, SLOWEST_SHOWN)) {
     print(`${seconds(one).toFixed(0).padStart(6)} s  ${one.relativeModuleId}`);
