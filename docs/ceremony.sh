@@ -41,12 +41,29 @@ if [ ! -t 0 ]; then
 fi
 
 say() { printf '\n# %s\n' "$*"; }
+fail() { printf '%s\n' "$*" >&2 && exit 1; }
 
 describe() {
   aws cloudhsmv2 describe-clusters --filters clusterIds="${2:-$ID}" --output text --query "$1"
 }
 
-await() { until [ "$(describe "$1" "${3:-}")" = "$2" ]; do sleep 0.2; done; }
+# In seconds. An HSM usually takes five minutes on AWS, but it can take 25.
+WAIT_TIMEOUT=${WAIT_TIMEOUT:-3600}
+
+# await QUERY VALUE [CLUSTER]: repeats the query until it gives the value
+await() {
+  local answer
+  local failures=0
+  local deadline=$((SECONDS + WAIT_TIMEOUT))
+  while true; do
+    if answer=$(describe "$1" "${3:-}"); then failures=0; else failures=$((failures + 1)); fi
+    [ "$answer" != "$2" ] || return 0
+    ((failures < 10)) || fail "Stopped waiting for $1, because the request keeps failing."
+    ((SECONDS < deadline)) ||
+      fail "Gave up waiting for $1 after $WAIT_TIMEOUT seconds. Expected $2, but got ${answer:-nothing}."
+    sleep 0.2
+  done
+}
 
 # `keyspan ceremony rehearse` shows each command before it runs
 [ -z "${SHOW:-}" ] || set -v

@@ -35,6 +35,9 @@ ID=${1:-$OWN}
 ADMIN_PASSWORD=${ADMIN_PASSWORD:-$(keyspan credentials --json | jq -r .admin.password)}
 ALICE_PASSWORD=alice-has-this-one
 BOB_PASSWORD=bob-has-another
+# Both are in seconds. An HSM usually takes five minutes on AWS, but it can take 25.
+WAIT_TIMEOUT=${WAIT_TIMEOUT:-3600}
+SESSION_TIMEOUT=${SESSION_TIMEOUT:-300}
 
 # These run one command as a user. Passwords are passed through the environment and pipes, because
 # every user of the machine can read command lines.
@@ -48,7 +51,17 @@ create_user() {
 }
 
 active() { cloudhsm-cli cluster hsm-info --cluster-id "${1:-$ID}" | jq '.data.hsms | length'; }
-await_active() { until [ "$(active "${2:-$ID}")" = "$1" ]; do sleep 0.2; done; }
+# await VALUE COMMAND…: repeats the command until it prints the value. It may fail until an HSM is up.
+await() {
+  local answer
+  local deadline=$((SECONDS + WAIT_TIMEOUT))
+  until answer=$("${@:2}") && [ "$answer" = "$1" ]; do
+    ((SECONDS < deadline)) ||
+      fail "Gave up on \"${*:2}\" after $WAIT_TIMEOUT seconds. Expected $1, but got ${answer:-nothing}."
+    sleep 0.2
+  done
+}
+await_active() { await "$1" active "${2:-$ID}"; }
 describe() {
   aws cloudhsmv2 describe-clusters --filters "clusterIds=$1" --output text --query "$2"
 }
@@ -112,7 +125,7 @@ MODE=$(keyspan backup list --json | jq -r --arg id "$BACKUP" '.[] | select(.id =
 RELATED=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$MODE" \
   --source-backup-id "$BACKUP" --subnet-ids subnet-0ddddddddddddddd subnet-0eeeeeeeeeeeeeee \
   --query Cluster.ClusterId --output text)
-until [ "$(describe "$RELATED" 'Clusters[].State')" = ACTIVE ]; do sleep 0.2; done
+await ACTIVE describe "$RELATED" 'Clusters[].State'
 add_hsms "$RELATED" 2
 await_active 2 "$RELATED"
 
@@ -151,9 +164,14 @@ create_user erin crypto-user erin-came-later
 [ "$(coverage erin)" = full ] || fail 'the user was not repaired'
 
 # Approval tokens are valid only within one login, so these functions drive an interactive session.
+abort_session() {
+  kill "$SESSION" 2> /dev/null || true
+  fail "$@"
+}
 begin() {
   mkfifo questions answers
   cloudhsm-cli interactive --cluster-id "$ID" < questions > answers &
+  SESSION=$!
   exec 3> questions 4< answers
   rm questions answers
   ask "login --username $1 --role admin" "$2"
@@ -162,17 +180,22 @@ begin() {
 ask() {
   local line answer=
   printf '%s\n' "$@" >&3
-  while IFS= read -r line <&4; do
+  while true; do
+    IFS= read -r -t "$SESSION_TIMEOUT" line <&4 || abort_session "cloudhsm-cli did not answer: $1"
     answer+=$line$'\n'
     [ "$line" != '}' ] || break
   done
   printf '%s' "$answer"
-  [ "$(jq .error_code <<< "$answer")" = 0 ] || fail "refused: $1"
+  [ "$(jq .error_code <<< "$answer")" = 0 ] || abort_session "refused: $1"
 }
 end() {
   printf 'quit\n' >&3
   exec 3>&- 4<&-
-  wait
+  local deadline=$((SECONDS + SESSION_TIMEOUT))
+  while kill -0 "$SESSION" 2> /dev/null; do
+    ((SECONDS < deadline)) || abort_session "cloudhsm-cli did not quit within $SESSION_TIMEOUT seconds."
+    sleep 0.1
+  done
 }
 
 # sign USER: signs the token on standard input with that approver's private key
