@@ -13,6 +13,9 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  exhaustive:
+    uses: ./.github/workflows/exhaustive.yml
+
   previous:
     runs-on: ubuntu-24.04
     # test.yml explains the container and the steps that prepare it
@@ -163,7 +166,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [test, previous, archive, kits, try]
+    needs: [test, exhaustive, previous, archive, kits, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -12,6 +12,7 @@ import { PASSWORD, toScript } from '../support/review/remedy-script.js';
 import { RETENTION_DAYS, TAGS, UsedCluster, type Usage } from '../support/review/used-cluster.js';
 import { sampleSize } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';
+import { fuzzSeed } from '../support/faults/mutation.js';
 
 interface Combination extends Usage {
   /** those that the earlier ones rule out are skipped */
@@ -68,7 +69,7 @@ const COMBINATIONS = [
   withStore('lockout by a deleted approver'),
   withStore('lockout by wrong passwords'),
   withStore('restored, with the original emptied', 'a missed user', 'a missed trust anchor'),
-  ...fc.sample(fc.noBias(RANDOM), { seed: 110, numRuns: sampleSize(1, 100) }),
+  ...fc.sample(fc.noBias(RANDOM), { seed: fuzzSeed(110), numRuns: sampleSize(1, 100) }),
 ];
 
 async function makeMistakes(cluster: UsedCluster, names: readonly string[]): Promise<string[]> {

@@ -5,6 +5,7 @@ import { formatJunit, formatReview } from '../../src/verdicts/review-report.js';
 import { review } from '../support/review/saved-outputs.js';
 import { changeOutputs, setAt } from '../support/review/whole-outputs.js';
 import { sampleSize } from '../support/sample.js';
+import { fuzzSeed } from '../support/faults/mutation.js';
 
 const KEYS = 'keys.data.matched_keys';
 const USERS = 'users.data.users';
@@ -94,7 +95,7 @@ test.each(MISTAKES)('damaging one item never makes a review pass with %j', async
     Object.keys(mistake).some((own) => own.startsWith(path) || path.startsWith(own));
   for (const damage of damages.filter(isOfMistake)) await expectFailure(damage);
   const property = fc.asyncProperty(fc.constantFrom(...damages), expectFailure);
-  await fc.assert(property, { seed: 110, numRuns: sampleSize(15, 2_000) });
+  await fc.assert(property, { seed: fuzzSeed(110), numRuns: sampleSize(15, 2_000) });
 });
 
 test.each(['wrap-with-trusted', 'sign', 'class'])(

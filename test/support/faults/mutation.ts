@@ -1,5 +1,5 @@
 /** The seed of fuzzers, property tests and random kills. Set `FUZZ_SEED` to try other inputs. */
-export const fuzzSeed = (): number => Number(process.env['FUZZ_SEED'] ?? 1);
+export const fuzzSeed = (usual = 1): number => Number(process.env['FUZZ_SEED'] ?? usual);
 
 /** How many messages to send. Set `FUZZ_FRAMES` for a longer run. */
 export const fuzzFrames = (): number => Number(process.env['FUZZ_FRAMES'] ?? 10_000);
