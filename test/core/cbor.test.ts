@@ -194,9 +194,11 @@ describe('unsupported items are refused before any expensive work', () => {
     ['a date', hex('c1 00')],
     ['a map tag on a value that is not a map', hex('d9 0103 01')],
     ['deep nesting', Buffer.alloc(200_000, 0x81)],
-    ['deep nesting of tagged maps', Buffer.alloc(200_000, hex('d90103a10001'))],
+    ['deep nesting of tagged maps', Buffer.alloc(200_000, hex('d90103a100'))],
   ])('%s', (_what, bytes) => {
-    expect(() => decodeCborItem(bytes)).toThrow(Error);
+    expect(() => decodeCborItem(bytes)).toThrow(
+      /the tag \d+ is not supported|the nesting is too deep/,
+    );
   });
 
   test.each([
@@ -210,12 +212,16 @@ describe('unsupported items are refused before any expensive work', () => {
     'bf 01 ff',
     '5f',
   ])('a truncated or invalid item: %s', (text) =>
-    expect(() => decodeCborItem(hex(text))).toThrow(Error),
+    expect(() => decodeCborItem(hex(text))).toThrow(
+      /is truncated|length is missing|unknown (?:format|simple value)/,
+    ),
   );
 
   test('a second item, and a map as a key', () => {
-    expect(() => decodeCborItem(hex('01 01'))).toThrow(Error);
-    expect(() => decodeCborItem(hex('a2 a0 01 69 5f5f70726f746f5f5f 02'))).toThrow(Error);
+    expect(() => decodeCborItem(hex('01 01'))).toThrow('more than one item');
+    expect(() => decodeCborItem(hex('a2 a0 01 69 5f5f70726f746f5f5f 02'))).toThrow(
+      'a map key is not a string',
+    );
   });
 });
 

@@ -14,6 +14,7 @@ import { openStore } from '../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../src/store/sealed.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
+import { refused } from '../support/refusal.js';
 
 /** The secrets that must not be found anywhere, keyed by description. */
 const marked = new Map<string, Buffer>();
@@ -187,10 +188,12 @@ async function workInProgram(): Promise<void> {
     subprotocol: 'keyspan.v1.json',
   });
   const user = { username: 'erin', password: PASSWORDS.later };
-  await expect(client.session({ ...user, password: PASSWORDS.wrong })).rejects.toThrow();
+  await expect(client.session({ ...user, password: PASSWORDS.wrong })).rejects.toThrow(
+    refused('HsmCredentialsRefused'),
+  );
   // a request that fails validation and contains a password
   const wrong = { password: PASSWORDS.wrong, username: [PASSWORDS.wrong], role: 'admin' };
-  await expect(client.call('UserLogin', wrong)).rejects.toThrow();
+  await expect(client.call('UserLogin', wrong)).rejects.toThrow(refused('ValidationException'));
   await using session = await client.session(user);
   const pair = await session.generateKeyPair({
     spec: { type: 'rsa', bits: 2_048 },

@@ -3,6 +3,7 @@ import type { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
 import { expectRecovered, killDaemonAt, operate } from '../support/faults/stepped-fault.js';
+import { refused } from '../support/refusal.js';
 
 const WEEK_MS = 604_800_000;
 let scene: FaultScene;
@@ -20,7 +21,7 @@ beforeEach(async () => {
   ({ id } = await operate(scene, 'SnapshotTake'));
   await client.kms.scheduleKeyDeletion({ KeyId, PendingWindowInDays: 7 });
   await operate(scene, 'ClockAdvance', { byMs: WEEK_MS + 1_000 });
-  await expect(open(client)).rejects.toThrow();
+  await expect(open(client)).rejects.toThrow(refused('AccessDeniedException'));
 });
 afterAll(async () => {
   await scene?.[Symbol.asyncDispose]();
@@ -45,7 +46,7 @@ test.each(['kill', 'down'] as const)('the daemon stops and restarts: %s', async 
   await scene.daemon.up(scene.options);
   await expectSnapshotGone();
   const client = await scene.client();
-  await expect(open(client)).rejects.toThrow();
+  await expect(open(client)).rejects.toThrow(refused('AccessDeniedException'));
 });
 
 test.each(['users.kept', 'create.intended', 'create.made', 'create.spread'] as const)(

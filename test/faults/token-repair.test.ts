@@ -19,6 +19,7 @@ import {
   tokenFolder,
   truncate,
 } from '../support/hsm/object-files.js';
+import { refused } from '../support/refusal.js';
 import { sample } from '../support/sample.js';
 
 const PASSWORD = 'password-1';
@@ -203,7 +204,9 @@ describe('a token of a cluster with two HSMs', () => {
     await create('erin');
     const [file = ''] = await filesAddedBy(member(0), async () => {
       for (let count = 0; count < LIMITS.hsm_login_failures_max; count += 1) {
-        await expect(fixture.cluster.login('erin', 'a wrong password')).rejects.toThrow();
+        await expect(fixture.cluster.login('erin', 'a wrong password')).rejects.toThrow(
+          refused('HsmCredentialsRefused'),
+        );
       }
     }).then((added) => added.sort((a, b) => statSync(b).size - statSync(a).size));
     await whileStopped(member(0), () => rmSync(file));

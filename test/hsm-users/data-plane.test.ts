@@ -12,6 +12,7 @@ import {
 } from '../../src/hsm-users/data-plane.js';
 import type { HsmSessionHandlers } from '../../src/hsm-users/user-context.js';
 import { parsePrincipal } from '../../src/auth/principal.js';
+import { refused } from '../support/refusal.js';
 
 const seen: { action: string; params: object }[] = [];
 const lines: RequestEvent[] = [];
@@ -70,22 +71,24 @@ test('invalid params are refused before anything runs', async () => {
 
 test('an unknown login is refused, as session and as destination', async () => {
   const reference = '0x0000000000000001';
-  const refused = expect.objectContaining({ code: 'HsmNotLoggedIn' }) as unknown;
+  const refusal = refused('HsmNotLoggedIn');
   const sign = {
     session: 'x',
     key: reference,
     mechanism: { name: 'ecdsa', hash: 'sha256' },
     data: 'AA==',
   };
-  await expect(plane().perform('KeySign', sign, caller())).rejects.toEqual(refused);
+  await expect(plane().perform('KeySign', sign, caller())).rejects.toEqual(refusal);
   const replicate = { session: 'x', destination: 'y', key: reference };
-  await expect(plane().perform('KeyReplicate', replicate, caller())).rejects.toEqual(refused);
+  await expect(plane().perform('KeyReplicate', replicate, caller())).rejects.toEqual(refusal);
   expect(seen).toEqual([]);
 });
 
 test('each request is audited with its principal and key', async () => {
   const sign = { session: 'x', key: `0x${'0'.repeat(100_000)}`, mechanism: {}, data: '' };
-  await expect(plane().perform('KeySign', sign, caller())).rejects.toThrow();
+  await expect(plane().perform('KeySign', sign, caller())).rejects.toThrow(
+    refused('ValidationException'),
+  );
   await plane().perform('UserList', {}, caller());
   expect(lines).toMatchObject([
     { door: 'websocket', action: 'KeySign', resource: '0x0000000000000000', entry },

@@ -141,6 +141,6 @@ describe('the service', () => {
     await drained;
     await client.closed;
     await expect.poll(() => fixture.device.sessionCount).toBe(0);
-    await expect(once(createConnection(socketPath), 'connect')).rejects.toThrow();
+    await expect(once(createConnection(socketPath), 'connect')).rejects.toThrow('ENOENT');
   });
 });

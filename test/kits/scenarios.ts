@@ -132,7 +132,9 @@ async function isolatesAndReports(runner: Runner): Promise<void> {
     expect(daysAhead(await test.ask('now'))).toBe(0);
     await listKeys(await connect(test));
   });
-  await expect((await connect(test)).describeKey({ KeyId: 'alias/missing' })).rejects.toThrow();
+  await expect((await connect(test)).describeKey({ KeyId: 'alias/missing' })).rejects.toMatchObject(
+    { name: 'NotFoundException' },
+  );
   useToken(await test.ask('pkcs11'), ...BAD_KEY);
   await grantToMissingRole(test);
   test.fail();

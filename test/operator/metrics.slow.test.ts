@@ -5,6 +5,7 @@ import { Metrics } from '../../src/audit/metrics.js';
 import { MetricsServer } from '../../src/operator/metrics.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { parseMetrics, type Samples } from '../support/daemon/metrics-text.js';
+import { refused } from '../support/refusal.js';
 import { silentLog } from '../support/silent-log.js';
 
 async function get(
@@ -88,7 +89,9 @@ describe('a daemon', () => {
     const sealed = await client.kms.encrypt({ KeyId, Plaintext });
     for (let i = 0; i < 4; i += 1) await client.kms.encrypt({ KeyId, Plaintext });
     await client.kms.decrypt({ CiphertextBlob: sealed.CiphertextBlob });
-    await expect(client.kms.encrypt({ KeyId: 'alias/none', Plaintext })).rejects.toThrow();
+    await expect(client.kms.encrypt({ KeyId: 'alias/none', Plaintext })).rejects.toThrow(
+      refused('NotFoundException'),
+    );
     const text = await scrape();
     const after = parseMetrics(text);
     const grown = (name: string): number => (after.get(name) ?? 0) - (before.get(name) ?? 0);

@@ -27,15 +27,15 @@ describe('the launch line', () => {
       expect(() => launch(without)).toThrow(name);
       expect(() => launch({ ...valid, [name]: 1 })).toThrow(name);
     }
-    expect(() => launch({ ...valid, more: 1 })).toThrow();
+    expect(() => launch({ ...valid, more: 1 })).toThrow('unknown field');
     expect(() => launch({ ...valid, hsm: valid.cluster })).toThrow('hsm');
-    expect(() => launch('')).toThrow();
+    expect(() => launch('')).toThrow('must be an object');
   });
 });
 
 test('a process reports that it is listening, or why it cannot', () => {
   expect(listening({ listening: true, serial: 'a' })).toEqual({ listening: true, serial: 'a' });
-  expect(() => listening({ listening: false, serial: 'a' })).toThrow();
+  expect(() => listening({ listening: false, serial: 'a' })).toThrow('listening');
   expect(failed({ failed: 'HsmDeviceError', message: '' }).failed).toBe('HsmDeviceError');
-  expect(() => failed({ failed: 'HsmDeviceError' })).toThrow();
+  expect(() => failed({ failed: 'HsmDeviceError' })).toThrow('message');
 });

@@ -16,6 +16,7 @@ import {
   REGION,
 } from '../support/kms/kms-fixture.js';
 import { PrincipalsFixture } from '../support/aws/principals-fixture.js';
+import { refused } from '../support/refusal.js';
 import { silentLog } from '../support/silent-log.js';
 
 const buildKeyId = (at: number): KmsKeyId =>
@@ -76,7 +77,9 @@ describe('a seed', () => {
     const events = { operatorEvent: (event: OperatorEvent) => void audited.push(event) };
     await applySeed(buildSeed([buildKey(0)]), buildTarget(at.kms, { events }));
     const other = buildKey(0, { materials: [Buffer.alloc(32, 9)] });
-    await expect(applySeed(buildSeed([other]), buildTarget(at.kms, { events }))).rejects.toThrow();
+    await expect(applySeed(buildSeed([other]), buildTarget(at.kms, { events }))).rejects.toThrow(
+      refused('KeyspanConfig'),
+    );
     expect(audited).toEqual([{ action: 'seed' }, { action: 'seed', code: 'KeyspanConfig' }]);
   });
 
@@ -101,7 +104,9 @@ describe('a seed', () => {
     for (const keys of rounds) await applySeed(buildSeed(keys), buildTarget(at.kms));
     rounds.forEach(wiped);
     const wrong = [buildKey(0, { materials: [Buffer.alloc(32, 9)] })];
-    await expect(applySeed(buildSeed(wrong), buildTarget(at.kms))).rejects.toThrow();
+    await expect(applySeed(buildSeed(wrong), buildTarget(at.kms))).rejects.toThrow(
+      refused('KeyspanConfig'),
+    );
     wiped(wrong);
   });
 

@@ -52,7 +52,7 @@ test("a key store's keys are restored, even while an HSM hangs", async () => {
   const ciphertext = await scene.encrypt(KeyId);
   const snapshot = await take();
   await destroy(KeyId);
-  await expect(scene.decrypt(ciphertext)).rejects.toThrow();
+  await expect(scene.decrypt(ciphertext)).rejects.toMatchObject({ name: 'AccessDeniedException' });
   await restore(snapshot);
   expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   await destroy(KeyId);

@@ -11,3 +11,7 @@ export const refusedWith = async (work: Promise<unknown>): Promise<string> =>
     () => 'done',
     (error: { code: string }) => error.code,
   );
+
+/** Matches an error that this return value of a token has caused. */
+export const refusedByToken = (ckr: number): unknown =>
+  expect.objectContaining({ cause: expect.objectContaining({ ckr }) });

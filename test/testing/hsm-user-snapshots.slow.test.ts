@@ -10,6 +10,7 @@ import {
 } from '../../src/testing/testing.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';
 import { template } from '../support/pkcs11/p11-fixture.js';
+import { refused } from '../support/refusal.js';
 
 const PASSWORD = 'password-of-a-user';
 const crypto = { role: 'crypto-user' } as const;
@@ -91,7 +92,7 @@ describe('a restore', () => {
       expect(await sign(bob)).toBe(true);
       await keyspan.restore(snapshot);
       expect(await labels()).toEqual(['private', 'public', 'secret']);
-      await expect(sign(bob)).rejects.toThrow();
+      await expect(sign(bob)).rejects.toThrow(refused('HsmKeyNotFound'));
       // anybody may see public keys
       expect(await labels(bob)).toEqual(['public']);
       await bob.logout();
@@ -124,8 +125,10 @@ describe('a restore', () => {
     await keyspan.restore(snapshot);
     const users = (await admin.listUsers()).map(({ username }) => username);
     expect(users.sort()).toEqual(['admin', 'alice', 'app_user', 'bob', 'crypto_user', 'kmsuser']);
-    await expect(labels(carol)).rejects.toThrow();
-    await expect(logIn('bob', 'another-password')).rejects.toThrow();
+    await expect(labels(carol)).rejects.toThrow(refused('HsmCredentialsRefused'));
+    await expect(logIn('bob', 'another-password')).rejects.toThrow(
+      refused('HsmCredentialsRefused'),
+    );
     await (await logIn('bob')).logout();
     expect(await sign()).toBe(true);
     await isClean();
@@ -151,7 +154,7 @@ describe('a restore', () => {
   test('unlocks a user', async () => {
     for (let guess = 0; guess < 5; guess += 1)
       await logIn('bob', 'wrong-guess').catch(() => undefined);
-    await expect(logIn('bob')).rejects.toThrow();
+    await expect(logIn('bob')).rejects.toThrow(refused('HsmUserLocked'));
     await keyspan.restore(snapshot);
     await (await logIn('bob')).logout();
   });

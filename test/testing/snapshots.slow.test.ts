@@ -116,7 +116,7 @@ describe('a restore', () => {
   test('brings back destroyed keys, repeatedly', async () => {
     for (let round = 0; round < 2; round += 1) {
       await destroy(key, SEEDED);
-      await expect(decrypt(letter)).rejects.toThrow();
+      await expect(decrypt(letter)).rejects.toMatchObject({ name: 'AccessDeniedException' });
       await keyspan.restore(snapshot);
       expect(await decrypt(letter)).toBe('letter');
       expect(await decrypt(await encrypt('alias/letters'))).toBe('letter');
@@ -163,7 +163,7 @@ describe('a restore', () => {
     await kms.send(new RotateKeyOnDemandCommand({ KeyId: key }));
     const late = await encrypt(key);
     await keyspan.restore(snapshot);
-    await expect(decrypt(late)).rejects.toThrow();
+    await expect(decrypt(late)).rejects.toMatchObject({ name: 'InvalidCiphertextException' });
     expect(await decrypt(letter)).toBe('letter');
   });
 
@@ -185,7 +185,9 @@ describe('a restore', () => {
     await query(endpoint, 'iam', 'CreateUser', { UserName: 'bob' }, root);
     const doomed = { UserName: 'alice', AccessKeyId: ALICE };
     await query(endpoint, 'iam', 'DeleteAccessKey', doomed, root);
-    await expect(query(endpoint, 'sts', 'GetCallerIdentity', {}, alice)).rejects.toThrow();
+    await expect(query(endpoint, 'sts', 'GetCallerIdentity', {}, alice)).rejects.toThrow(
+      expect.objectContaining({ code: 'InvalidClientTokenId' }),
+    );
     await keyspan.restore(snapshot);
     const caller = await query(endpoint, 'sts', 'GetCallerIdentity', {}, alice);
     expect(caller.one('Arn')).toMatch(/user\/alice$/);
@@ -240,7 +242,9 @@ test('deleted imported material is restored, and its import token is valid again
   await kms.send(new DeleteImportedKeyMaterialCommand({ KeyId }));
   await expect(decrypt(sealed)).rejects.toThrow('pending import');
   await keyspan.clock.advance('5d');
-  await expect(kms.send(new ImportKeyMaterialCommand(material))).rejects.toThrow();
+  await expect(kms.send(new ImportKeyMaterialCommand(material))).rejects.toMatchObject({
+    name: 'ExpiredImportTokenException',
+  });
   await keyspan.restore(later);
   expect(await decrypt(sealed)).toBe('letter');
   await kms.send(new DeleteImportedKeyMaterialCommand({ KeyId }));

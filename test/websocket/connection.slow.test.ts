@@ -6,6 +6,7 @@ import type { OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import type { RawSocket, Message } from '../support/daemon/raw-socket.js';
+import { refused } from '../support/refusal.js';
 
 let daemon: DaemonFixture;
 let urls: readonly string[];
@@ -194,7 +195,8 @@ describe('a login that a client repeats', () => {
       sessions.push(own);
     }
     await socket.call('UserChangePassword', { session, ...user, password: 'new-password' });
-    for (const one of sessions) await expect(one.find()).rejects.toThrow();
+    for (const one of sessions)
+      await expect(one.find()).rejects.toThrow(refused('HsmCredentialsRefused'));
     await login(socket, { ...user, password: 'new-password' });
   });
 

@@ -145,7 +145,7 @@ test('serves the cluster certificate, which any TLS client can verify', async ()
   expect(text).toMatch(new RegExp(`CN ?= ?HSM:${status.cluster.id}:PARTN:1`));
   expect(text).toMatch(/Protocol version: TLSv1\.3/);
   await expect(openssl(...trust, '-verify_ip', '10.9.8.7')).rejects.toThrow(/IP address mismatch/);
-  await expect(openssl('-tls1_1')).rejects.toThrow();
+  await expect(openssl('-tls1_1')).rejects.toThrow(/alert protocol version|no protocols available/);
 });
 
 /**

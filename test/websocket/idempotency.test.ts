@@ -58,7 +58,7 @@ test('a failed request may be repeated', async () => {
   const idempotency = new Idempotency(() => 0);
   await expect(
     idempotency.run(key('t'), async () => Promise.reject(new Error('no'))),
-  ).rejects.toThrow();
+  ).rejects.toThrow(new Error('no'));
   expect(await idempotency.run(key('t'), async () => 'yes')).toBe('yes');
 });
 

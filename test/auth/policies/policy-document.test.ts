@@ -4,6 +4,7 @@ import {
   parsePolicy,
   parseSeededPolicy,
 } from '../../../src/auth/policies/policy-document.js';
+import { refused } from '../../support/refusal.js';
 
 const base = {
   Effect: 'Allow',
@@ -293,7 +294,7 @@ test('policies that were accepted earlier still parse, despite stricter rules fo
     policy({ Condition: { 'ForAllValues:StringEquals': { 'kms:EncryptionContext:a': 'b' } } }),
   ];
   for (const text of old) {
-    expect(() => parsePolicy(text, 'key')).toThrow();
+    expect(() => parsePolicy(text, 'key')).toThrow(refused('MalformedPolicyDocumentException'));
     expect(cachedPolicy(text, 'key').statements).toHaveLength(1);
   }
 });

@@ -86,7 +86,9 @@ test('the body of an oversized request does not reach the proxy, and the next re
   const url = await open(server, { perform });
   using caller = new XksCaller(url, ANYBODY, { ca });
   expect((await caller.call('/', 'a'.repeat(70_000))).status).toBe(200);
-  await expect(caller.call('/', 'a'.repeat(8 << 20))).rejects.toThrow();
+  await expect(caller.call('/', 'a'.repeat(8 << 20))).rejects.toThrow(
+    /EPIPE|ECONNRESET|socket hang up/,
+  );
   expect((await caller.call('/', 'a')).json).toEqual({ plaintext: 'YQ==' });
   expect(seen).toEqual([undefined, 1]);
 });

@@ -251,11 +251,11 @@ describe('a reference file for a private key', () => {
       const openssl = (...args: string[]): string =>
         execFileSync('openssl', args, { encoding: 'utf8', stdio: 'pipe' });
       expect(openssl('pkey', '-in', path, '-pubout')).toBe(publicPem);
-      expect(() => openssl('pkey', '-in', path, '-check', '-noout')).toThrow();
+      expect(() => openssl('pkey', '-in', path, '-check', '-noout')).toThrow('Key is invalid');
       expect(createPublicKey(createPrivateKey(pem)).export(spki)).toBe(publicPem);
       const forge = (): boolean =>
         verify('sha256', long, publicPem, sign('sha256', long, createPrivateKey(pem)));
-      expect(forge).toThrow();
+      expect(forge).toThrow(expect.objectContaining({ code: expect.stringMatching(/^ERR_OSSL_/) }));
     },
   );
   const long = Buffer.from('data');

@@ -4,6 +4,7 @@ import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { refused } from '../../support/refusal.js';
 import { step } from '../../support/step.js';
 
 const password = 'changeme-please';
@@ -37,7 +38,9 @@ test('the changes that a backup would undo are named', async () => {
   await step("neither another HSM's salts nor a failed login look like a change", async () => {
     await callOperator(home, 'HsmStop', { id: source?.HsmId });
     const guess = { ...admin, username: 'erin', password: 'a-wrong-one' };
-    await expect(callOperator(home, 'UserLogin', guess)).rejects.toThrow();
+    await expect(callOperator(home, 'UserLogin', guess)).rejects.toThrow(
+      refused('HsmCredentialsRefused'),
+    );
     expect((await show()).match(/(?:deleted|changed) .*: none/g)).toHaveLength(6);
   });
 

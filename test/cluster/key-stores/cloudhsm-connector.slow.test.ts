@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { KeyStoreScene, KMS_PASSWORD } from '../../support/kms/key-store-scene.js';
+import { refused } from '../../support/refusal.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 
 /** One cluster of two HSMs, in addition to KMS's own cluster. */
@@ -173,7 +174,9 @@ test(
       'USER_LOCKED_OUT: five wrong passwords, until the admin sets a new one',
       async () => {
         for (let attempt = 0; attempt < 5; attempt += 1) {
-          await expect(scene.loginAsKmsUser('wrong-password')).rejects.toThrow();
+          await expect(scene.loginAsKmsUser('wrong-password')).rejects.toThrow(
+            refused('HsmCredentialsRefused'),
+          );
         }
         expect(await scene.connect(store)).toBe('FAILED USER_LOCKED_OUT');
         await scene.disconnect(store);

@@ -6,6 +6,7 @@ import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { encodeValue } from '../../../src/store/value.js';
 import { expectCode, putOp } from '../../support/machines/store-calls.js';
+import { refused } from '../../support/refusal.js';
 
 const PROOF = Buffer.alloc(16, 7);
 const cluster = newClusterId();
@@ -121,8 +122,8 @@ describe('the lifecycle of a key', () => {
   test('only live keys become tombstones', async () => {
     const intent = await intend();
     await ledger.refresh();
-    expect(() => ledger.tombstone(intent.id)).toThrow();
-    expect(() => ledger.tombstone(newHsmKeyId())).toThrow();
+    expect(() => ledger.tombstone(intent.id)).toThrow(refused('VaultKeyMissing'));
+    expect(() => ledger.tombstone(newHsmKeyId())).toThrow(refused('VaultKeyMissing'));
   });
 });
 

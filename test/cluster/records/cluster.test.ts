@@ -9,6 +9,7 @@ import {
 } from '../../../src/cluster/records/cluster.js';
 import { encodeValue } from '../../../src/store/value.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
+import { refused } from '../../support/refusal.js';
 
 /** Removes fields from a record, to imitate the first installations, which did not have them. */
 const without = (record: object, fields: readonly string[]): object =>
@@ -52,6 +53,8 @@ describe('the records of a cluster', () => {
     { dueMs: -1 },
     { mode: 'fips' },
   ])('are refused with %j', (wrong) => {
-    expect(() => decodeCluster(encodeValue(1, { ...clusterRecord(), ...wrong }))).toThrow();
+    expect(() => decodeCluster(encodeValue(1, { ...clusterRecord(), ...wrong }))).toThrow(
+      refused('StoreCorrupt'),
+    );
   });
 });

@@ -11,6 +11,7 @@ import { encodeValue } from '../../../src/store/value.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
+import { refused } from '../../support/refusal.js';
 import { step } from '../../support/step.js';
 
 const ALICE = { username: 'alice', role: 'crypto-user', password: 'alice-password' } as const;
@@ -66,7 +67,9 @@ const register = (): Promise<void> =>
 
 async function lockAlice(): Promise<void> {
   for (let attempt = 0; attempt < LIMITS.hsm_login_failures_max; attempt += 1) {
-    await expect(scene.login({ ...ALICE, password: 'wrong-password' })).rejects.toThrow();
+    await expect(scene.login({ ...ALICE, password: 'wrong-password' })).rejects.toThrow(
+      refused('HsmCredentialsRefused'),
+    );
   }
 }
 

@@ -203,7 +203,9 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
       await expect.poll(() => plain.endpoint).toBeUndefined();
       await expect(connect()).rejects.toMatchObject(REFUSED);
       expect(await mutual.users()).not.toEqual([]);
-      await expect(application.code('C_GenerateRandom', [handle, 8])).rejects.toThrow();
+      await expect(application.code('C_GenerateRandom', [handle, 8])).rejects.toThrow(
+        /connection is closed|ended the connection/,
+      );
       const later = await P11Client.connect(socket);
       expect(await later.code('C_GetTokenInfo', [1])).toBe(CKR.SLOT_ID_INVALID);
       await later.close();

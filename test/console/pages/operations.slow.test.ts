@@ -14,6 +14,7 @@ import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-autho
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { refused } from '../../support/refusal.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 
 const ADMIN = { username: 'admin', role: 'admin', password: ADMIN_PASSWORD } as const;
@@ -249,7 +250,9 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
 
   await job('unlocks a user, and deletes it', async () => {
     for (let guess = 0; guess < 6; guess += 1) {
-      await expect(scene.login({ ...CAROL, password: 'a-wrong-guess' })).rejects.toThrow();
+      await expect(scene.login({ ...CAROL, password: 'a-wrong-guess' })).rejects.toThrow(
+        refused(guess < 5 ? 'HsmCredentialsRefused' : 'HsmUserLocked'),
+      );
     }
     await tab.page.reload();
     await tab.sees(/^Locked$/, heading());

@@ -16,5 +16,7 @@ test.each([
 
 test('refuses what another key wrapped', () => {
   const wrapped = wrapPadded(KEY, Buffer.from('secret'));
-  expect(() => unwrapPadded(Buffer.alloc(24), wrapped)).toThrow();
+  expect(() => unwrapPadded(Buffer.alloc(24), wrapped)).toThrow(
+    /unsupported state|cipher operation failed/i,
+  );
 });

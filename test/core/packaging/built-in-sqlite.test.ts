@@ -5,5 +5,5 @@ import { hasBuiltInSqlite } from '../../../src/core/packaging/built-in-sqlite.js
 test('reports whether Node.js can load its built-in SQLite', () => {
   const load = (): unknown => createRequire(import.meta.url)('node:sqlite');
   if (hasBuiltInSqlite()) expect(load()).toHaveProperty('DatabaseSync');
-  else expect(load).toThrow();
+  else expect(load).toThrow('No such built-in module');
 });

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeJson, parseInputJson } from '../../../src/core/text/input-json.js';
+import { InputError } from '../../../src/core/text/input-text.js';
 
 const SECRET = 'c2VjcmV0';
 
@@ -59,7 +60,7 @@ test('accepts what JSON.parse accepts, except repeated names', () => {
       try {
         value = JSON.parse(text);
       } catch {
-        expect(() => parseInputJson(text)).toThrow();
+        expect(() => parseInputJson(text)).toThrow(InputError);
         return;
       }
       try {

@@ -172,7 +172,7 @@ test('a replication that was killed while copying can be repeated', async () => 
   const step = { operation: 'replication.prepared', when: 'after', nth: 1, times: 1 };
   const rule = { ...step, action: { do: 'crash' } };
   await callOperator(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
-  await expect(replicate()).rejects.toThrow();
+  await expect(replicate()).rejects.toMatchObject({ code: 'ECONNRESET' });
   await daemon.kill();
   await account.up(OPTIONS);
   await account.active(cluster, 1);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { certifyBackupKey } from '../../../src/cluster/trust/certificates.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
+import type { ErrorCode } from '../../../src/core/errors.js';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import {
@@ -244,7 +245,9 @@ test('PKCS #11 object commands are logged', async () => {
   expect(found).toMatchObject([...ids.map((key) => ({ ...created, key })), told]);
   const absent = { keyId: newHsmKeyId() };
   const failed = await captureEntries(async () => {
-    await expect(client.ask('object-reveal', absent, as)).rejects.toThrow();
+    await expect(client.ask('object-reveal', absent, as)).rejects.toThrow(
+      refused('HsmKeyNotFound'),
+    );
   });
   expect(failed).toMatchObject([{ opcode: 'CN_WRAP_KEY', key: absent.keyId }]);
 });
@@ -274,7 +277,7 @@ test('cryptographic operations are not logged, and entries contain no secrets', 
     await client.ask('key-find', { filter: { attributes: {} }, limit: 100, verbose: false }, as);
     await client.ask('info', {});
     const wrong = client.ask('decrypt', { ...work, ...sealed, iv: Buffer.alloc(12) }, as);
-    await expect(wrong).rejects.toThrow();
+    await expect(wrong).rejects.toThrow(refused('HsmDataInvalid'));
   });
   expect(found).toEqual([]);
   const text = readFileSync(hsm.launch.audit, 'utf8');
@@ -282,21 +285,29 @@ test('cryptographic operations are not logged, and entries contain no secrets', 
 });
 
 describe('failed commands are logged', () => {
-  const failing = async (...asked: Parameters<FrameClient['ask']>): Promise<unknown> => {
-    const found = await captureEntries(() => expect(client.ask(...asked)).rejects.toThrow());
+  const failing = async (
+    code: ErrorCode,
+    ...asked: Parameters<FrameClient['ask']>
+  ): Promise<unknown> => {
+    const found = await captureEntries(() =>
+      expect(client.ask(...asked)).rejects.toThrow(refused(code)),
+    );
     expect(found).toHaveLength(1);
     return found[0];
   };
 
   test('a wrong password and an unknown user', async () => {
     const wrong = { username: 'alice', password: 'not-a-password' };
-    expect(await failing('login', wrong)).toMatchObject({
+    expect(await failing('HsmCredentialsRefused', 'login', wrong)).toMatchObject({
       response: '163:HSM Error: RET_USER_LOGIN_FAILURE',
       userName: 'alice',
       userType: 'CN_CRYPTO_USER',
       session: 0,
     });
-    const nobody = await failing('login', { ...wrong, username: 'nobody' });
+    const nobody = await failing('HsmCredentialsRefused', 'login', {
+      ...wrong,
+      username: 'nobody',
+    });
     expect(nobody).toMatchObject({
       response: expect.stringMatching(/^157:HSM Error: /) as string,
       userName: 'nobody',
@@ -306,11 +317,11 @@ describe('failed commands are logged', () => {
 
   test('refused commands', async () => {
     const bob = { username: 'bob', role: 'crypto-user' };
-    const asked = await failing('user-delete', bob, { session: sessions.alice });
+    const asked = await failing('HsmRoleRefused', 'user-delete', bob, { session: sessions.alice });
     const response = '1:HSM Error: HsmRoleRefused';
     expect(asked).toMatchObject({ opcode: 'CN_DELETE_USER', userName: 'bob', response });
     expect(asked).toMatchObject({ session: sessions.alice });
-    expect(await failing('insert', { masked: Buffer.alloc(64) })).toMatchObject({
+    expect(await failing('HsmNotLoggedIn', 'insert', { masked: Buffer.alloc(64) })).toMatchObject({
       opcode: 'CN_INSERT_MASKED_OBJECT_USER',
       logType: 'MINIMAL_LOG_ENTRY',
       response: '1:HSM Error: HsmNotLoggedIn',

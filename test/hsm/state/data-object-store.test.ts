@@ -121,7 +121,9 @@ describe('a store of data objects', () => {
   test('keeps the old value if the token refuses the new one', () => {
     const store = load();
     store.put('a', Buffer.from('one'));
-    expect(() => store.put('a', Buffer.alloc(2 << 20))).toThrow();
+    expect(() => store.put('a', Buffer.alloc(2 << 20))).toThrow(
+      'the length of the data is out of range',
+    );
     expect(readText(store, 'a')).toBe('one');
     expect(readText(load(), 'a')).toBe('one');
   });

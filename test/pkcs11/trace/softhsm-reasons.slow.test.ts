@@ -157,7 +157,7 @@ test.for<readonly [string, () => Promise<unknown>, RegExp]>([
     /^CKA_EXTRACTABLE/,
   ],
 ])('the reason for %s', async ([, cause, reason]) => {
-  await expect(cause()).rejects.toThrow();
+  await expect(cause()).rejects.toThrow(/CKR_/);
   const { calls } = await callOperator(fixture.daemon.home, 'Pkcs11Refusals');
   expect(calls.at(-1)?.reason).toMatch(reason);
 });

@@ -282,7 +282,9 @@ test.each([
 ])('the reason for a failed C_Initialize names %s', async (_, settings, reason) => {
   const SOFTHSM2_CONF = join(temporaryDirectory(), 'softhsm2.conf');
   if (settings) writeFileSync(SOFTHSM2_CONF, settings);
-  await expect(run({ ...watched, SOFTHSM2_CONF }, habits, 'none', LIBRARY)).rejects.toThrow();
+  await expect(run({ ...watched, SOFTHSM2_CONF }, habits, 'none', LIBRARY)).rejects.toMatchObject({
+    code: 1,
+  });
   expect((await operate('Pkcs11Refusals')).calls.at(-1)?.reason).toContain(reason);
 });
 

@@ -78,5 +78,5 @@ test('a line can be parsed, a damaged one cannot', () => {
   for (const wrong of ['', '\0\0', '{', JSON.stringify({ ...login, opcode: 'CN_ENCRYPT' })]) {
     expect(readAuditLine(wrong)).toBeUndefined();
   }
-  expect(() => hsmAuditEntry({ ...login, password: 'secret' })).toThrow();
+  expect(() => hsmAuditEntry({ ...login, password: 'secret' })).toThrow('unknown field');
 });

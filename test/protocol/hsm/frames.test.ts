@@ -4,6 +4,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { HSM_OPERATIONS, type HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import { joinTranscript } from '../../../src/protocol/hsm/member-frames.js';
 import { FRAME_VERSION, RECORD_VERSION, hello } from '../../../src/protocol/hsm/handshake.js';
+import { SchemaError } from '../../../src/protocol/schema.js';
 
 const keyId = newHsmKeyId();
 const maskingKeyId = newHsmKeyId();
@@ -156,7 +157,7 @@ describe.each(Object.entries(VALID_FIELDS))('%s', (name, right) => {
     }
     expect(() => parseFields(operation, { ...right, more: 1 })).toThrow('unknown');
     for (const value of [null, undefined, 1, 'x']) {
-      expect(() => parseFields(operation, value)).toThrow();
+      expect(() => parseFields(operation, value)).toThrow('must be an object');
     }
   });
 });
@@ -228,9 +229,9 @@ describe('hello', () => {
       { phase: 'old' },
       { more: 1 },
     ];
-    for (const change of wrong) expect(() => hello({ ...right, ...change })).toThrow();
+    for (const change of wrong) expect(() => hello({ ...right, ...change })).toThrow(SchemaError);
     for (const value of [[], null, 'hello', [1, 1_000, 0, 'info', 0, {}]]) {
-      expect(() => hello(value)).toThrow();
+      expect(() => hello(value)).toThrow(SchemaError);
     }
   });
 });

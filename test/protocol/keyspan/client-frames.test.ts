@@ -35,8 +35,8 @@ describe('messages', () => {
   );
 
   test('malformed messages are refused', () => {
-    expect(() => decodeMessage('keyspan.v1.json', Buffer.from('{'))).toThrow();
-    expect(() => decodeMessage('keyspan.v1.cbor', Buffer.of(0x5a, 0xff))).toThrow();
+    expect(() => decodeMessage('keyspan.v1.json', Buffer.from('{'))).toThrow(SyntaxError);
+    expect(() => decodeMessage('keyspan.v1.cbor', Buffer.of(0x5a, 0xff))).toThrow('truncated');
   });
 });
 

@@ -1,6 +1,6 @@
 import { createPublicKey, verify, type KeyObject } from 'node:crypto';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CKA } from '../../../src/core/pkcs11.js';
+import { CKA, CKR } from '../../../src/core/pkcs11.js';
 import { findObjects, readAttributes } from '../../../src/token/objects.js';
 import {
   findIdentity,
@@ -9,6 +9,7 @@ import {
 } from '../../../src/token/cryptography/identity.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { listKeys } from '../../support/hsm/token-state.js';
+import { refusedByToken } from '../../support/refusal.js';
 
 let fixture: TokenFixture;
 beforeEach(() => {
@@ -55,7 +56,9 @@ test('it is one private object, not listed and not extractable', () => {
   const attributes = [CKA.PRIVATE, CKA.SENSITIVE, CKA.EXTRACTABLE, CKA.TOKEN];
   const read = readAttributes(fixture.token, handle, attributes).map((value) => value[0]);
   expect(read).toEqual([1, 1, 0, 1]);
-  expect(() => readAttributes(fixture.token, handle, [CKA.VALUE])).toThrow();
+  expect(() => readAttributes(fixture.token, handle, [CKA.VALUE])).toThrow(
+    refusedByToken(CKR.ATTRIBUTE_SENSITIVE),
+  );
 });
 
 test('two identities cause an error', () => {

@@ -21,6 +21,7 @@ import { unwrapToSession, unwrapToToken, wrapKey } from '../../../src/token/keys
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { listKeys } from '../../support/hsm/token-state.js';
+import { refused } from '../../support/refusal.js';
 
 let fixture: TokenFixture;
 let masking: Handle;
@@ -117,7 +118,7 @@ describe('an RSA key', () => {
 test('a key of another kind is refused', () => {
   const { token } = fixture;
   const ec: KeyKind = { class: 'private-key', type: 'ec', curve: 'secp256r1' };
-  expect(() => importKey(token, ec, randomBytes(64))).toThrow();
+  expect(() => importKey(token, ec, randomBytes(64))).toThrow(refused('HsmDataInvalid'));
   for (const bytes of [randomBytes(64), Buffer.alloc(0)]) {
     expect(() => privateKeyKind(bytes)).toThrow(invalid);
   }

@@ -39,6 +39,6 @@ describe('a known-answer key', () => {
   });
 
   test('of another length is refused', () => {
-    expect(() => importKnownKey(fixture.token, randomBytes(15))).toThrow();
+    expect(() => importKnownKey(fixture.token, randomBytes(15))).toThrow('16, 24 or 32 bytes');
   });
 });

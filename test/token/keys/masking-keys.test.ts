@@ -11,7 +11,7 @@ import {
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { unwrapPadded, wrapPadded } from '../../../src/core/cryptography/aes-key-wrap.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
-import { CKA } from '../../../src/core/pkcs11.js';
+import { CKA, CKR } from '../../../src/core/pkcs11.js';
 import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.js';
 import { cmac, proveKey } from '../../../src/token/cryptography/mac.js';
 import {
@@ -31,7 +31,7 @@ import type { Handle, Token } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
-import { refused } from '../../support/refusal.js';
+import { refused, refusedByToken } from '../../support/refusal.js';
 import { listKeys, isLoggedIn } from '../../support/hsm/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
@@ -193,7 +193,9 @@ describe('joining', () => {
     if (!keys) return;
     checkKeys(fixture.token, keys, secrets);
     expect(findObjects(fixture.token, [])).toHaveLength(3);
-    expect(() => gcmEncrypt(fixture.token, keys.wrap, Buffer.alloc(12), NO_AAD, NO_AAD)).toThrow();
+    expect(() =>
+      gcmEncrypt(fixture.token, keys.wrap, Buffer.alloc(12), NO_AAD, Buffer.of(1)),
+    ).toThrow(refusedByToken(CKR.KEY_FUNCTION_NOT_PERMITTED));
   });
 
   test('a member wraps the keys for a joining HSM', () => {
@@ -257,7 +259,9 @@ describe('joining', () => {
 
   test('the join key is not extractable', () => {
     const joinKey = beginJoin(fixture.token, fixture.soPin);
-    expect(() => readAttributes(fixture.token, joinKey.privateHandle, [CKA.VALUE])).toThrow();
+    expect(() => readAttributes(fixture.token, joinKey.privateHandle, [CKA.VALUE])).toThrow(
+      refusedByToken(CKR.ATTRIBUTE_SENSITIVE),
+    );
     const [isToken] = readAttributes(fixture.token, joinKey.privateHandle, [CKA.TOKEN]);
     expect(isToken?.[0]).toBe(0);
     abandonJoin(fixture.token, joinKey);

@@ -167,7 +167,9 @@ test.each<[string, Request]>([
 
 test('a key that was looked up and then created is left out of a run', async () => {
   const AliasName = 'alias/on-demand';
-  await expect(kms.describeKey({ KeyId: AliasName })).rejects.toThrow();
+  await expect(kms.describeKey({ KeyId: AliasName })).rejects.toMatchObject({
+    name: 'NotFoundException',
+  });
   const { KeyMetadata } = await kms.createKey();
   await kms.createAlias({ AliasName, TargetKeyId: KeyMetadata.KeyId });
   expect((await describeAwsFailures(findHome(keyspan.home))) ?? '').not.toContain(AliasName);

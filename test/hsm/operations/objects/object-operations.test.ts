@@ -382,8 +382,8 @@ describe('internals', () => {
     const asked = { service: 'key-usage', approval: undefined } as const;
     expect(() => requireKeyApproval(fixture.device, session, plain, asked)).not.toThrow();
     const object = { use: 2, manage: 2, reference: '0x0000000000000001' } as never;
-    expect(() =>
-      requireKeyApproval(fixture.device, session, { ...plain, object }, asked),
-    ).toThrow();
+    expect(() => requireKeyApproval(fixture.device, session, { ...plain, object }, asked)).toThrow(
+      refused('HsmQuorumRefused'),
+    );
   });
 });

@@ -52,10 +52,14 @@ const extract = async (client = source, session = admin): Promise<Uint8Array> =>
   (await client.ask<'user-extract'>('user-extract', alice, { session })).sealed;
 
 /** Logs alice in on `client` with a challenge issued by `challenger`. */
-async function logIn(client: FrameClient, challenger = client): Promise<number> {
+async function logIn(
+  client: FrameClient,
+  challenger = client,
+  password: string = PASSWORDS.user,
+): Promise<number> {
   const { token } = await challenger.ask<'mfa-challenge'>('mfa-challenge', { username: 'alice' });
   const mfa = { token, signature: signer.sign(token) };
-  const fields = { username: 'alice', password: PASSWORDS.user, mfa };
+  const fields = { username: 'alice', password, mfa };
   return (await client.ask<'login'>('login', fields)).session;
 }
 
@@ -82,8 +86,7 @@ describe('a user from a related cluster', () => {
     expect(await listUsers(target)).toEqual(expect.arrayContaining([...(await listUsers(source))]));
     expect(await logIn(target)).toBeGreaterThan(0);
     // a failed login on the target does not make it count as a different user
-    const wrong = { username: 'alice', password: 'wrong', mfa: undefined };
-    await expect(target.ask('login', wrong)).rejects.toThrow();
+    await expect(logIn(target, target, 'wrong')).rejects.toThrow(refused('HsmCredentialsRefused'));
     expect(await target.ask('user-insert', { sealed }, { session })).toEqual(alice);
   });
 
