@@ -4,14 +4,17 @@
 //   test-files.mjs changed FILE…  prints the tests for these changed files
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { ImportGraph } from './imports.mjs';
 
 const ROOT = dirname(import.meta.dirname);
 export const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 
-export const listTests = () =>
-  readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.test.ts'))
-    .map((name) => `test/${name}`);
+const listFiles = (folder) =>
+  readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map(
+    (name) => `${folder}/${name}`,
+  );
+
+export const listTests = () => listFiles('test').filter((path) => path.endsWith('.test.ts'));
 
 export const findTier = (test) => /\.(slow|containers)\.test\.ts$/.exec(test)?.[1] ?? 'default';
 
@@ -49,12 +52,35 @@ export function selectTests(path, tests) {
   return tests.filter((test) => test.startsWith(`test/${stem}.`) || read(test).includes(name));
 }
 
+/** The tests of the default tier that import one of these files, directly or through others. */
+function selectImporters(paths, tests) {
+  // imports do not tell `.tsx` from `.ts`
+  const asImported = (path) => path.replace(/\.tsx$/, '.ts');
+  const modules = ['src', 'test', 'scripts']
+    .flatMap(listFiles)
+    .filter((path) => /\.(?:tsx?|mjs)$/.test(path))
+    .map((path) => ({ path: asImported(path), text: read(path) }));
+  const graph = new ImportGraph(modules);
+  const importsChange = (test) => {
+    const loaded = graph.loadedWith(test);
+    return paths.some((path) => loaded.has(asImported(path)));
+  };
+  return tests.filter((test) => findTier(test) === 'default' && importsChange(test));
+}
+
+export const selectForChanges = (paths, tests) => [
+  'test/tidy.test.ts',
+  'test/imports.test.ts',
+  ...paths.flatMap((path) => selectTests(path, tests)),
+  ...selectImporters(paths, tests),
+];
+
 if (import.meta.filename === process.argv[1]) {
   const [question, ...paths] = process.argv.slice(2);
   const tests = listTests().filter((test) => findTier(test) !== 'containers');
   const found =
     question === 'tools'
       ? listToolLines(paths.flatMap(readTags)).flatMap(({ tools }) => tools)
-      : ['test/tidy.test.ts', ...paths.flatMap((path) => selectTests(path, tests))];
+      : selectForChanges(paths, tests);
   process.stdout.write([...new Set(found)].join('\n'));
 }

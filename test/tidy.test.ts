@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { listImports, withoutComments } from '../scripts/imports.mjs';
 import { packageFile } from '../src/core/package-file.js';
 import { ERRORS } from '../src/core/errors.js';
 import { listTextMatches } from './support/text-matches.js';
@@ -10,7 +11,6 @@ import {
   crowded,
   cycles,
   includeCycles,
-  listImports,
   brokenReferences,
   nameViolations,
   readFiles,
@@ -20,7 +20,6 @@ import {
   unusedExports,
   importRuleViolations,
   wideLines,
-  withoutComments,
   wordViolations,
   type SourceFile,
   type ImportRule,
@@ -278,9 +277,11 @@ describe('the project', () => {
     expect(listTextMatches(source).sort()).toEqual(allowed.sort());
   });
 
-  test('has no test that is retried, or skipped without a reason', () => {
+  test('has no test that is retried, is skipped without a reason, or accepts any error', () => {
     const banned = /\b(?:test|describe)\.(?:skip|skipIf|runIf|only|todo)\b|\bskip\(\)|\bretry: \d/;
     expect(wordViolations(tests, { banned, inComments: false })).toEqual([]);
+    const anyError = /(?<!\.not)\.toThrow(?:Error)?\((?:Error)?\)/;
+    expect(wordViolations(tests, { banned: anyError, inComments: false })).toEqual([]);
   });
 
   test('has no doc comment that is attached to nothing', () => {

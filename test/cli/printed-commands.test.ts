@@ -1,10 +1,11 @@
 // Checks the `keyspan` commands in messages and in the console against the real commands.
 import type { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
+import { withoutComments } from '../../scripts/imports.mjs';
 import { findCommand, listPath } from '../../src/cli/help/guesses.js';
 import { loadProgram } from '../../src/cli/program.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { readFiles, withoutComments } from '../support/tidy.js';
+import { readFiles } from '../support/tidy.js';
 
 const program = await loadProgram([]);
 const sources = readFiles(packageFile('.').replace(/\/$/, ''), ['src']).filter(({ path }) =>

@@ -2,11 +2,13 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { withoutComments } from '../../scripts/imports.mjs';
 import {
   findTier,
   listTests,
   listToolLines,
   readTags,
+  selectForChanges,
   selectTests,
   TOOL_LINES,
 } from '../../scripts/test-files.mjs';
@@ -14,7 +16,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { resetEnvironment } from '../support/runner/environment.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { readFiles, withoutComments } from '../support/tidy.js';
+import { readFiles } from '../support/tidy.js';
 
 const tests: string[] = listTests();
 const TOOL_TAGS = TOOL_LINES.map(({ tag }) => tag).filter((tag) => !/^(given|always)$/.test(tag));
@@ -102,7 +104,14 @@ describe('--changed', () => {
     expect(selectTests(path, tests)).toContain(`test/${name}.test.ts`);
   });
 
-  test('runs only the tour besides the test of a file that has its own', () => {
+  test('also runs the quick tests that import a changed file, even through a fixture', () => {
+    const selected = selectForChanges(['src/auth/policies/evaluate.ts'], tests);
+    expect(selected).toContain('test/aws/kms/identity-policies.test.ts');
+    expect(selected).not.toContain('test/core/arn.test.ts');
+    expect(selected.filter((path) => findTier(path) !== 'default')).toEqual([]);
+  });
+
+  test('does not select the whole folder of a file that has its own test', () => {
     const selected = selectTests('src/core/arn.ts', tests);
     const others = selected.filter((path) => !path.startsWith('test/tour/'));
     expect(others).toEqual(['test/core/arn.test.ts']);

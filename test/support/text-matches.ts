@@ -1,5 +1,6 @@
 // Finds code that reads the words of a message, for test/tidy.test.ts.
-import { withoutComments, type SourceFile } from './tidy.js';
+import { withoutComments } from '../../scripts/imports.mjs';
+import { type SourceFile } from './tidy.js';
 
 const TEXT = String.raw`\b\w*(?:[mM]essage|[rR]eason|[aA]dvice|[hH]int|[wW]arning|description)\b`;
 const SEARCH = '(?:startsWith|endsWith|includes|indexOf|match|matchAll|replace|replaceAll|split)';

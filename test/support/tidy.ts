@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
+import { listImports, resolveImport, withoutComments } from '../../scripts/imports.mjs';
 
 /** A file by its path from the project's root, with forward slashes. */
 export interface SourceFile {
@@ -27,33 +28,6 @@ export function readFiles(root: string, folders: readonly string[]): SourceFile[
         return { path, text: readFileSync(full, 'utf8') };
       }),
   );
-}
-
-/**
- * The text without comments. Strings that look like comments are removed too, but they are rare.
- */
-export const withoutComments = (text: string): string =>
-  text.replaceAll(/\/\*[\s\S]*?\*\//g, '').replaceAll(/(^|\s)\/\/.*$/gm, '$1');
-
-/** Regular expressions that find imports, because TypeScript 7 has no parser API. */
-const IMPORTS = [
-  /^\s*(?:import|export)\s[^;'"]*?\bfrom\s+['"]([^'"]+)['"]/gm,
-  /^\s*import\s+['"]([^'"]+)['"]/gm,
-  /\bimport\(\s*['"]([^'"]+)['"]\s*\)/g,
-];
-
-/** Lists everything that a file imports, including type-only and dynamic imports. */
-export function listImports(text: string): string[] {
-  const code = withoutComments(text);
-  return IMPORTS.flatMap((pattern) => [...code.matchAll(pattern)].map((match) => match[1] ?? ''));
-}
-
-/**
- * Resolves `specifier`, as imported by `from`, to a project path. Returns undefined for packages.
- */
-export function resolveImport(from: string, specifier: string): string | undefined {
-  if (!specifier.startsWith('.')) return undefined;
-  return normalize(join(dirname(from), specifier)).replace(/\.js$/, '.ts');
 }
 
 /** Returns `aws/kms/actions` for `src/aws/kms/actions/tags.ts`. */

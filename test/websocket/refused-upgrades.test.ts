@@ -8,7 +8,6 @@ import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KNOWN_ACCESS_KEY } from '../../src/auth/callers/access-keys.js';
-import { KNOWN_SECRET_REFUSAL } from '../../src/auth/remote-access.js';
 import { makeAuthority } from '../../src/cluster/trust/certificates.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
@@ -58,7 +57,7 @@ describe('an upgrade is refused', () => {
     const keys = { find: (id: string) => ({ id, secret: Buffer.from('test'), principal: ALICE }) };
     expect(() =>
       signedCaller(request as IncomingMessage, region, { keys, real: Date.now }),
-    ).toThrow(KNOWN_SECRET_REFUSAL);
+    ).toThrow('The well-known default secret is not accepted from other machines.');
   });
 
   test("if its certificate has the CA's signature, but names another issuer", async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { ImportGraph } from '../../../scripts/imports.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
-import { ImportGraph } from '../../support/import-graph.js';
 import { readFiles } from '../../support/tidy.js';
 
 test("a daemon starts without loading EC2's code", () => {
