@@ -44,7 +44,9 @@ const source = everything
   .map(({ path, text }) => ({ path: path.replace(/\.tsx$/, '.ts'), text }))
   .filter(typescript);
 const tests = everything.filter(({ path }) => path.startsWith('test/')).filter(typescript);
-const scripts = everything.filter(({ path }) => path.startsWith('scripts/'));
+const scripts = everything
+  .filter(({ path }) => path.startsWith('scripts/'))
+  .filter(({ path }) => !path.endsWith('/package-lock.json'));
 const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'package.json'].map((path) => ({
   path,
   text: readFileSync(join(root, path), 'utf8'),

@@ -1,0 +1,144 @@
+// The files that decide who gets in, who may use a key, which certificates are trusted, and when a
+// key is safe, lost or deleted. Only a group's own tests run against its mutants, in this order.
+export const GROUPS = [
+  {
+    name: 'callers',
+    files: [
+      'src/auth/remote-access.ts',
+      'src/auth/callers/revocations.ts',
+      'src/auth/callers/caller-keys.ts',
+      'src/auth/callers/sessions.ts',
+      'src/websocket/client-principal.ts',
+      'src/websocket/signed-upgrade.ts',
+      'src/console/server/guards.ts',
+    ],
+    tests: [
+      'test/auth/callers/sessions.test.ts',
+      'test/auth/callers/refusals.test.ts',
+      'test/auth/directory/seed.test.ts',
+      'test/websocket/client-principal.test.ts',
+      'test/websocket/refused-upgrades.test.ts',
+      'test/websocket/open-connections.test.ts',
+      'test/console/server/guards.test.ts',
+    ],
+  },
+  {
+    name: 'policies',
+    files: [
+      'src/auth/policies/evaluate.ts',
+      'src/auth/policies/condition.ts',
+      'src/auth/policies/statement.ts',
+      'src/auth/policies/account-access.ts',
+    ],
+    tests: [
+      'test/auth/policies/evaluate.test.ts',
+      'test/auth/policies/condition.test.ts',
+      'test/auth/policies/explain.test.ts',
+    ],
+  },
+  {
+    name: 'grant-constraints',
+    files: ['src/aws/kms/grants/grant-constraints.ts'],
+    tests: [
+      'test/aws/kms/grants/grant-constraints.test.ts',
+      'test/aws/kms/grants/grant-terms.test.ts',
+    ],
+  },
+  {
+    name: 'key-access',
+    files: ['src/aws/kms/access/authorize.ts'],
+    tests: [
+      'test/aws/kms/access/authorize.test.ts',
+      'test/aws/kms/access/grant-access.test.ts',
+      'test/aws/kms/identity-policies.test.ts',
+      'test/aws/kms/actions/policies.test.ts',
+      'test/aws/kms/actions/managed-keys.test.ts',
+    ],
+  },
+  {
+    name: 'grants',
+    files: ['src/aws/kms/access/grant-access.ts', 'src/aws/kms/actions/grants.ts'],
+    tests: ['test/aws/kms/access/grant-access.test.ts', 'test/aws/kms/actions/grants.test.ts'],
+  },
+  {
+    name: 'key-uses',
+    files: [
+      'src/aws/kms/actions/encrypt.ts',
+      'src/aws/kms/actions/data-keys.ts',
+      'src/aws/kms/actions/signatures.ts',
+      'src/aws/kms/actions/macs.ts',
+      'src/aws/kms/actions/public-keys.ts',
+      'src/aws/kms/actions/encapsulation.ts',
+    ],
+    tests: [
+      'test/aws/kms/actions/encrypt.test.ts',
+      'test/aws/kms/actions/data-keys.test.ts',
+      'test/aws/kms/dry-run.test.ts',
+    ],
+  },
+  {
+    name: 'key-deletion',
+    files: [
+      'src/aws/kms/actions/deletion.ts',
+      'src/aws/kms/jobs/key-removal.ts',
+      'src/aws/kms/jobs/material-expiry.ts',
+    ],
+    tests: [
+      'test/aws/kms/actions/deletion.test.ts',
+      'test/aws/kms/jobs/material-expiry.test.ts',
+      'test/aws/kms/jobs/key-jobs.test.ts',
+    ],
+  },
+  {
+    name: 'hsm-authority',
+    files: [
+      'src/hsm/authority/authority.ts',
+      'src/hsm/authority/key-authority.ts',
+      'src/hsm/authority/approvals.ts',
+      'src/hsm/authority/mtls-authority.ts',
+    ],
+    tests: [
+      'test/hsm/authority/authority.test.ts',
+      'test/hsm/authority/key-authority.test.ts',
+      'test/hsm/authority/mtls-authority.test.ts',
+      'test/hsm/authority/key-attributes.test.ts',
+      'test/hsm/authority/key-refusals.test.ts',
+      'test/hsm/authority/user-refusals.test.ts',
+      'test/hsm/authority/key-quorum-errors.test.ts',
+    ],
+  },
+  {
+    name: 'client-trust',
+    files: [
+      'src/cluster/trust/client-chain.ts',
+      'src/cluster/trust/mtls.ts',
+      'src/websocket/client-certificate.ts',
+    ],
+    tests: ['test/websocket/client-certificate.test.ts', 'test/cluster/users/mtls-changes.test.ts'],
+  },
+  {
+    name: 'trust-anchors',
+    files: ['src/protocol/cloudhsm/trust-anchor.ts'],
+    tests: ['test/protocol/cloudhsm/trust-anchor.test.ts'],
+  },
+  {
+    name: 'recovery',
+    files: ['src/core/recovery/recovery-rule.ts'],
+    tests: ['test/core/recovery/recovery-rule.test.ts'],
+  },
+  {
+    name: 'lost-keys',
+    files: [
+      'src/cluster/repair/reconcile.ts',
+      'src/cluster/repair/lost-keys.ts',
+      'src/cluster/repair/unknown-copies.ts',
+      'src/cluster/keys/store-age.ts',
+      'src/cluster/control-plane/deletion-rules.ts',
+    ],
+    tests: [
+      'test/cluster/repair/reconcile.test.ts',
+      'test/cluster/repair/check.test.ts',
+      'test/cluster/keys/store-age.test.ts',
+    ],
+  },
+];

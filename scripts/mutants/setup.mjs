@@ -1,0 +1,9 @@
+// Runs before each test file.
+import * as fc from 'fast-check';
+import { inject } from 'vitest';
+
+// any failure kills a mutant, so nobody needs the smallest one
+fc.configureGlobal({ seed: 1, endOnFailure: true });
+
+// in a thread that is kept, the last mutant would still be active while the modules load
+Object.assign(globalThis.__stryker__, { activeMutant: inject('activeMutant'), hitCount: 0 });
