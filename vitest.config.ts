@@ -94,8 +94,6 @@ const COMMON = {
   // for HSM processes; tests in which the time of a hash matters set the default again
   env: { KEYSPAN_PASSWORD_COST: '4' },
   experimental: { fsModuleCache: true },
-  // tests often wait for a timeout or a client's polling, so two cores need four workers
-  maxWorkers: 4,
   // most code of tests is done before V8's optimizations have paid. Node 22 has other budgets
   execArgv: ['--no-parallel-scavenge', '--min-semi-space-size=16', '--no-turbo-inlining'].concat(
     process.version.startsWith('v20.') ? '--interrupt-budget=1000000' : [],
@@ -127,7 +125,8 @@ export default defineConfig(({ mode }) => {
   return {
     test: {
       tags: listTags(awsCli, chrome),
-      maxWorkers: COMMON.maxWorkers,
+      // tests often wait for a timeout or a client's polling, so two cores need four workers
+      maxWorkers: 4,
       reporters: ['minimal', './test/support/runner/summary.ts'],
       globalSetup: ['test/support/runner/compile.ts'],
       sequence: isShuffled ? {} : { sequencer: LongFirst },
