@@ -39,13 +39,19 @@ async function discardAll(
   { kms, recovery }: DiscardParts,
   cluster: RunningCluster,
 ): Promise<LostKey[]> {
-  const describe = (lost: readonly LostKey[]): Promise<LostKey[]> =>
-    recovery.losses.locate(cluster, nameLostKeys(kms, lost));
-  // the search for earlier versions needs the entries that are about to be deleted
-  const { lostKeys = [] } = await cluster.check(false);
-  const known = new Map((await describe(lostKeys)).map((lost) => [lost.key, lost]));
-  const found = await describe(await cluster.membership.discardLost(cluster));
-  return found.map((lost) => known.get(lost.key) ?? lost);
+  let located: LostKey[] = [];
+  const approve = async (lost: readonly LostKey[]): Promise<void> => {
+    located = await recovery.losses.locate(cluster, nameLostKeys(kms, lost));
+    // a backup keeps a discarded key usable in another cluster, but an old token does not
+    const unsaved = located.filter(({ backup }) => !backup).map(({ key }) => key as HsmKeyId);
+    const plan = await recovery.losses.plan(cluster, unsaved);
+    if (plan.step !== 'copy-keys' && plan.step !== 'open-sources') return;
+    const advice = summarizePlan(plan, { cluster: cluster.id });
+    const message = `Nothing was discarded, because what is lost may still return. ${advice}`;
+    throw new KeyspanError('KeyspanRefused', message);
+  };
+  await cluster.membership.discardLost({ holdsKmsKeys: cluster.holdsKmsKeys, approve });
+  return located;
 }
 
 /** @throws KeyspanError KeyspanRefused unless the version is lost, and was searched for in vain */

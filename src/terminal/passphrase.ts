@@ -30,6 +30,10 @@ export async function newPassphrase(file: string | undefined): Promise<string> {
 export async function knownPassphrases(file: string | undefined): Promise<readonly string[]> {
   if (file === undefined && isInteractive()) return (await ask('Passphrase:')).map(checked);
   const bytes = file === undefined ? await readPiped(1) : readInputBytes(file, MAX_BYTES);
+  if (file === undefined && bytes.length === 0) {
+    const message = 'There is no terminal to ask for the passphrase. Use --passphrase-file.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
   const old = bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
   const all = [...new Set([firstLine(bytes) ?? old, old])];
   const fitting = all.filter(hasValidLength);

@@ -89,7 +89,7 @@ export function adviseOnLost(
   if (plan.step === 'put-backups-back') {
     const damaged = plan.unreadable.join(', ');
     return [
-      line`If you have intact copies of the damaged backups, put them back first: ${damaged}`,
+      line`If you have intact copies of the unreadable backups, put them back first: ${damaged}`,
       ...adviseOnLost(lost, cluster, { step: plan.otherwise }),
     ];
   }

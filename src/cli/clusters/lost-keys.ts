@@ -55,7 +55,12 @@ export async function recoverAllClusters(home: Home): Promise<number> {
     ({ state, hsms }) => isUsable(state) && hsms.length > 0,
   );
   let code: number = EXIT.ok;
-  for (const { id: cluster } of clusters) {
+  for (const { id: cluster, recovery } of clusters) {
+    // the daemon has just said why it could not restore this cluster's HSMs
+    if (recovery) {
+      code = EXIT.failed;
+      continue;
+    }
     try {
       const outcome = await callLongRunning(home, 'ClusterRecoverLost', { cluster });
       const { lines, isComplete } = describeRecovery(outcome, await listLossesOfKms(home), cluster);
@@ -83,7 +88,8 @@ function describeRecovery(
   const { recovered, lost, unreadable, damagedHsms } = outcome;
   const done = [
     ...recovered.map((key) => `recovered ${nameLostKey(key)}${nameSource(key)}`),
-    ...unreadable.map((id) => line`${id} is damaged, and was skipped.`),
+    ...warnOfDeletions(recovered),
+    ...unreadable.map((id) => line`${id} cannot be read, and was skipped.`),
   ];
   // the ledger does not miss the material that kmsuser has deleted
   const inStores = troubles.filter(
@@ -97,6 +103,15 @@ function describeRecovery(
   ];
   if (left.length > 0) return { lines: [...done, ...left], isComplete: false };
   return { lines: [...done, line`${outcome.cluster} has all its keys.`], isComplete: true };
+}
+
+/** The operator may have given a key up before it was found. */
+function warnOfDeletions(recovered: readonly LostKey[]): string[] {
+  const arns = new Set(recovered.flatMap(({ pendingDeletion = [] }) => pendingDeletion));
+  return [...arns].map((arn) => {
+    const cancel = sh`keyspan key delete ${arn} --cancel`;
+    return `A recovered key is still scheduled for deletion. To keep it: ${cancel}`;
+  });
 }
 
 function nameSource({ backup, folder, earlierIn }: LostKey): string {

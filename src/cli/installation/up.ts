@@ -74,12 +74,10 @@ export function define(program: Command): void {
   const command = program
     .add('up', 'start the installation, or print its status if it is already running')
     .alias('start')
-    .option('-d, --detach', 'return when it is ready, and leave it running');
-  withStartOptions(command, FLAGS)
+    .option('-d, --detach', 'return when it is ready, and leave it running')
     .option('--backup-file <file>', 'with --recover: also use this exported backup')
-    .option('--passphrase-file <file>', "file whose first line is that backup's passphrase")
-    .addHelpText('after', SEED_EXAMPLE)
-    .handle(up);
+    .option('--passphrase-file <file>', "file whose first line is that backup's passphrase");
+  withStartOptions(command, FLAGS).addHelpText('after', SEED_EXAMPLE).handle(up);
 }
 
 /**

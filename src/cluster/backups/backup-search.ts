@@ -10,6 +10,7 @@ import type { HoldingBackup } from '../../protocol/keyspan/repair-actions.js';
 import { newestFirst, shownBackupState, type BackupRecord } from './backup-record.js';
 import type { Backups } from './backups.js';
 import type { OpenedBackup } from './restoring.js';
+import type { ClosedSource } from '../../core/recovery/recovery-rule.js';
 
 /** A backup that could be read, and which of the wanted keys it has. */
 export interface Holder extends HoldingBackup {
@@ -26,6 +27,8 @@ export interface SearchResult {
   /** newest first, but those that are being deleted come last */
   readonly holders: readonly Holder[];
   readonly unreadable: readonly BackupId[];
+  /** the unreadable backups that are neither damaged nor missing */
+  readonly closed: readonly ClosedSource[];
 }
 
 export interface Question {
@@ -39,8 +42,8 @@ interface Answer {
   readonly fingerprint: string;
   /** undefined if the file cannot be read */
   readonly found: Pick<Holder, 'keys' | 'earlier'> | undefined;
-  /** true after a system error, which may be temporary; damage lasts until the file changes */
-  readonly needsRetry: boolean;
+  /** the code of a system error, which may be temporary; damage lasts until the file changes */
+  readonly systemError?: string | undefined;
 }
 
 const digest = ({ wanted, listEarlier }: Question): string =>
@@ -120,7 +123,7 @@ export class BackupSearch {
     const stats = await stat(this.#backups.getPath(id)).catch(() => undefined);
     const fingerprint = `${stats?.size} ${stats?.ctimeMs}`;
     const known = this.#answers.get(`${id} ${name}`);
-    if (known?.fingerprint === fingerprint && !known.needsRetry) return known;
+    if (known?.fingerprint === fingerprint && !known.systemError) return known;
     const answer = { fingerprint, ...(await this.#read(id, question)) };
     this.#answers.set(`${id} ${name}`, answer);
     return answer;
@@ -135,10 +138,10 @@ export class BackupSearch {
       opened = await this.#backups.read(id);
     } catch (error) {
       const systemError = toFileError((error as Error).cause, this.#backups.getPath(id), 'read');
-      return { found: undefined, needsRetry: systemError !== undefined };
+      return { found: undefined, systemError: systemError?.code };
     }
     const keys = new Set(wanted.filter((key) => opened.keys.has(key)));
-    return { found: { keys, earlier: new Set(listEarlier?.(opened)) }, needsRetry: false };
+    return { found: { keys, earlier: new Set(listEarlier?.(opened)) } };
   }
 
   #toResult(
@@ -155,6 +158,10 @@ export class BackupSearch {
       return [{ id, region, cluster, isReady, ...found, ...(deleteAt && { deleteAt }) }];
     });
     const unreadable = candidates.map(({ id }) => id).filter((id) => !getAnswer(id)?.found);
-    return { holders, unreadable };
+    const closed = unreadable.flatMap((id) => {
+      const reason = getAnswer(id)?.systemError;
+      return reason && reason !== 'ENOENT' ? { path: this.#backups.getPath(id), reason } : [];
+    });
+    return { holders, unreadable, closed };
   }
 }

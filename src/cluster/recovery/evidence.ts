@@ -51,6 +51,6 @@ export function summarizeSearches(
     hasAll: !sources.includes(undefined),
     hasEarlierVersions: holders.some(({ earlier }) => wanted.some((key) => earlier.has(key))),
     unreadableBackups: backups?.unreadable ?? [],
-    closedFolders: folders?.closed ?? [],
+    closedSources: [...(backups?.closed ?? []), ...(folders?.closed ?? [])],
   };
 }

@@ -101,10 +101,11 @@ export class HsmRecovery {
     for (const member of cluster.members) tokens.push(await this.#examineToken(cluster, member));
 
     const { backup, unreadable: unreadableBackups } = await ownBackups.findRestorable(cluster);
-    if (backup) return { tokens, origin: { backup }, unreadableBackups, closedFolders: [] };
+    if (backup) return { tokens, origin: { backup }, unreadableBackups, closedSources: [] };
     const old = await oldTokens.search(cluster);
     const origin = old.tokens[0] && { folder: old.tokens[0].path };
-    return { tokens, origin, unreadableBackups, closedFolders: old.closed };
+    const closedSources = [...(await ownBackups.listClosed(cluster)), ...old.closed];
+    return { tokens, origin, unreadableBackups, closedSources };
   }
 
   async #examineToken(cluster: RunningCluster, { id: hsm }: Member): Promise<TokenFinding> {

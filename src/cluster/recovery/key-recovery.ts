@@ -139,12 +139,12 @@ export class KeyRecovery {
   ): Promise<Map<string, LostKey>> {
     const entries = new Map(lost.map((entry) => [entry.key as HsmKeyId, entry]));
     const { search, store, ownBackups, oldTokens } = this.#options;
-    const { holders } = await search.search(askFor(cluster, [...entries.keys()]));
+    const { holders, closed } = await search.search(askFor(cluster, [...entries.keys()]));
     const reverted = new Map<string, LostKey>();
-    const { tokens, closed } = await oldTokens.search(cluster);
-    if (closed.length > 0) return reverted;
+    const old = await oldTokens.search(cluster);
+    if (closed.length + old.closed.length > 0) return reverted;
     const isOpen = (key: HsmKeyId): boolean =>
-      !reverted.has(key) && ![...holders, ...tokens].some(({ keys }) => keys.has(key));
+      !reverted.has(key) && ![...holders, ...old.tokens].some(({ keys }) => keys.has(key));
     for (const { id, earlier } of search.sortByAge(holders)) {
       if (!candidates.some((candidate) => candidate.id === id)) continue;
       const keys = [...earlier].filter(isOpen);

@@ -6,7 +6,7 @@ import type { Home } from '../../core/home-paths.js';
 import { isHsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import type { ClosedFolder } from '../../core/recovery/recovery-rule.js';
+import type { ClosedSource } from '../../core/recovery/recovery-rule.js';
 import { inBatches } from '../../core/tasks/batch.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
@@ -24,7 +24,7 @@ export interface OldToken extends TokenFolder {
 /** A token that is missing or damaged is in neither list. */
 export interface FolderSearch {
   readonly tokens: readonly OldToken[];
-  readonly closed: readonly ClosedFolder[];
+  readonly closed: readonly ClosedSource[];
 }
 
 interface OldTokensOptions {
@@ -126,7 +126,7 @@ export class OldTokens {
       for (const key of (await cluster.copier.examine(copy)).held) keys.add(key);
     });
     if (condition.kind === 'unknown') {
-      return { tokens: [], closed: [{ folder: folder.path, reason: condition.reason }] };
+      return { tokens: [], closed: [{ path: folder.path, reason: condition.reason }] };
     }
     const found = { tokens: condition.kind === 'intact' ? [{ ...folder, keys }] : [], closed: [] };
     this.#trials.set(name, found);

@@ -8,8 +8,9 @@ import type { BackupSearch } from '../backups/backup-search.js';
 import type { Backups } from '../backups/backups.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import type { Clusters } from '../clusters.js';
-import { isBackupOf } from '../control-plane/backup-questions.js';
+import { askFor, isBackupOf } from '../control-plane/backup-questions.js';
 import type { RunningCluster } from '../running-cluster.js';
+import type { ClosedSource } from '../../core/recovery/recovery-rule.js';
 
 interface OwnBackupsOptions {
   readonly backups: Backups;
@@ -56,13 +57,22 @@ export class OwnBackups {
   async findRestorable(
     cluster: RunningCluster,
   ): Promise<{ backup?: BackupId; unreadable: BackupId[] }> {
+    const own = this.list(cluster);
+    const source = this.#options.search.list(({ id }) => id === cluster.record.sourceBackupId);
     const unreadable: BackupId[] = [];
-    for (const { id } of this.list(cluster)) {
+    // a cluster that was just created from a backup has none of its own yet
+    for (const { id } of own.length > 0 ? own : source) {
       const opened = await this.open(id);
       if (await opened?.canHandOver()) return { backup: id, unreadable };
       unreadable.push(id);
     }
     return { unreadable };
+  }
+
+  async listClosed(cluster: RunningCluster): Promise<readonly ClosedSource[]> {
+    const { clusterKey } = cluster.record;
+    const question = askFor(cluster, clusterKey ? [clusterKey] : []);
+    return (await this.#options.search.search(question)).closed;
   }
 
   /** @returns why the backups suggest that the store is an old copy; undefined if they do not */

@@ -61,6 +61,12 @@ export function describeLost(
   });
 }
 
+export interface DiscardRequest {
+  readonly holdsKmsKeys: boolean;
+  /** sees the keys before any is discarded, and throws to keep them all */
+  readonly approve?: (lost: readonly LostKey[]) => Promise<void>;
+}
+
 /**
  * Removes the lost keys from the ledger, and the whole token if its token file is lost. The
  * cluster's own key stays, and so does the material in KMS's own clusters, because other records
@@ -69,7 +75,7 @@ export function describeLost(
  */
 export async function discardLost(
   cluster: ClusterState & { readonly copier: KeyCopier },
-  { holdsKmsKeys }: { readonly holdsKmsKeys: boolean },
+  { holdsKmsKeys, approve }: DiscardRequest,
 ): Promise<LostKey[]> {
   const { age, members, copier, ledger, store, record } = cluster;
   await age.settled();
@@ -83,6 +89,7 @@ export async function discardLost(
   const lost = describeLost(found, ledger.all())
     .filter(({ key }) => key !== record().clusterKey)
     .filter(({ kind }) => kind !== 'kms-material' || !holdsKmsKeys);
+  await approve?.(lost);
   const serials = new Set(
     lost.flatMap(({ kind, token }) => (kind === 'token' ? token?.serial : [])),
   );

@@ -20,7 +20,7 @@ import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
-import { discardLost, examineForLost } from './lost-keys.js';
+import { discardLost, examineForLost, type DiscardRequest } from './lost-keys.js';
 import type { KeyCopier } from './key-copier.js';
 import type { TokenRepair } from './token-repair.js';
 
@@ -243,8 +243,8 @@ export class Membership {
   }
 
   /** Runs between changes, because a key is lost only if none of the members has it. */
-  discardLost(cluster: { readonly holdsKmsKeys: boolean }): Promise<LostKey[]> {
-    return this.#turns.run(() => discardLost(this.#options, cluster));
+  discardLost(request: DiscardRequest): Promise<LostKey[]> {
+    return this.#turns.run(() => discardLost(this.#options, request));
   }
 
   /** Deletes the leftover directories of HSMs that were removed just before a daemon crash. */

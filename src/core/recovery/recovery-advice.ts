@@ -1,7 +1,7 @@
 // Each step of a recovery, in the words that every command and page shows.
 import { findRevival, type AdviceStep } from '../advice.js';
 import { formatOptions, inlineSh, sh } from '../text/shell-words.js';
-import type { ClosedFolder, HsmEvidence, RecoveryPlan, TokenFinding } from './recovery-rule.js';
+import type { ClosedSource, HsmEvidence, RecoveryPlan, TokenFinding } from './recovery-rule.js';
 
 /** What to do when every token is gone and the store is shared, which rules out `up --recover`. */
 export const RECOVERY_WITH_ETCD =
@@ -45,8 +45,8 @@ export function adviseOnPlan(plan: RecoveryPlan, context: AdviceContext): Advice
       return advise([...plan.tokens.map(describeUndamaged), FIX_ACCESS].join(' '));
     case 'adopt-store':
       return adviseAdoption(plan.reason, context);
-    case 'open-folders':
-      return advise([...plan.folders.map(describeClosed), OPEN_FOLDERS].join(' '));
+    case 'open-sources':
+      return advise([...plan.closed.map(describeClosed), OPEN_SOURCES].join(' '));
     case 'supply-backup':
       return advise(describeMissingBackup(plan.unreadable), RECOVER_FROM_FILE);
     case 'replace-hsms': {
@@ -87,7 +87,7 @@ const FIX_MACHINE =
 const FIX_ACCESS =
   "Remove the cause, such as a wrong owner or mode of the HSM's folder or logs, and then start " +
   'Keyspan again.';
-const OPEN_FOLDERS = 'Remove the cause, and then repeat the command.';
+const OPEN_SOURCES = 'Remove the cause, such as a wrong owner, and then look again.';
 const CONFIRM_LOSS = 'The loss is newer than the last repair, so have the tokens examined first.';
 const PUT_BACKUPS_BACK =
   'Put intact copies of their files back, or import exported ones. If you have none, it is lost ' +
@@ -117,8 +117,8 @@ const describeUndamaged = (token: TokenFinding): string =>
     ? `The token of ${token.hsm} may be intact, but cannot be examined: ${token.reason}.`
     : `The token of ${token.hsm} is intact, because an HSM starts on a copy of it.`;
 
-const describeClosed = ({ folder, reason }: ClosedFolder): string =>
-  `The old token in ${folder} may have the keys, but cannot be searched: ${reason}.`;
+const describeClosed = ({ path, reason }: ClosedSource): string =>
+  `${path} may have the keys, but cannot be searched: ${reason}.`;
 
 function describeMissingBackup(unreadable: readonly string[]): string {
   const why =

@@ -28,12 +28,12 @@ export type Examination =
       readonly tokens: readonly TokenFinding[];
       readonly origin: RestoreOrigin | undefined;
       readonly unreadableBackups: readonly string[];
-      readonly closedFolders: readonly ClosedFolder[];
+      readonly closedSources: readonly ClosedSource[];
     };
 
-/** The folder of a token that was set aside, and that could not be searched. */
-export interface ClosedFolder {
-  readonly folder: string;
+/** A backup or an old token that may be intact, but could not be searched. */
+export interface ClosedSource {
+  readonly path: string;
   readonly reason: string;
 }
 
@@ -48,7 +48,7 @@ export interface LossEvidence {
   readonly hasAll: boolean;
   readonly hasEarlierVersions: boolean;
   readonly unreadableBackups: readonly string[];
-  readonly closedFolders: readonly ClosedFolder[];
+  readonly closedSources: readonly ClosedSource[];
 }
 
 export interface RecoveryEvidence {
@@ -68,7 +68,7 @@ export type RecoveryPlan =
   | { readonly step: 'start-hsms' | 'wait' | 'fix-hsms'; readonly hsms: readonly HsmEvidence[] }
   | { readonly step: 'fix-machine' | 'adopt-store'; readonly reason: string }
   | { readonly step: 'fix-access'; readonly tokens: readonly TokenFinding[] }
-  | { readonly step: 'open-folders'; readonly folders: readonly ClosedFolder[] }
+  | { readonly step: 'open-sources'; readonly closed: readonly ClosedSource[] }
   | { readonly step: 'supply-backup'; readonly unreadable: readonly string[] }
   | { readonly step: 'replace-hsms'; readonly origin: RestoreOrigin }
   | { readonly step: 'confirm-loss' | 'search' | 'revert' | 'give-up' }
@@ -104,7 +104,7 @@ function planForOutage(evidence: RecoveryEvidence): RecoveryPlan {
     return { step: 'fix-machine', reason: examination.machineFault };
   }
 
-  const { tokens, origin, unreadableBackups, closedFolders } = examination;
+  const { tokens, origin, unreadableBackups, closedSources } = examination;
   const undamaged = tokens.filter(({ kind }) => kind !== 'missing' && kind !== 'damaged');
   if (undamaged.length > 0) return { step: 'fix-access', tokens: undamaged };
   if (isStoreShared) return { step: 'leave-etcd' };
@@ -113,12 +113,12 @@ function planForOutage(evidence: RecoveryEvidence): RecoveryPlan {
   }
   if (oldStore !== undefined) return { step: 'adopt-store', reason: oldStore };
   if (origin) return { step: 'replace-hsms', origin };
-  if (closedFolders.length > 0) return { step: 'open-folders', folders: closedFolders };
+  if (closedSources.length > 0) return { step: 'open-sources', closed: closedSources };
   return { step: 'supply-backup', unreadable: unreadableBackups };
 }
 
 function planForLoss({ hsms, oldStore }: RecoveryEvidence, loss: LossEvidence): RecoveryPlan {
-  const { sources, hasAll, unreadableBackups, closedFolders } = loss;
+  const { sources, hasAll, unreadableBackups, closedSources } = loss;
   const forAbsent = planForAbsent(hsms);
   if (forAbsent) return forAbsent;
   if (oldStore !== undefined) return { step: 'adopt-store', reason: oldStore };
@@ -128,7 +128,7 @@ function planForLoss({ hsms, oldStore }: RecoveryEvidence, loss: LossEvidence): 
   const failing = hsms.filter(({ health }) => health === 'failing');
   if (failing.length > 0) return { step: 'fix-hsms', hsms: failing };
   if (!loss.isSearched) return { step: 'search' };
-  if (closedFolders.length > 0) return { step: 'open-folders', folders: closedFolders };
+  if (closedSources.length > 0) return { step: 'open-sources', closed: closedSources };
   const lastResort = loss.hasEarlierVersions ? 'revert' : 'give-up';
   if (unreadableBackups.length === 0) return { step: lastResort };
   return { step: 'put-backups-back', unreadable: unreadableBackups, otherwise: lastResort };

@@ -207,11 +207,13 @@ export function nameLostKeys(kms: DiagnosedKms | undefined, lost: readonly LostK
       const materials = owner.materials.filter(({ hsmKey }) => hsmKey === entry.key);
       return materials.length > 0 ? { ...owner, materials } : [];
     });
+    const doomed = own.map(({ key }) => key).filter(isPendingDeletion);
     const isOldVersion = own.length > 0 && own.every(areOldVersions);
     return {
       ...entry,
       kmsKeys: own.map(({ name }) => name),
       ...(isOldVersion && { isOldVersion }),
+      ...(doomed.length > 0 && { pendingDeletion: doomed.map(({ arn }) => arn) }),
     };
   });
 }

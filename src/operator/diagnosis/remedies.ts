@@ -23,6 +23,7 @@ import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
 import { adviseOnPlan, describeUnreadable } from '../../core/recovery/recovery-advice.js';
 import { planRecovery, type RecoveryPlan } from '../../core/recovery/recovery-rule.js';
 import { adviseRestore, preferRegion } from './backup-advice.js';
+import { areOldVersions } from '../../aws/kms/keys/lost-versions.js';
 
 interface NamedStore {
   readonly id: string;
@@ -168,10 +169,17 @@ function adviseOnLoss(backing: Backing, keys: readonly AffectedKey[]): Remedy {
   if (store) return adviseOnStore({ ...backing, store }, keys, plan);
   const canImport = keys.every(({ key }) => key.origin === 'EXTERNAL');
   const isUpToKey = plan.step === 'give-up' || (canImport && plan.step === 'put-backups-back');
+  if (plan.step === 'put-backups-back' && keys.length === 1 && needsRotation(first)) {
+    const rotate = `To encrypt again, run \`${formatRotation(first)}\`.`;
+    return { ...remedy, advice: `${remedy.advice} ${rotate}` };
+  }
   if (!isUpToKey) return remedy;
   if (keys.length === 1) return adviseOnOrdinaryKey(first, cluster);
   return { advice: 'The way out depends on the key.', commands: ['keyspan key show KEY'] };
 }
+
+const needsRotation = (affected: AffectedKey): boolean =>
+  affected.hasOthers && affected.key.origin === 'AWS_KMS' && !areOldVersions(affected);
 
 /** AWS's procedure comes first, and it can also use the backups of related clusters. */
 function adviseOnStore(
@@ -214,14 +222,16 @@ function adviseOnOrdinaryKey(affected: AffectedKey, cluster: ServedCluster): Rem
     const giveUp = `${check} shows how to give up a lost version.`;
     return { advice: `${restore} The current version is not affected. ${giveUp}`, commands: [] };
   }
-  const rotate = isReplica(key)
-    ? sh`keyspan key rotate ${key.id} --region ${key.primaryRegion ?? key.region}`
-    : sh`keyspan key rotate ${key.arn}`;
   return {
     advice: `${restore} To encrypt again, rotate the key.`,
-    commands: [rotate],
+    commands: [formatRotation(affected)],
   };
 }
+
+const formatRotation = ({ key }: AffectedKey): string =>
+  isReplica(key)
+    ? sh`keyspan key rotate ${key.id} --region ${key.primaryRegion ?? key.region}`
+    : sh`keyspan key rotate ${key.arn}`;
 
 /** An import changes nothing as long as KMS's records list the material as present. */
 function adviseReimport({ key, materials, hasOthers }: AffectedKey): Remedy {

@@ -58,6 +58,8 @@ export interface LostKey {
   readonly kmsKeys?: readonly NamedKey[];
   /** set if those keys have a newer version, so that this one can be given up alone */
   readonly isOldVersion?: true;
+  /** the ARNs of those keys that are scheduled for deletion, if any are */
+  readonly pendingDeletion?: readonly string[];
   /** of a `key`, once it has been recovered */
   readonly owner?: string;
   readonly label?: string;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { fingerprintTokens } from '../../../src/cluster/recovery/token-folders.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { openScene } from '../../support/daemon/recovery-scene.js';
+import { deleteBackup, openScene } from '../../support/daemon/recovery-scene.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -30,7 +30,8 @@ test('a token that was set aside gives back its live keys', MANY_STEPS, async ()
   await text('clock advance 8d');
   await expect.poll(async () => (await run('key show deleted')).code).not.toBe(0);
 
-  const expectAdvice = async (advice: string): Promise<void> => {
+  const expectAdvice = async (advice: string, source = folder): Promise<void> => {
+    expect(await run('cluster discard-lost')).toMatchObject({ code: 254 });
     for (const line of ['key show late', 'cluster check', 'status']) {
       const answers: string[] = [];
       const ask = async (): Promise<string> => {
@@ -38,7 +39,7 @@ test('a token that was set aside gives back its live keys', MANY_STEPS, async ()
         return answers[0];
       };
       // the status does not wait for a slow search
-      await expect.poll(ask).toSatisfy((said) => said.includes(folder) && said.includes(advice));
+      await expect.poll(ask).toSatisfy((said) => said.includes(source) && said.includes(advice));
       expect(answers.join(), line).not.toMatch(/key delete|discard-lost/);
     }
   };
@@ -47,15 +48,26 @@ test('a token that was set aside gives back its live keys', MANY_STEPS, async ()
     expectAdvice('cannot be searched'),
   );
 
-  await step('the advice names it', async () => {
+  await step('nor while the system refuses to read a backup', async () => {
+    const file = join(home.backups, `${backup}.backup`);
     rmSync(folder);
+    rmSync(file);
+    // unlike a file's mode, a loop of links also stops root
+    symlinkSync(file, file);
+    await expectAdvice('cannot be searched', file);
+  });
+
+  await step('the advice names the folder', async () => {
     renameSync(away, folder);
     await expectAdvice('keyspan cluster recover-lost');
   });
 
   await step('the recovery leaves it as it is, and keeps newer keys', async () => {
     const before = await fingerprintTokens(folder);
+    await text('key delete late');
     const said = await text('cluster recover-lost');
+    await text(/To keep it: keyspan (.*)/.exec(said)[1]);
+    await text('key enable late');
     expect(said).toContain(`the key "mine" of ${username}, from ${folder}`);
     expect([await late(), await newer(), await deleted()]).toEqual([true, true, false]);
     expect(await fingerprintTokens(folder)).toBe(before);
@@ -115,6 +127,7 @@ test('a lost version of a key can be given up alone', MANY_STEPS, async () => {
     await run('cluster recover-lost');
     await expectRefusal(saved, 'has not lost');
     await expectRefusal(lost, 'current one');
+    expect(await text('key show app')).toContain('keyspan key rotate');
   });
 
   await step('a plain discard-lost keeps it, and the check names the option', async () => {
@@ -133,4 +146,20 @@ test('a lost version of a key can be given up alone', MANY_STEPS, async () => {
     const refusal = { code: 'InvalidCiphertextException' };
     await expect(kms('Decrypt', { CiphertextBlob })).rejects.toMatchObject(refusal);
   });
+});
+
+test('a cluster without backups is recovered from the one that it was created from', async () => {
+  const { daemon, home, text, run, up } = await openScene();
+  const source = await text('backup create');
+  const clone = await text(`cluster create --hsms 1 --from-backup ${source}`);
+  const [hsm] = JSON.parse(await text(`hsm list --cluster ${clone} --json`));
+  await daemon.down();
+  rmSync(join(home.hsms, hsm.id), { recursive: true });
+  const { endpoints } = await up();
+  for (const { id, cluster } of JSON.parse(await text('backup list --json'))) {
+    if (cluster === clone) await deleteBackup(endpoints.aws, id);
+  }
+  await text('clock advance 8d');
+  const { code, said } = await run('up --recover');
+  expect([code, said]).toEqual([0, expect.stringContaining(`restored from ${source}`)]);
 });

@@ -8,7 +8,7 @@ const cluster = (...healths) => ({
   hsms: healths.map((health, at) => hsm('ab'[at], health)),
   isStoreShared: false,
 });
-const CLOSED = [{ folder: 'old', reason: 'EACCES' }];
+const CLOSED = [{ path: 'old', reason: 'EACCES' }];
 const OLD = { oldStore: 'it is old' };
 const SHARED = { isStoreShared: true };
 
@@ -19,7 +19,7 @@ const outage = (kinds, more = {}) => ({
     tokens: kinds.map((kind, at) => ({ hsm: 'ab'[at], kind })),
     origin: { backup: 'backup-1' },
     unreadableBackups: [],
-    closedFolders: [],
+    closedSources: [],
     ...more,
   },
 });
@@ -35,7 +35,7 @@ const loss = (more = {}, other = 'serving') => ({
     hasAll: false,
     hasEarlierVersions: false,
     unreadableBackups: [],
-    closedFolders: [],
+    closedSources: [],
     ...more,
   },
 });
@@ -85,7 +85,7 @@ const ROWS = [
   ['a token was not tried', outage(['damaged']), { step: 'examine-tokens' }, 'up --recover'],
   [
     'the tokens are gone',
-    outage(GONE, { closedFolders: CLOSED }),
+    outage(GONE, { closedSources: CLOSED }),
     { step: 'replace-hsms', origin: { backup: 'backup-1' } },
     'up --recover',
   ],
@@ -98,8 +98,8 @@ const ROWS = [
   ],
   [
     'only a closed folder is left',
-    outage(GONE, { origin: undefined, closedFolders: CLOSED }),
-    { step: 'open-folders', folders: CLOSED },
+    outage(GONE, { origin: undefined, closedSources: CLOSED }),
+    { step: 'open-sources', closed: CLOSED },
     '',
   ],
   [
@@ -142,8 +142,8 @@ const ROWS = [
   ],
   [
     'a closed folder may have it',
-    loss({ closedFolders: CLOSED, hasEarlierVersions: true }),
-    { step: 'open-folders' },
+    loss({ closedSources: CLOSED, hasEarlierVersions: true }),
+    { step: 'open-sources' },
     '',
   ],
   [
