@@ -1,16 +1,27 @@
 // vitest starts a thread for each run, which takes longer than most mutants' tests. This pool keeps
-// one thread, with its packages, and loads only Keyspan's own modules again.
+// one thread, and loads only the modules again that depend on a mutated file.
+import { resolve } from 'node:path';
 import { ThreadsPoolWorker } from 'vitest/node';
 
+/** Lists these files, and all that import them directly or indirectly. */
+function listDependents({ moduleGraph }, files) {
+  const findModules = (file) => [...(moduleGraph.getModulesByFile(resolve(file)) ?? [])];
+  const modules = new Set(files.flatMap(findModules));
+  for (const { importers } of modules) for (const importer of importers) modules.add(importer);
+  return [...modules].map(({ file }) => file);
+}
+
 class KeptThread extends ThreadsPoolWorker {
-  #project;
+  #environment;
+  #mutatedFiles;
   #started;
   #config;
   #staleFiles = [];
 
-  constructor(options) {
+  constructor(options, mutatedFiles) {
     super(options);
-    this.#project = options.project;
+    this.#environment = options.project.vite.environments.ssr;
+    this.#mutatedFiles = mutatedFiles;
   }
 
   start() {
@@ -32,8 +43,7 @@ class KeptThread extends ThreadsPoolWorker {
     else super.send(message);
     // it has the names of the tests that cover this mutant
     this.#config = message.context.config;
-    const files = this.#project.vite.environments.ssr.moduleGraph.fileToModulesMap.keys();
-    this.#staleFiles = [...files].filter((file) => !file.includes('/node_modules/'));
+    this.#staleFiles = listDependents(this.#environment, this.#mutatedFiles);
   }
 
   #runFiles(message) {
@@ -47,14 +57,14 @@ class KeptThread extends ThreadsPoolWorker {
 }
 
 /** A plugin, because StrykerJS overrides the configuration's `pool`. */
-export const keepThread = {
+export const keepThread = (mutatedFiles) => ({
   name: 'keep-thread',
   configureVitest({ project: { config } }) {
     let thread;
     config.pool = 'kept-thread';
     config.poolRunner = {
       name: config.pool,
-      createPoolWorker: (options) => (thread ??= new KeptThread(options)),
+      createPoolWorker: (options) => (thread ??= new KeptThread(options, mutatedFiles)),
     };
   },
-};
+});

@@ -8,7 +8,7 @@ const findPackage = (name) => createRequire(`${CACHE}/stryker/`).resolve(name);
 
 export async function testMutants({ name, files, tests }) {
   const { Stryker } = await import(findPackage('@stryker-mutator/core'));
-  process.env.TESTS_MUTANT_FILES = JSON.stringify(tests);
+  process.env.TESTS_MUTANT_GROUP = JSON.stringify({ files, tests });
   process.env.TESTS_DIST = resolve('dist');
   return await new Stryker({
     mutate: files,
@@ -19,7 +19,8 @@ export async function testMutants({ name, files, tests }) {
     vitest: { configFile: 'scripts/mutants/vitest.config.mjs', related: false },
     concurrency: Math.ceil(availableParallelism() / 2),
     // a thread that is kept grows with each mutant
-    maxTestRunnerReuse: 150,
+    maxTestRunnerReuse: 250,
+    testRunnerNodeArgs: ['--no-turbo-inlining', '--min-semi-space-size=16'],
     // so that a busy machine does not look like an endless loop
     timeoutMS: 60_000,
     timeoutFactor: 3,

@@ -4,7 +4,7 @@ import { resetEnvironment } from '../../test/support/runner/environment.js';
 import { keepThread } from './kept-thread.mjs';
 
 resetEnvironment(process.env);
-const tests = JSON.parse(process.env.TESTS_MUTANT_FILES);
+const { files: mutatedFiles, tests } = JSON.parse(process.env.TESTS_MUTANT_GROUP);
 
 /** The file that killed the last mutant is likely to kill its neighbour. */
 class LastKillerFirst extends BaseSequencer {
@@ -18,7 +18,7 @@ class LastKillerFirst extends BaseSequencer {
 }
 
 export default {
-  plugins: process.env.TESTS_NEW_THREADS ? [] : [keepThread],
+  plugins: process.env.TESTS_NEW_THREADS ? [] : [keepThread(mutatedFiles)],
   cacheDir: '.vite',
   test: {
     include: tests,
