@@ -13,10 +13,14 @@ export const GROUPS = [
       'src/console/server/guards.ts',
     ],
     tests: [
+      'test/auth/remote-access.test.ts',
+      'test/auth/callers/revocations.test.ts',
+      'test/auth/callers/caller-keys.test.ts',
       'test/auth/callers/sessions.test.ts',
       'test/auth/callers/refusals.test.ts',
       'test/auth/directory/seed.test.ts',
       'test/websocket/client-principal.test.ts',
+      'test/websocket/signed-upgrade.test.ts',
       'test/websocket/refused-upgrades.test.ts',
       'test/websocket/open-connections.test.ts',
       'test/console/server/guards.test.ts',
@@ -32,7 +36,9 @@ export const GROUPS = [
     ],
     tests: [
       'test/auth/policies/evaluate.test.ts',
+      'test/auth/policies/precedence.test.ts',
       'test/auth/policies/condition.test.ts',
+      'test/auth/policies/account-access.test.ts',
       'test/auth/policies/explain.test.ts',
     ],
   },
@@ -48,6 +54,7 @@ export const GROUPS = [
     name: 'key-access',
     files: ['src/aws/kms/access/authorize.ts'],
     tests: [
+      'test/aws/kms/access/decisions.test.ts',
       'test/aws/kms/access/authorize.test.ts',
       'test/aws/kms/access/grant-access.test.ts',
       'test/aws/kms/identity-policies.test.ts',
@@ -58,7 +65,11 @@ export const GROUPS = [
   {
     name: 'grants',
     files: ['src/aws/kms/access/grant-access.ts', 'src/aws/kms/actions/grants.ts'],
-    tests: ['test/aws/kms/access/grant-access.test.ts', 'test/aws/kms/actions/grants.test.ts'],
+    tests: [
+      'test/aws/kms/access/grant-decisions.test.ts',
+      'test/aws/kms/access/grant-access.test.ts',
+      'test/aws/kms/actions/grants.test.ts',
+    ],
   },
   {
     name: 'key-uses',
@@ -71,6 +82,7 @@ export const GROUPS = [
       'src/aws/kms/actions/encapsulation.ts',
     ],
     tests: [
+      'test/aws/kms/actions/key-uses.test.ts',
       'test/aws/kms/actions/encrypt.test.ts',
       'test/aws/kms/actions/data-keys.test.ts',
       'test/aws/kms/dry-run.test.ts',
@@ -85,8 +97,10 @@ export const GROUPS = [
     ],
     tests: [
       'test/aws/kms/actions/deletion.test.ts',
+      'test/aws/kms/jobs/key-removal.test.ts',
       'test/aws/kms/jobs/material-expiry.test.ts',
       'test/aws/kms/jobs/key-jobs.test.ts',
+      'test/aws/kms/key-store-keys.test.ts',
     ],
   },
   {
@@ -100,6 +114,8 @@ export const GROUPS = [
     tests: [
       'test/hsm/authority/authority.test.ts',
       'test/hsm/authority/key-authority.test.ts',
+      'test/hsm/authority/key-rights.test.ts',
+      'test/hsm/authority/approvals.test.ts',
       'test/hsm/authority/mtls-authority.test.ts',
       'test/hsm/authority/key-attributes.test.ts',
       'test/hsm/authority/key-refusals.test.ts',
@@ -114,12 +130,20 @@ export const GROUPS = [
       'src/cluster/trust/mtls.ts',
       'src/websocket/client-certificate.ts',
     ],
-    tests: ['test/websocket/client-certificate.test.ts', 'test/cluster/users/mtls-changes.test.ts'],
+    tests: [
+      'test/cluster/trust/client-chain.test.ts',
+      'test/cluster/trust/mtls.test.ts',
+      'test/websocket/client-certificate.test.ts',
+      'test/cluster/users/mtls-changes.test.ts',
+    ],
   },
   {
     name: 'trust-anchors',
     files: ['src/protocol/cloudhsm/trust-anchor.ts'],
-    tests: ['test/protocol/cloudhsm/trust-anchor.test.ts'],
+    tests: [
+      'test/protocol/cloudhsm/mtls-anchor.test.ts',
+      'test/protocol/cloudhsm/trust-anchor.test.ts',
+    ],
   },
   {
     name: 'recovery',
@@ -137,8 +161,11 @@ export const GROUPS = [
     ],
     tests: [
       'test/cluster/repair/reconcile.test.ts',
+      'test/cluster/repair/lost-keys.test.ts',
+      'test/cluster/repair/unknown-copies.test.ts',
       'test/cluster/repair/check.test.ts',
       'test/cluster/keys/store-age.test.ts',
+      'test/cluster/control-plane/deletion-rules.test.ts',
     ],
   },
 ];

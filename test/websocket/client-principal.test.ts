@@ -2,9 +2,25 @@ import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 // in Node 20, `toLegacyObject` breaks node:tls for the whole process unless that is loaded first
 import { TLSSocket } from 'node:tls';
-import { describe, expect, test } from 'vitest';
-import { uriNames } from '../../src/auth/callers/client-certificates.js';
-import { readClientPrincipal } from '../../src/websocket/client-principal.js';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import {
+  CertificateRecords,
+  toCertificateRecord,
+  uriNames,
+} from '../../src/auth/callers/client-certificates.js';
+import { PrincipalRevocations, watchRevocations } from '../../src/auth/callers/revocations.js';
+import { parsePrincipal } from '../../src/auth/principal.js';
+import {
+  BACKDATING_MS,
+  KMS_ONLY_URI,
+  OWN_CERTIFICATE_DAYS,
+} from '../../src/core/client-certificate-format.js';
+import { DAY_MS } from '../../src/core/clock.js';
+import { alternativeNames, type Name } from '../../src/core/x509.js';
+import { MemoryStore } from '../../src/store/memory.js';
+import { readCertifiedCaller, readClientPrincipal } from '../../src/websocket/client-principal.js';
+import { certify } from '../support/cryptography/quick-certificates.js';
+import { refused } from '../support/refusal.js';
 
 const ALICE = 'arn:aws:iam::123456789012:user/alice';
 
@@ -64,5 +80,88 @@ describe('the principal of a TLS client', () => {
   test('is undefined without a certificate', () => {
     const socket = { authorized: true, getPeerCertificate: () => ({}) };
     expect(readClientPrincipal(socket as unknown as TLSSocket)).toBeUndefined();
+  });
+});
+
+describe('a certified caller', () => {
+  const ROOT = 'arn:aws:iam::123456789012:root';
+  const UNRECOGNIZED = refused('UnrecognizedClientException');
+  const BOUND = { CN: 'client', OU: 'key-id' };
+
+  /** A client whose certificate lasts as long as a home's own. */
+  async function makeClient(uris: string[], subject: Name = { CN: 'client' }) {
+    const issuedMs = Date.now();
+    const { x509 } = certify(subject, {
+      extensions: [alternativeNames('uri', uris)],
+      notBeforeMs: issuedMs - BACKDATING_MS,
+      notAfterMs: issuedMs + OWN_CERTIFICATE_DAYS * DAY_MS,
+    });
+    const store = new MemoryStore();
+    const revocations = await watchRevocations(store);
+    onTestFinished(async () => {
+      await revocations[Symbol.asyncDispose]();
+      await store[Symbol.asyncDispose]();
+    });
+    const socket = { authorized: true, getPeerCertificate: () => x509.toLegacyObject() };
+    const key = { id: BOUND.OU, secret: Buffer.of(), principal: parsePrincipal(ROOT) };
+    const keys = new Map([[key.id, key]]);
+    const connect = () =>
+      readCertifiedCaller(socket as TLSSocket, revocations, { find: (id) => keys.get(id) });
+    const revoke = (arn: string) => new PrincipalRevocations(store).revoke(parsePrincipal(arn), []);
+    return { x509, store, keys, connect, revoke };
+  }
+  type Client = Awaited<ReturnType<typeof makeClient>>;
+
+  test.each([
+    [[ALICE], false],
+    [[ALICE, KMS_ONLY_URI], true],
+  ])('with the URIs %j reaches only KMS: %s', async (uris, isKmsOnly) => {
+    const { connect } = await makeClient(uris);
+    expect(connect()).toMatchObject({ principal: { arn: ALICE }, isIssued: true, isKmsOnly });
+  });
+
+  test('needs a principal', async () => {
+    expect((await makeClient([KMS_ONLY_URI])).connect()).toBeUndefined();
+  });
+
+  test.each<[string, string, Name | undefined, (client: Client) => unknown]>([
+    [
+      'its serial number is revoked',
+      ALICE,
+      undefined,
+      ({ store, x509 }) => new CertificateRecords(store).revoke(toCertificateRecord(x509)),
+    ],
+    [
+      "its session's role is revoked",
+      'arn:aws:sts::123456789012:assumed-role/Deploy/one',
+      undefined,
+      ({ revoke }) => revoke('arn:aws:iam::123456789012:role/Deploy'),
+    ],
+    ['the root of --as is revoked', ROOT, BOUND, ({ revoke }) => revoke(ROOT)],
+    ['the access key of --as is gone', ROOT, BOUND, ({ keys }) => keys.clear()],
+  ])('is refused once %s, also on an open connection', async (_, arn, subject, end) => {
+    const client = await makeClient([arn], subject);
+    const caller = client.connect();
+    expect(caller?.principal.arn).toBe(arn);
+    await end(client);
+    expect(caller?.check).toThrow(UNRECOGNIZED);
+    expect(client.connect).toThrow(UNRECOGNIZED);
+  });
+
+  test("with a certificate of --as is its access key's principal", async () => {
+    const caller = (await makeClient([ALICE], BOUND)).connect();
+    expect(caller?.principal.arn).toBe(ROOT);
+    expect(caller?.isIssued).toBeUndefined();
+  });
+
+  test("with a home's own certificate outlasts the root's revocation, but not its expiry", async () => {
+    const { x509, connect, revoke } = await makeClient([ROOT]);
+    const caller = connect();
+    await revoke(ROOT);
+    onTestFinished(() => void vi.useRealTimers());
+    vi.setSystemTime(Date.parse(x509.validTo));
+    expect(caller?.check).not.toThrow();
+    vi.setSystemTime(Date.parse(x509.validTo) + 1);
+    expect(caller?.check).toThrow(UNRECOGNIZED);
   });
 });

@@ -137,3 +137,49 @@ describe('temporary credentials', () => {
     expect(long).toMatchObject({ code: 'PackedPolicyTooLarge' });
   });
 });
+
+test('a token carries all that restricts its session, and is padded on request', () => {
+  const { sessions } = scene();
+  const session = {
+    of: 'AROA1',
+    policies: [NARROW],
+    policyArns: ['arn:aws:iam::aws:policy/ReadOnlyAccess'],
+    tags: new Map([['team', '']]),
+    transitive: ['team'],
+    sourceIdentity: 'alice',
+  };
+  const request = { principal: SESSION, session, durationSeconds: 900, minimumTokenBytes: 2_000 };
+  const { accessKeyId, sessionToken } = sessions.issue(request);
+  expect(sessionToken).toHaveLength(2_000);
+  expect(sessions.find(accessKeyId, sessionToken)?.principal.session).toMatchObject(session);
+});
+
+describe('an explanation without credentials', () => {
+  test('uses the policies of the newest session, even if an older one was used since', () => {
+    const { sessions, state } = scene();
+    const older = begin(sessions, []);
+    state.nowMs += 1;
+    begin(sessions);
+    sessions.find(older.accessKeyId, older.sessionToken);
+    expect(sessions.asCaller(SESSION).session?.policies).toEqual([NARROW]);
+  });
+
+  test.each([
+    ['has expired', { nowMs: 1_800_000_900_000 }],
+    ['belongs to a deleted role', { id: 'AROA2' }],
+  ])('assumes a new session if the last one %s', (_, change) => {
+    const { sessions, state } = scene();
+    begin(sessions);
+    Object.assign(state, change);
+    const unrestricted = { of: state.id, policies: [], policyArns: [] };
+    expect(sessions.asCaller(SESSION).session).toMatchObject(unrestricted);
+  });
+
+  test.each([
+    ['role/reader', 'AROA1'],
+    ['user/alice', undefined],
+  ])('gives %s a session of %s', (name, id) => {
+    const principal = parsePrincipal(`arn:aws:iam::111122223333:${name}`);
+    expect(scene().sessions.asCaller(principal).session?.of).toBe(id);
+  });
+});

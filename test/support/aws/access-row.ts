@@ -52,7 +52,7 @@ export const denyAllBut = (...AWS: string[]): object =>
 export const decrypt = { Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*' };
 
 /** Returns Keyspan's decision for a row. */
-export function decide(row: Row, version = '2012-10-17'): Expected {
+export function decide(row: Omit<Row, 'name' | 'expected'>, version = '2012-10-17'): Expected {
   const text = (Statement: object[]): string => JSON.stringify({ Version: version, Statement });
   const read = (statements: object[]): PolicyDocument => parsePolicy(text(statements), 'identity');
   const decision = evaluate(

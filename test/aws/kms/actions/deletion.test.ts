@@ -8,6 +8,7 @@ import {
   ROOT,
   undisclosed,
 } from '../../../support/kms/kms-fixture.js';
+import { refusedWith } from '../../../support/refusal.js';
 
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');
@@ -159,4 +160,22 @@ describe('after the deletion date', () => {
     expect(rest.Truncated).toBe(false);
     expect([...first.Keys, ...rest.Keys].map(({ KeyId }) => KeyId)).toEqual(staying);
   });
+});
+
+test.each([
+  [10, 20, 'done'],
+  [10, undefined, 'done'],
+  [10, 19, 'AccessDeniedException'],
+  [9, 20, 'AccessDeniedException'],
+])('a policy sees %i idle days and a waiting period of %s: %s', async (idleDays, days, outcome) => {
+  await using at = await KmsFixture.open();
+  const NumericGreaterThanEquals = {
+    'kms:TrailingDaysWithoutKeyUsage': '10',
+    'kms:ScheduleKeyDeletionPendingWindowInDays': '20',
+  };
+  const careful = { ...allow(ALICE.principal.arn), Condition: { NumericGreaterThanEquals } };
+  const { KeyId } = await at.createKey({ Policy: makePolicy(allow(ROOT.principal.arn), careful) });
+  at.time.simulated += idleDays * DAY_MS;
+  const scheduling = at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: days }, ALICE);
+  expect(await refusedWith(scheduling)).toBe(outcome);
 });

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import {
   comparableRequest,
   constraintIndexKeys,
+  describeConstraints,
   isWithin,
   requestIndexKeys,
   meetsConstraints,
@@ -22,6 +23,7 @@ const two = [department, team];
  */
 const CASES: [string, Constraints, string, Record<string, string>, boolean, string?][] = [
   ['no constraint', {}, 'Decrypt', { a: 'b' }, true],
+  ['no constraint: for a resource', {}, 'Decrypt', {}, true, SOURCE],
   ['equals: the same', { equals: two }, 'Decrypt', { team: 'post', Department: 'IT' }, true],
   [
     'equals: one more',
@@ -67,9 +69,30 @@ describe('constraints of a grant', () => {
       const looked = requestIndexKeys(
         comparableRequest({ operation, encryptionContext, sourceArn }),
       );
-      for (const one of constraintIndexKeys(constraints, operation)) expect(looked).toContain(one);
+      const keys = constraintIndexKeys(constraints, operation);
+      expect(keys).not.toEqual([]);
+      expect(looked).toEqual(expect.arrayContaining([...keys]));
     },
   );
+});
+
+test('a request without a context meets only an empty constraint', () => {
+  const request = comparableRequest({
+    operation: 'Decrypt',
+    encryptionContext: undefined,
+    sourceArn: undefined,
+  });
+  expect(meetsConstraints({ equals: [] }, request)).toBe(true);
+  expect(meetsConstraints({ subset: two }, request)).toBe(false);
+});
+
+test.each<[Constraints, object | undefined]>([
+  [{}, undefined],
+  [{ equals: [team] }, { EncryptionContextEquals: { team: 'post' } }],
+  [{ subset: [department] }, { EncryptionContextSubset: { Department: 'IT' } }],
+  [{ sourceArn: SOURCE }, { SourceArn: SOURCE }],
+])('the constraints %j are shown as %j', (constraints, shown) => {
+  expect(describeConstraints(constraints)).toStrictEqual(shown);
 });
 
 const terms = (operations: GrantTerms['operations'], constraints: Constraints): GrantTerms => ({
