@@ -44,6 +44,8 @@ test('a run counts skips with their reasons, and remembers failed files until th
     'skipped (it needs the moon): skips.test.js > orbits',
   ]);
   expect(read('counts')).toBe('2 2 2\n');
+  // a run inside a test records no costs
+  expect(() => read('node_modules/.cache/keyspan/costs.tsv')).toThrow('ENOENT');
   expect(listFailed()).toEqual(['broken.test.js', 'fails.test.js']);
   run('fails', '-t', 'passes');
   expect(listFailed()).toContain('fails.test.js');

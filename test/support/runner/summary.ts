@@ -6,6 +6,8 @@ import type { Reporter, TestCase, TestModule, TestSpecification, Vitest } from '
 const FAILED = 'node_modules/.cache/keyspan/failed';
 /** A line for each file of the last run: its CPU seconds, its duration, its path and project. */
 const COSTS = 'node_modules/.cache/keyspan/costs.tsv';
+/** A run that a test has started must not replace the costs of the surrounding run. */
+const IS_NESTED = process.env['VITEST_WORKER_ID'] !== undefined;
 const PROGRESS_INTERVAL_MS = 30_000;
 const SLOWEST_SHOWN = 5;
 
@@ -24,7 +26,7 @@ export default class Summary implements Reporter {
   onTestRunStart({ length }: readonly TestSpecification[]): void {
     this.#ended = [];
     mkdirSync(dirname(COSTS), { recursive: true });
-    writeFileSync(COSTS, '');
+    if (!IS_NESTED) writeFileSync(COSTS, '');
     // the list is that of all shards
     const total = this.#config.shard ? '' : ` of ${length}`;
     this.#timer = setInterval(() => {
@@ -36,7 +38,7 @@ export default class Summary implements Reporter {
 
   onTestModuleEnd(module: TestModule): void {
     this.#ended.push(module.state());
-    recordCost(module);
+    if (!IS_NESTED) recordCost(module);
   }
 
   onTestRunEnd(modules: readonly TestModule[], errors: readonly object[]): void {
