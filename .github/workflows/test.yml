@@ -42,6 +42,9 @@ jobs:
       # the host's kernel restricts user namespaces, also inside the container
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: ./scripts/test ${{ matrix.options }}
+      # the default tier leaves out the rules that need types
+      - run: npm run lint
+        if: matrix.options == ''
 
   # these tests need the runner's Docker engine
   containers:
