@@ -36,12 +36,12 @@ test('--help lists every command', async () => {
 });
 
 test("--help leaves out a group's hidden commands", async () => {
-  const { stdout } = await keyspan(['--help', '--all']);
+  const { stdout } = await quickKeyspan(['--help', '--all']);
   expect(stdout.toString()).toMatch(/install,\s+uninstall,\s+jar$/m);
 });
 
 test('each command is available when only its own part of the program is loaded', async () => {
-  const { stdout } = await keyspan(['--help', '--all']);
+  const { stdout } = await quickKeyspan(['--help', '--all']);
   const [, listed = ''] = stdout.toString().split('Starting and watching:');
   const names = listed.matchAll(/^ {2}([a-z][a-z0-9-]+)/gm);
   const program = JSON.stringify(packageFile('dist/cli/program.js'));
@@ -156,7 +156,7 @@ describe('without a daemon', () => {
       ['--home', home, 'status'],
       ['status', '--home', home],
     ]) {
-      const other = await keyspan(args, here());
+      const other = await quickKeyspan(args, here());
       expect(other.code).toBe(3);
       expect(other.stdout.toString()).toContain(home);
     }

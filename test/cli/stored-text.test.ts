@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { computeFrame, frameText } from '../../src/cli/installation/top-frame.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
 import { useFakeInstallation } from '../support/daemon/fake-installation.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 /**
  * Hostile text that a user could store. If printed unescaped, it clears the screen, reverses a line
@@ -247,12 +248,12 @@ const OTHERS = [
 
 const toArguments = (command: string): string[] =>
   command.split(' ').map((word) => word.replace('FOLDER', installation.path('')));
-/**
- * Runs the command in a child process, which also checks that it exits. Most other tests run
- * commands in the test process.
- */
 const run = (...words: readonly string[]): Promise<Outcome> =>
-  keyspan(words, { home: installation.home.root });
+  quickKeyspan(words, { home: installation.home.root });
+
+const getNoun = (command: string): string => command.split(' ')[0];
+const isFirstOfNoun = (command: string): boolean =>
+  command === COMMANDS.find((other) => getNoun(other) === getNoun(command));
 
 function expectHarmless(shown: string): void {
   expect(shown).not.toMatch(CONTROL_CHARACTERS);
@@ -268,7 +269,9 @@ function collectStrings(value: unknown): string[] {
 
 describe('stored text cannot control the terminal', () => {
   test.each(COMMANDS)('%s', async (command) => {
-    const { stdout, stderr } = await run(...toArguments(command));
+    // a child process costs ten times as much, but also shows that the command exits
+    const start = isFirstOfNoun(command) ? keyspan : quickKeyspan;
+    const { stdout, stderr } = await start(toArguments(command), { home: installation.home.root });
     expect(stdout.length).toBeGreaterThan(0);
     expectHarmless(stdout.toString() + stderr);
   });
@@ -320,7 +323,7 @@ describe('stored text cannot control the terminal', () => {
     const [, list = ''] = help.split('\nStarting and watching:');
     const verbs = [...list.matchAll(/^ {2}([a-z][\w-]*)(?:[ |]|$)/gm)].map(([, verb]) => verb);
     expect(verbs.length).toBeGreaterThan(20);
-    const known = [...COMMANDS.map((command) => command.split(' ')[0]), ...OTHERS];
+    const known = [...COMMANDS.map(getNoun), ...OTHERS];
     expect(verbs.filter((verb) => !known.includes(verb))).toEqual([]);
   });
 });

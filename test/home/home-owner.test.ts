@@ -1,5 +1,4 @@
 // Root can write to any home, but what it leaves there its owner cannot open.
-import { generateKeyPairSync } from 'node:crypto';
 import { chownSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
@@ -7,6 +6,7 @@ import { writeClusterCa } from '../../src/installation/client-variables.js';
 import { writeHistory } from '../../src/cloudhsm-client/cli/history.js';
 import { ownUserId, type Home } from '../../src/core/home-paths.js';
 import { findHome } from '../../src/home/find-home.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 import { keyspan } from '../support/daemon/command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -43,7 +43,7 @@ test('sudo does not start a new installation in a folder of the user who called 
 
 test("the files that root's other commands add belong to the owner", async () => {
   const key = join(temporaryDirectory(), 'enclave.pem');
-  const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  const { publicKey } = rsaPair();
   writeFileSync(key, publicKey.export({ format: 'pem', type: 'spki' }));
   await keyspan(['attest', '--public-key', key, '--json'], { home: home.root });
   const history = join(home.root, 'cloudhsm-cli-history');

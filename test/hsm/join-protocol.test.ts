@@ -113,7 +113,7 @@ describe('a member refuses a handover', () => {
 
   test('for a key that the joining HSM did not sign', async () => {
     const spki = (bits: number): Buffer =>
-      generateKeyPairSync('rsa', { modulusLength: bits }).publicKey.export({
+      rsaPair(bits).publicKey.export({
         format: 'der',
         type: 'spki',
       });

@@ -2,13 +2,14 @@ import { createHmac, generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { parseSeed } from '../../src/seeds/seed-file.js';
 import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 import { ACCOUNT, KmsFixture, newCall, REGION } from '../support/kms/kms-fixture.js';
 
 const id = (last: number): string => `1234abcd-12ab-34cd-56ef-12345678900${last}`;
 const HEX = 'AB'.repeat(32);
 /** YAML would take this for a number. */
 const DIGITS = '01'.repeat(32);
-const rsa = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+const rsa = rsaPair();
 const ecc = generateKeyPairSync('ec', { namedCurve: 'secp256k1' });
 const RSA_PEM = JSON.stringify(rsa.privateKey.export({ format: 'pem', type: 'pkcs8' }));
 const ECC_PEM = JSON.stringify(ecc.privateKey.export({ format: 'pem', type: 'sec1' }));

@@ -16,18 +16,36 @@ import { describe, expect, test } from 'vitest';
 import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
 import type { VaultDirectory } from '../../../src/core/vault.js';
 import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../../src/protocol/aws/kms-fields.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
+import { FOREVER } from '../../support/kms/imported-key.js';
 import type { KmsFixture } from '../../support/kms/kms-fixture.js';
 import { useKmsOnHsm } from '../../support/kms/kms-on-hsm.js';
+import { wrapMaterial } from '../../support/kms/wrapped-material.js';
 import { sample } from '../../support/sample.js';
 
 let at: KmsFixture<VaultDirectory>;
 useKmsOnHsm((made) => ({ at } = made));
 
+/** Large RSA keys take seconds to generate, so only large-keys.slow.test.ts does that. */
+async function createKey(KeySpec: string, KeyUsage: string): Promise<string> {
+  const isLarge = ['RSA_3072', 'RSA_4096'].includes(KeySpec);
+  if (!isLarge) return (await at.createKey({ KeySpec, KeyUsage })).KeyId;
+  const { KeyId } = await at.createKey({ KeySpec, KeyUsage, Origin: 'EXTERNAL' });
+  const WrappingAlgorithm = 'RSA_AES_KEY_WRAP_SHA_256';
+  const wrapping = { KeyId, WrappingAlgorithm, WrappingKeySpec: 'RSA_2048' };
+  const { PublicKey, ImportToken } = await at.call('GetParametersForImport', wrapping);
+  const { privateKey } = rsaPair(Number(KeySpec.slice(4)));
+  const material = privateKey.export({ format: 'der', type: 'pkcs8' });
+  const EncryptedKeyMaterial = wrapMaterial(PublicKey, WrappingAlgorithm, material);
+  await at.call('ImportKeyMaterial', { KeyId, ImportToken, EncryptedKeyMaterial, ...FOREVER });
+  return KeyId;
+}
+
 const made = new Map<string, Promise<string>>();
 /** Returns a key of this kind. Tests share these keys. */
 const getSharedKey = (KeySpec: string, KeyUsage: string): Promise<string> => {
   const name = `${KeySpec} ${KeyUsage}`;
-  const known = made.get(name) ?? at.createKey({ KeySpec, KeyUsage }).then(({ KeyId }) => KeyId);
+  const known = made.get(name) ?? createKey(KeySpec, KeyUsage);
   made.set(name, known);
   return known;
 };

@@ -1,9 +1,10 @@
-import { createECDH, generateKeyPairSync, randomBytes } from 'node:crypto';
+import { createECDH, randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKR } from '../../../src/core/pkcs11.js';
 import { importedObject } from '../../../src/pkcs11/server/key-material.js';
 import { Template } from '../../../src/pkcs11/server/template.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
 
 type Kind = 'public-key' | 'private-key';
@@ -12,7 +13,7 @@ type Values = Record<number, number | Buffer>;
 const read = (kind: Kind, values: Values) => importedObject(new Template(template(values)), kind);
 const INVALID = expect.objectContaining({ rv: CKR.ATTRIBUTE_VALUE_INVALID });
 
-const jwk = generateKeyPairSync('rsa', { modulusLength: 2_048 }).privateKey.export({
+const jwk = rsaPair().privateKey.export({
   format: 'jwk',
 });
 const part = (name: string): Buffer => Buffer.from(String(jwk[name]), 'base64url');

@@ -51,6 +51,7 @@ function pair(
 
 beforeAll(() => {
   openssl.newKey('cluster', 'RSA-2048');
+  for (const kind of ['RSA-2048', 'P-256'] as const) openssl.newKey(`shared ${kind}`, kind);
   publicKey = openssl.publicKey('cluster');
   root = openssl.certify('root', { extensions: CA });
   signed = openssl.certify('signed', { ...cluster, issuer: 'root' });
@@ -101,7 +102,7 @@ describe('a claim is accepted', () => {
       ['RSA-2048', []],
       ['RSA-2048', PSS],
     ] as const) {
-      const claimed = pair(`${digest} ${key}`, { key }, [`-${digest}`, ...more]);
+      const claimed = pair(`${digest} ${key}`, { keyOf: `shared ${key}` }, [`-${digest}`, ...more]);
       await expect(claim(claimed)).resolves.toBeDefined();
     }
   });
@@ -217,7 +218,7 @@ describe('the trust anchor', () => {
     ['MD5', ['-md5'], 'RSA-2048'],
     ['2.16.840.1.101.3.4.3.14', ['-sha3-256'], 'RSA-2048'],
   ] as const)('must not be signed with %s (%s)', async (digest, more, key) => {
-    const refused = await refusal(pair('digest', { key }, more));
+    const refused = await refusal(pair('digest', { keyOf: `shared ${key}` }, more));
     expect(refused).toContain(`TrustAnchor is signed with ${digest}. It must be signed with SHA-`);
   });
 

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -25,9 +26,10 @@ const CODE = 0x10;
 /** Returns the body of the only frame in the buffer. */
 function frameBody(frame: Buffer): Buffer {
   const [only, ...others] = new P11FrameReader().push(frame);
-  expect(others).toEqual([]);
-  expect(only?.code).toBe(CODE);
-  return only?.body ?? Buffer.alloc(0);
+  // this runs for every generated message, and `expect` takes longer than the codec
+  assert.equal(others.length, 0);
+  assert.equal(only.code, CODE);
+  return only.body;
 }
 
 function requestBody(call: P11CallName, args: readonly unknown[], version: P11Version): Buffer {

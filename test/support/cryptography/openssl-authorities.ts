@@ -68,7 +68,8 @@ const byAuthority = (name: string): string[] => ['-CA', `${name}.crt`, '-CAkey',
 export class OpensslAuthorities implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-openssl-'));
   #serial = 1;
-  #rsaKeys = 0;
+  /** counted for each size, so that all tests share the first large keys */
+  readonly #rsaKeys = new Map<KeyKind, number>();
   /** certificate requests, by private key and subject */
   readonly #requests = new Map<string, string>();
 
@@ -78,8 +79,9 @@ export class OpensslAuthorities implements Disposable {
       this.openssl('genpkey', '-algorithm', ...key, '-out', `${name}.key`);
       return;
     }
-    const { privateKey } = rsaPair(RSA_BITS[kind as keyof typeof RSA_BITS], this.#rsaKeys);
-    this.#rsaKeys += 1;
+    const used = this.#rsaKeys.get(kind) ?? 0;
+    const { privateKey } = rsaPair(RSA_BITS[kind as keyof typeof RSA_BITS], used);
+    this.#rsaKeys.set(kind, used + 1);
     const pem = privateKey.export({ format: 'pem', type: 'pkcs8' });
     writeFileSync(this.#path(`${name}.key`), pem);
   }

@@ -4,7 +4,7 @@ import {
   generateKeyPairSync,
   type KeyObject,
 } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageFile } from '../../../src/core/package-file.js';
 
@@ -14,6 +14,8 @@ export interface RsaPair {
 }
 
 const FOLDER = packageFile('node_modules/.cache/keyspan/rsa');
+/** Has the first pair of each large size, which would take seconds to generate. */
+const STORED = packageFile('test/vectors/rsa');
 const PKCS8 = { format: 'pem', type: 'pkcs8' } as const;
 const known = new Map<string, RsaPair>();
 
@@ -24,7 +26,8 @@ const known = new Map<string, RsaPair>();
  */
 export function rsaPair(modulusLength = 2_048, which = 0): RsaPair {
   const name = `${modulusLength}-${which}.pem`;
-  const pair = known.get(name) ?? parsePair(readOrMake(join(FOLDER, name), modulusLength));
+  const folder = existsSync(join(STORED, name)) ? STORED : FOLDER;
+  const pair = known.get(name) ?? parsePair(readOrMake(join(folder, name), modulusLength));
   known.set(name, pair);
   return pair;
 }

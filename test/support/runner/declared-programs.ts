@@ -19,10 +19,14 @@ function locate(name: string): string | undefined {
   return folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
 }
 
+/** Each file of a worker asks for more than a hundred programs, and mostly for the same ones. */
+const located = new Map<string, string | undefined>();
+
 /** Links the programs of these lines into a folder, which can be a test's whole PATH. */
 export function linkPrograms(lines: readonly { programs: string[] }[]): string {
   const names = [...new Set(lines.flatMap(({ programs }) => programs))];
-  const links = names.map((name) => [name, locate(name)] as const);
+  for (const name of names) if (!located.has(name)) located.set(name, locate(name));
+  const links = names.map((name) => [name, located.get(name)] as const);
   const hash = createHash('sha256').update(links.join()).digest('hex').slice(0, 12);
   return installOnce(`test-tools-${hash}`, (folder) => {
     // some tests run programs as another user

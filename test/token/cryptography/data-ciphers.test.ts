@@ -35,10 +35,17 @@ function aesKey(bytes: Uint8Array): Handle {
   const lengthBytes = bytes.length as 16 | 24 | 32;
   return importKey(fixture.token, { class: 'secret-key', type: 'aes', lengthBytes }, bytes);
 }
+
+/** An import takes longer than an encryption, and the tests use some keys a thousand times. */
+const handles = new WeakMap<Uint8Array, ReturnType<typeof aesKey>>();
+function importOnce(key: Uint8Array): ReturnType<typeof aesKey> {
+  if (!handles.has(key)) handles.set(key, aesKey(key));
+  return handles.get(key);
+}
 const seal = (key: Uint8Array, cipher: AesCipher, data: Uint8Array): Buffer =>
-  aesEncrypt(fixture.token, aesKey(key), cipher, data);
+  aesEncrypt(fixture.token, importOnce(key), cipher, data);
 const open = (key: Uint8Array, cipher: AesCipher, data: Uint8Array): Buffer =>
-  aesDecrypt(fixture.token, aesKey(key), cipher, data);
+  aesDecrypt(fixture.token, importOnce(key), cipher, data);
 
 /** SP 800-38A, F: the keys and the plaintext of all its examples. */
 const KEYS = {

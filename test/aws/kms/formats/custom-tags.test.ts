@@ -3,6 +3,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { VaultDirectory } from '../../../../src/core/vault.js';
 import { ID_TAG, MATERIAL_TAG } from '../../../../src/aws/kms/formats/custom-tags.js';
 import { ClusterFixture } from '../../../support/cluster/cluster-fixture.js';
+import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 import {
   ALICE,
   inRegion,
@@ -144,7 +145,7 @@ describe('the tag _custom_key_material_, on an HSM,', () => {
 
   const curve = (namedCurve: string) => () => generateKeyPairSync('ec', { namedCurve });
   test.each([
-    ['RSA_2048', 'pkcs8', () => generateKeyPairSync('rsa', { modulusLength: 2_048 })],
+    ['RSA_2048', 'pkcs8', () => rsaPair()],
     ['ECC_NIST_P256', 'pkcs8', curve('P-256')],
     ['ECC_NIST_P384', 'sec1', curve('P-384')],
     ['ECC_NIST_P521', 'pkcs8', curve('P-521')],
