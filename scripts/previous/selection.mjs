@@ -73,6 +73,15 @@ const QUICK_TESTS = [
 
 const LEFT_OUT = [
   // these call the release's own modules, and not a command
+  'aws/kms/imported-keys.',
+  'aws/kms/large-keys.',
+  'aws/kms/multi-region-keys.',
+  'aws/kms/post-quantum.',
+  'aws/logs/paging.',
+  'aws/s3/records/versions.',
+  'cloudhsm-client/programs.',
+  'cluster-review/unknown-values.',
+  'verdicts/drill/generated-recoveries.',
   'verdicts/xks-check/examination',
   'verdicts/xks-check/planted-faults',
   // these take long, and other tests use the same interfaces

@@ -32,8 +32,7 @@ function useClients(release: string, endpoint: string) {
   };
 }
 
-// test/tour does the same for the last release
-describe('a home of 0.9.0', () => void testReleasedHome('0.9.0'));
+describe.each(['0.9.0', '0.10.0'])('a home of %s', (release) => void testReleasedHome(release));
 
 describe.each(['0.9.0', '0.10.0'])('what %s has saved', (release) => {
   test('a home keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', () =>
