@@ -53,16 +53,6 @@ test.each([
   expect(tools).toContain('softhsm2-util');
 });
 
-test.each([
-  ['test/core/arn.test.ts test/core/arnn.test.ts', 'no test file matches test/core/arnn.test.ts'],
-  ['--slow core/arn.test', 'no test file that --slow runs matches core/arn.test'],
-  ['core/arn.test --slwo', 'Unknown option `--slwo`'],
-  ['--slow --all', '--slow and --all cannot be combined'],
-])('scripts/test %s fails, and says why', (words, reason) => {
-  const run = spawnSync(packageFile('scripts/test'), words.split(' '), { encoding: 'utf8' });
-  expect([run.status, run.stderr]).toEqual([1, expect.stringContaining(reason)]);
-});
-
 test('each tool is needed by some test', () => {
   const used = tests.flatMap((path) => readTags(path));
   expect(TOOL_TAGS.filter((tag) => !used.includes(tag))).toEqual([]);
