@@ -32,9 +32,11 @@ export function repairHandlers(parts: RepairParts) {
       if (check.lost === 0) return check;
       // the check lists only the first keys, but the plan must hold for all
       const unavailable = await listUnavailable(cluster).catch(() => undefined);
-      const plan = unavailable && (await recovery.losses.plan(cluster, unavailable));
+      const plan = unavailable
+        ? await recovery.losses.plan(cluster, unavailable)
+        : ({ step: 'confirm-loss' } as const);
       const lostKeys = check.lostKeys && (await describe(cluster, check.lostKeys));
-      return { ...check, ...(plan && { plan }), ...(lostKeys && { lostKeys }) };
+      return { ...check, plan, ...(lostKeys && { lostKeys }) };
     },
     ClusterDiscardUnknown: async ({ cluster: id, keys }) => {
       const cluster = selectCluster(clusters, id);

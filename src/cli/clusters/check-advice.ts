@@ -79,8 +79,9 @@ function formatPlan(plan: RecoveryPlan, cluster: string | undefined): string[] {
 export function adviseOnLost(
   lost: readonly LostKey[],
   cluster: string | undefined,
-  plan: RecoveryPlan = { step: 'search' },
+  plan: RecoveryPlan | undefined,
 ): string[] {
+  if (!plan) return [RESTART_FIRST, ...adviseOnLost(lost, cluster, inferPlan(lost))];
   const { text, commands } = adviseOnPlan(plan, { cluster });
   if (plan.step === 'copy-keys') {
     const sources = lost.some(({ folder }) => folder) ? 'backups and old tokens' : 'backups';
@@ -102,6 +103,15 @@ export function adviseOnLost(
     ...adviseGivingUp(lost, cluster),
     ...adviseOnVersions(lost, cluster),
   ];
+}
+
+const RESTART_FIRST =
+  'The daemon is from an earlier release, which does not search old tokens. ' +
+  'Before you give anything up, run `keyspan restart` and look again.';
+
+function inferPlan(lost: readonly LostKey[]): RecoveryPlan {
+  if (lost.some(({ backup }) => backup)) return { step: 'search' };
+  return { step: lost.some(({ earlierIn }) => earlierIn) ? 'revert' : 'give-up' };
 }
 
 function adviseOnVersions(lost: readonly LostKey[], cluster: string | undefined): string[] {

@@ -10,7 +10,9 @@ export function refuseWithPlan(
   context: AdviceContext,
 ): KeyspanError {
   const kind = plan.step === 'adopt-store' ? 'old-store' : 'no-hsm-started';
-  const message = `${problem} ${summarizePlan(plan, context)}`;
+  const isAboutHsms = plan.step === 'start-hsms' || plan.step === 'wait';
+  const subject = isAboutHsms ? ' The key material need not be lost.' : '';
+  const message = `${problem}${subject} ${summarizePlan(plan, context)}`;
   return new KeyspanError('KeyspanRefused', message, withKind(kind));
 }
 

@@ -94,9 +94,7 @@ const PUT_BACKUPS_BACK =
   'for good.';
 const REVERT =
   'An earlier version has the label, PINs or attributes that it had at the time of its backup.';
-const GIVE_UP =
-  'Only an earlier copy of the installation can bring it back, or an exported backup that you ' +
-  'add with `keyspan backup import`.';
+const GIVE_UP = 'Only an earlier copy of the installation or an exported backup can bring it back.';
 const RECOVER_FROM_FILE = sh`keyspan up --recover --backup-file FILE`;
 
 export const describeUnreadable = (backups: readonly string[]): string =>
@@ -104,7 +102,7 @@ export const describeUnreadable = (backups: readonly string[]): string =>
 
 function describeAbsent(hsms: readonly HsmEvidence[]): string {
   const states = hsms.map(({ id, state }) => `${id} is ${state}`);
-  return `An HSM that is down may have the keys: ${states.join(', ')}.`;
+  return `An HSM that is down may have it: ${states.join(', ')}.`;
 }
 
 function adviseOnFailing(hsms: readonly HsmEvidence[]): string {

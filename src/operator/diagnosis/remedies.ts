@@ -17,7 +17,7 @@ import { findRevival, type AdviceStep } from '../../core/advice.js';
 import { rootArn } from '../../core/arn.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { inlineSh, sh } from '../../core/text/shell-words.js';
+import { sh } from '../../core/text/shell-words.js';
 import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
 import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
 import { adviseOnPlan, describeUnreadable } from '../../core/recovery/recovery-advice.js';
@@ -218,9 +218,7 @@ function adviseOnOrdinaryKey(affected: AffectedKey, cluster: ServedCluster): Rem
     };
   }
   if (!materials.some(({ id }) => id === key.currentMaterial)) {
-    const check = inlineSh`keyspan cluster check --cluster ${cluster.id}`;
-    const giveUp = `${check} shows how to give up a lost version.`;
-    return { advice: `${restore} The current version is not affected. ${giveUp}`, commands: [] };
+    return { advice: `${restore} The current version is not affected.`, commands: [] };
   }
   return {
     advice: `${restore} To encrypt again, rotate the key.`,

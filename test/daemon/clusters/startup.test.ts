@@ -10,7 +10,7 @@ test.each([
   onTestFinished(() => void vi.useRealTimers());
   let becomeReady = (): void => undefined;
   const ready = () => new Promise<void>((resolve) => (becomeReady = resolve));
-  const cluster = { ready, abandonLeftIntents: vi.fn() };
+  const cluster = { record: { origin: 'caller' }, ready, abandonLeftIntents: vi.fn() };
   const context = { ...row, config: { startTimeoutSeconds: 60 }, ending: new AbortController() };
   const waiting = waitForCluster(context as never, cluster as never).then(() => 'serving');
   await vi.advanceTimersByTimeAsync(LIMITS.takeover_wait_ms);
