@@ -70,6 +70,16 @@ const listWarnings = (config: DaemonConfig, isShared: boolean): string[] => [
   ...(isShared ? [] : warnOfMachineVariables(config)),
 ];
 
+function createAnnouncer(
+  log: Logger,
+  tellOwner?: (text: string) => void,
+): DaemonContext['announce'] {
+  return (text) => {
+    log.warn(text);
+    tellOwner?.(text);
+  };
+}
+
 /**
  * Starts the daemon and returns once it is serving requests.
  * @param tellOwner passes a line to the command that runs the daemon in the foreground
@@ -113,10 +123,7 @@ export async function startDaemon(
       proxies: new ProxyMonitors(events, log),
       waits: config.requireWaits ? new RequiredWaits() : undefined,
       permissions: new PermissionLog(),
-      announce: (text) => {
-        log.warn(text);
-        tellOwner?.(text);
-      },
+      announce: createAnnouncer(log, tellOwner),
       warnings: listWarnings(config, store.isShared),
       recoveryChanges,
       leniencies: config.closingLine ? countLeniencies(events) : undefined,

@@ -19,6 +19,7 @@ import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 import { Finding, KeyTroubles } from '../components/key-troubles.js';
 import { TokenLosses } from '../components/token-losses.js';
+import type { KeyTrouble } from '../../../protocol/keyspan/key-actions.js';
 
 export function ClusterPage() {
   const latest = frame.value as LiveFrame;
@@ -65,14 +66,7 @@ export function ClusterPage() {
         current={cluster.id}
         linkTo={(id) => link('cluster', { id })}
       />
-      {cluster.recovery &&
-        !latest.keyTroubles?.some((trouble) => trouble.cluster === cluster.id) && (
-          <Finding
-            tone="bad"
-            title={`${cluster.id} has no active HSM.`}
-            remedy={{ advice: cluster.recovery.text, commands: cluster.recovery.commands }}
-          />
-        )}
+      <Outage cluster={cluster} troubles={latest.keyTroubles} />
       {cluster.nextStep && (
         <Notice tone="warn">
           {cluster.nextStep.text}{' '}
@@ -92,6 +86,14 @@ export function ClusterPage() {
       <ClusterReview key={cluster.id} cluster={cluster.id} />
     </Page>
   );
+}
+
+/** The advice for a cluster of which no HSM starts, unless the trouble of its keys has it. */
+function Outage(props: { cluster: LiveCluster; troubles: readonly KeyTrouble[] | undefined }) {
+  const { id, recovery } = props.cluster;
+  if (!recovery || props.troubles?.some(({ cluster }) => cluster === id)) return null;
+  const remedy = { advice: recovery.text, commands: recovery.commands };
+  return <Finding tone="bad" title={`${id} has no active HSM.`} remedy={remedy} />;
 }
 
 const Badges = ({ cluster: { id, state, mtlsEnforced } }: { cluster: LiveCluster }) => (
