@@ -146,11 +146,8 @@ export async function startDaemon(
     cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const warnings = [
-      ...recoveryChanges,
-      ...context.warnings,
-      ...(seedWarning ? [seedWarning] : []),
-    ];
+    const warnings = [...recoveryChanges, ...context.warnings];
+    if (seedWarning) warnings.push(seedWarning);
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();
