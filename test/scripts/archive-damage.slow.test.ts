@@ -1,5 +1,5 @@
 // @module-tag release
-import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -9,11 +9,19 @@ import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { PACK_TIMEOUT_MS, packRelease, unpackArchive } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
+import { MANY_STEPS } from '../support/step.js';
 
 const root = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
 
+/** Each diagnosis hashes all listed files. The runtime is most of that, and no test damages it. */
+function unlistRuntime(): void {
+  const path = join(root, 'SHA256SUMS');
+  writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/^\w+ +runtime\/.*\n/gm, ''));
+}
+
 beforeAll(async () => {
   unpackArchive(await packRelease(), root);
+  unlistRuntime();
   vi.stubEnv('TESTS_ARCHIVE', root);
 }, PACK_TIMEOUT_MS);
 afterAll(() => {
@@ -35,7 +43,7 @@ async function expectDiagnosis(text: string): Promise<void> {
   expect(code).toBe(1);
 }
 
-test('doctor fails without any one of the packages, and names it', async () => {
+test('doctor fails without any one of the packages, and names it', MANY_STEPS, async () => {
   const paths = readdirSync(join(root, 'node_modules'), { recursive: true, encoding: 'utf8' });
   const packages = paths.filter((path) => /^(?:@[^/]+\/)?[^@/]+$/.test(path));
   expect(packages).toContain('@noble/hashes');
