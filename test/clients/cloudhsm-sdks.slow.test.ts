@@ -14,8 +14,9 @@ import { packageFile } from '../../src/core/package-file.js';
 import { CloudHsmAccount, REGION, SUBNETS } from '../support/aws/cloudhsm-account.js';
 import { OpensslAuthorities } from '../support/cryptography/openssl-authorities.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
-import { goProgram } from '../support/programs/go.js';
+import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
 import { INSTALL_TIMEOUT_MS, installOnce } from '../support/programs/installed-programs.js';
+import { QUICK_START } from '../support/programs/java-scene.js';
 
 const SOURCES = packageFile('test/clients/cloudhsm-sdks');
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies';
@@ -24,9 +25,11 @@ const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-d
 function build(files: readonly string[], commands: (folder: string) => string[][]): string {
   const hash = createHash('sha256');
   for (const file of files) hash.update(readFileSync(join(SOURCES, file)));
+  const env = { ...process.env, GOFLAGS: QUICK_BUILD, JAVA_TOOL_OPTIONS: QUICK_START };
+  const options = { cwd: SOURCES, env, encoding: 'utf8', timeout: INSTALL_TIMEOUT_MS } as const;
   return installOnce(`cloudhsm-sdk-${hash.digest('hex').slice(0, 16)}`, (folder) => {
     for (const [program = '', ...words] of commands(folder)) {
-      execFileSync(program, words, { cwd: SOURCES, encoding: 'utf8', timeout: INSTALL_TIMEOUT_MS });
+      execFileSync(program, words, options);
     }
   });
 }

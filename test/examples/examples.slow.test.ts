@@ -14,7 +14,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
-import { goProgram } from '../support/programs/go.js';
+import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
 import {
   condaPackages,
   INSTALL_TIMEOUT_MS,
@@ -131,7 +131,7 @@ test(
       // conda-forge's Go has cgo switched off
       CGO_ENABLED: '1',
       CC: 'cc',
-      GOFLAGS: '-v',
+      GOFLAGS: `${QUICK_BUILD} -v`,
       TMPDIR: temporary.path,
     });
     // Go has no hook after the last test, so the installation stops only when the runner is gone

@@ -19,7 +19,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { goProgram } from '../support/programs/go.js';
+import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
 import { condaPackages, installOnce } from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
@@ -161,6 +161,7 @@ describe('the Go kit', () => {
   let go: string;
   const env = (): NodeJS.ProcessEnv => ({
     PATH: [dirname(keyspan()), PATH].join(delimiter),
+    GOFLAGS: QUICK_BUILD,
     GOPROXY: 'off',
     GOTOOLCHAIN: 'local',
   });

@@ -9,7 +9,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
-import { goProgram } from '../support/programs/go.js';
+import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
 import {
   condaPackages,
   INSTALL_TIMEOUT_MS,
@@ -89,7 +89,7 @@ test('a Go library in a subfolder of its repository', INSTALLING, async () => {
     KEYSPAN_COMMAND: packageFile('dist/cli/keyspan.cjs'),
     GOPROXY: 'off',
     GOTOOLCHAIN: 'local',
-    GOFLAGS: '',
+    GOFLAGS: QUICK_BUILD,
     TMPDIR: temporary.path,
   });
   project.write('app/go.mod', 'module example.com/app\ngo 1.19\n');

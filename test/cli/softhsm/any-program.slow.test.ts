@@ -7,14 +7,15 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { findProxy } from '../../support/pkcs11/libraries.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
-import { condaPackages, INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
+import { goProgram, QUICK_BUILD } from '../../support/programs/go.js';
+import { INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
 
 const SOURCES = {
   'main.c': `
@@ -89,8 +90,8 @@ let expected: string;
 
 beforeAll(() => {
   for (const [name, text] of Object.entries(SOURCES)) writeFileSync(join(folder, name), text);
-  const PATH = `${join(condaPackages('go-nocgo'), 'bin')}:${process.env['PATH']}`;
-  const go = { PATH, CGO_ENABLED: '0', GOTOOLCHAIN: 'local', HOME: folder };
+  const PATH = `${dirname(goProgram())}:${process.env['PATH']}`;
+  const go = { PATH, CGO_ENABLED: '0', GOFLAGS: QUICK_BUILD, GOTOOLCHAIN: 'local' };
   execFileSync('sh', ['-ec', BUILD], { cwd: folder, env: { ...process.env, ...go } });
   if (process.getuid?.() === 0) chownSync(join(folder, 'setuid'), 65_534, 65_534);
   chmodSync(join(folder, 'setuid'), 0o4755);

@@ -22,7 +22,7 @@ import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { keyspan as cli } from '../../support/daemon/command.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { listCallers, prepareToken } from '../../support/pkcs11/softhsm-programs.js';
-import { goProgram } from '../../support/programs/go.js';
+import { goProgram, QUICK_BUILD } from '../../support/programs/go.js';
 import { INSTALL_TIMEOUT_MS, installOnce } from '../../support/programs/installed-programs.js';
 import { javaOptions } from '../../support/programs/java.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -120,10 +120,10 @@ function buildWithStaticTls(bytes: number): string {
 
 function buildGo(): string {
   const built = installOnce(`go-loader-${digest(GO).slice(0, 12)}`, (folder) => {
-    const env = { CGO_ENABLED: '1', CC: 'cc', GOTOOLCHAIN: 'local' };
+    const env = { CGO_ENABLED: '1', CC: 'cc', GOFLAGS: QUICK_BUILD, GOTOOLCHAIN: 'local' };
     execFileSync(goProgram(), ['build', write('load.go', GO, folder)], {
       cwd: folder,
-      env: { ...process.env, ...env, HOME: temporaryDirectory() },
+      env: { ...process.env, ...env },
     });
   });
   return join(built, 'load');

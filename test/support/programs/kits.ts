@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { currentPlatform } from '../../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
+import { QUICK_START } from './java-scene.js';
 import { linkPackingTools, packRelease } from './release-files.js';
 
 export interface Kits {
@@ -40,7 +41,11 @@ export async function provideKits(): Promise<Kits> {
     ({ archive } = release);
     folder = `${release.folder}-kits-${hashSources()}`;
     const pack = ['flock', `${folder}.lock`, 'bash', '-ec', PACK, folder, archive];
-    const env = { GITHUB_REPOSITORY: 'owner/keyspan', PATH: linkPackingTools() };
+    const env = {
+      GITHUB_REPOSITORY: 'owner/keyspan',
+      JAVA_TOOL_OPTIONS: QUICK_START,
+      PATH: linkPackingTools(),
+    };
     if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   }
   const wheel = readdirSync(folder).find((file) => file.endsWith('.whl')) ?? '';
