@@ -2,7 +2,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { keyspan } from '../support/daemon/command.js';
-import { unpackHome } from '../support/daemon/released-home.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectExternalKeysKept, expectRecordKept, expectReviewKept } from './released-reports.js';
 import {
@@ -32,7 +32,47 @@ function useClients(release: string, endpoint: string) {
   };
 }
 
-describe.each(['0.9.0', '0.10.0'])('a home of %s', (release) => void testReleasedHome(release));
+describe.each(['0.9.0', '0.10.0'])('a home of %s', (release) => {
+  const getRunning = testReleasedHome(release);
+
+  test('keeps its client folders, a revocation and a changed password', async () => {
+    const { home, endpoint } = getRunning();
+    const runAs = useClients(release, endpoint);
+    expect(await runAs('kept', DESCRIBE_KEY)).toEqual(DESCRIBED);
+    expect(await runAs('revoked', DESCRIBE_KEY)).toEqual(REVOKED);
+
+    const { code, stdout } = await keyspan(['cloudhsm-cli', 'key', 'list'], {
+      home,
+      env: { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: 'carol:second-password' },
+    });
+    expect(code, String(stdout)).toBe(0);
+  });
+
+  if (release === '0.9.0') return;
+
+  test('keeps its KMS-only certificates and its revoked principal', async () => {
+    const { home, endpoint } = getRunning();
+    const runAs = useClients(release, endpoint);
+    expect(await runAs('kms-only', DESCRIBE_KEY)).toEqual(DESCRIBED);
+    expect(await runAs('kept', LIST_USERS)).toMatchObject({ code: 0 });
+    expect(await runAs('kms-only', LIST_USERS)).toEqual({
+      code: 1,
+      output: expect.stringContaining('KMS'),
+    });
+    expect(await runAs('kms-only-revoked', DESCRIBE_KEY)).toEqual(REVOKED);
+
+    // of the revoked principal's certificates, only the last was issued after the revocation
+    expect(await runAs('listed', DESCRIBE_KEY)).toEqual(REVOKED);
+    expect(await runAs('unlisted', DESCRIBE_KEY)).toEqual(REVOKED);
+    expect(await runAs('later', DESCRIBE_KEY)).toEqual(DESCRIBED);
+
+    const list = async (...options: string[]): Promise<string> =>
+      String((await quickKeyspan(['cert', 'list', ...options], { home })).stdout);
+    const limited = JSON.parse(await list('--json')).filter(({ kmsOnly }) => kmsOnly);
+    expect(limited.map(({ state }) => state).sort()).toEqual(['revoked', 'valid']);
+    expect(await list()).toMatch(/unlisted.*\/leaver/);
+  });
+});
 
 describe.each(['0.9.0', '0.10.0'])('what %s has saved', (release) => {
   test('a home keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', () =>
@@ -47,48 +87,14 @@ describe.each(['0.9.0', '0.10.0'])('what %s has saved', (release) => {
 
   test('a record file keeps its finding and its permissions, and matches its baseline', () =>
     expectRecordKept(release));
-
-  test('a home keeps its client folders, a revocation and a changed password', async () => {
-    await using daemon = unpackHome(join(VECTORS, `home-${release}/home.tar.gz`));
-    const runAs = useClients(release, (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws);
-    expect(await runAs('kept', DESCRIBE_KEY)).toEqual(DESCRIBED);
-    expect(await runAs('revoked', DESCRIBE_KEY)).toEqual(REVOKED);
-
-    const { code, stdout } = await keyspan(['cloudhsm-cli', 'key', 'list'], {
-      home: daemon.home.root,
-      env: { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: 'carol:second-password' },
-    });
-    expect(code, String(stdout)).toBe(0);
-  });
-});
-
-test('a home of 0.10.0 keeps its KMS-only certificates and its revoked principal', async () => {
-  await using daemon = unpackHome(join(VECTORS, 'home-0.10.0/home.tar.gz'));
-  const runAs = useClients('0.10.0', (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws);
-  expect(await runAs('kms-only', DESCRIBE_KEY)).toEqual(DESCRIBED);
-  expect(await runAs('kept', LIST_USERS)).toMatchObject({ code: 0 });
-  expect(await runAs('kms-only', LIST_USERS)).toEqual({
-    code: 1,
-    output: expect.stringContaining('KMS'),
-  });
-  expect(await runAs('kms-only-revoked', DESCRIBE_KEY)).toEqual(REVOKED);
-
-  // of the revoked principal's certificates, only the last was issued after the revocation
-  expect(await runAs('listed', DESCRIBE_KEY)).toEqual(REVOKED);
-  expect(await runAs('unlisted', DESCRIBE_KEY)).toEqual(REVOKED);
-  expect(await runAs('later', DESCRIBE_KEY)).toEqual(DESCRIBED);
-
-  const list = async (...options: string[]): Promise<string> =>
-    String((await keyspan(['cert', 'list', ...options], { home: daemon.home.root })).stdout);
-  const limited = JSON.parse(await list('--json')).filter(({ kmsOnly }) => kmsOnly);
-  expect(limited.map(({ state }) => state).sort()).toEqual(['revoked', 'valid']);
-  expect(await list()).toMatch(/unlisted.*\/leaver/);
 });
 
 test('a record file of 0.10.0 keeps its waste, and matches its baseline', async () => {
   const folder = join(VECTORS, 'waste-0.10.0');
   const report = ['report', folder, '--fail-on-waste'];
-  const { code, stdout } = await keyspan(report);
+  const { code, stdout } = await quickKeyspan(report);
   expect([code, String(stdout)]).toEqual([1, expect.stringContaining('repeated-decrypt')]);
-  expect((await keyspan([...report, '--baseline', join(folder, 'baseline.json')])).code).toBe(0);
+  expect((await quickKeyspan([...report, '--baseline', join(folder, 'baseline.json')])).code).toBe(
+    0,
+  );
 });

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { awsRequest } from '../support/aws/aws-request.js';
-import { keyspan } from '../support/daemon/command.js';
 import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 
 /** A home of 0.2.0, which added records for every key type and for key stores. */
@@ -29,7 +29,7 @@ async function kms(action: string, body: object, region = 'us-east-1'): Promise<
 }
 
 async function succeed(...command: string[]): Promise<string> {
-  const { code, stdout, stderr } = await keyspan(command, { home: daemon.home.root });
+  const { code, stdout, stderr } = await quickKeyspan(command, { home: daemon.home.root });
   expect([command, code, stderr]).toEqual([command, 0, '']);
   return stdout.toString();
 }

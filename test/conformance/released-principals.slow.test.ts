@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { query } from '../support/aws/query-client.js';
 import { keyspan } from '../support/daemon/command.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 import { testedFile, testedNode } from '../support/daemon/tested-copy.js';
 import {
@@ -29,7 +30,7 @@ test("a key policy and a grant of 0.6.0 stay bound to their role's unique id", a
   await daemon.allActive();
   async function call(action: string, params: object, ...more: string[]): Promise<string> {
     const args = ['call', action, JSON.stringify({ KeyId: key, ...params }), ...more];
-    const { stdout, stderr } = await keyspan(args, { home: daemon.home.root });
+    const { stdout, stderr } = await quickKeyspan(args, { home: daemon.home.root });
     return stdout.toString() + stderr;
   }
   const useKey = () => call('GenerateDataKey', { KeySpec: 'AES_256' }, '--as', 'role/courier');
@@ -48,7 +49,7 @@ test("a key policy and a grant of 0.6.0 stay bound to their role's unique id", a
 });
 
 test('a baseline of 0.6.0 accepts its finding about AWS, and no other', async () => {
-  const check = ['check', '--baseline', join(FOLDER, 'aws-baseline.json'), '--'];
+  const check = ['check', '--hsms=1', '--baseline', join(FOLDER, 'aws-baseline.json'), '--'];
   // `key create` only sets up, so the check would have seen no program without the call
   const script = '"$0" "$1" key create --user "$2" && "$0" "$1" call ListKeys';
   const create = ['sh', '-c', script, testedNode(), testedFile('dist/cli/keyspan.cjs')];

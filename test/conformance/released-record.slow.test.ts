@@ -8,11 +8,11 @@ import { expectRecordKept } from './released-reports.js';
 import { query } from '../support/aws/query-client.js';
 
 describe('a home of 0.7.0', () => {
-  const getEndpoint = testReleasedHome('0.7.0');
+  const getRunning = testReleasedHome('0.7.0');
 
   test("a user keeps one of AWS's managed policies", async () => {
     const user = { UserName: 'auditor' };
-    const attached = await query(getEndpoint(), 'iam', 'ListAttachedUserPolicies', user);
+    const attached = await query(getRunning().endpoint, 'iam', 'ListAttachedUserPolicies', user);
     expect(attached.all('PolicyName')).toEqual(['ReadOnlyAccess']);
   });
 });

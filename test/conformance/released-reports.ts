@@ -2,14 +2,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { keyspan } from '../support/daemon/command.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 import { VECTORS } from './released-suite.js';
 
 export async function expectRecordKept(release: string): Promise<void> {
   const folder = join(VECTORS, `home-${release}`);
   const report = async (...options: string[]) => {
-    const { code, stdout } = await keyspan(['report', folder, ...options]);
+    const { code, stdout } = await quickKeyspan(['report', folder, ...options]);
     return { code, stdout: stdout.toString() };
   };
   expect(await report()).toEqual({ code: 1, stdout: expect.stringContaining('[grant-principal]') });
@@ -23,8 +23,8 @@ export async function expectReviewKept(release: string): Promise<void> {
   const review = ['cluster', 'review', join(folder, 'review'), '--production'];
   const at = ['--at', saved.reviewedAt];
   const baseline = ['--baseline', join(folder, 'review-baseline.json')];
-  expect((await keyspan([...review, ...at])).code).toBe(1);
-  expect((await keyspan([...review, ...at, ...baseline])).code).toBe(0);
+  expect((await quickKeyspan([...review, ...at])).code).toBe(1);
+  expect((await quickKeyspan([...review, ...at, ...baseline])).code).toBe(0);
 }
 
 export async function expectExternalKeysKept(release: string): Promise<void> {
@@ -37,7 +37,7 @@ export async function expectExternalKeysKept(release: string): Promise<void> {
     return join(home, name);
   };
   const run = async (...command: string[]): Promise<string> =>
-    (await keyspan(command, { home })).stdout.toString();
+    (await quickKeyspan(command, { home })).stdout.toString();
   const { store, certificate, privateKey, encryptedNote, credential } = saved.external;
   const ca = write('proxy.crt', certificate);
   const env = {

@@ -12,6 +12,7 @@ import { awsRequest } from '../support/aws/aws-request.js';
 import { keyspan } from '../support/daemon/command.js';
 import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { query } from '../support/aws/query-client.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 import { kemClient } from '../support/pkcs11/kem-client.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';
@@ -24,9 +25,9 @@ const run = promisify(execFile);
 
 /**
  * Declares the tests of what every home has since 0.3.0.
- * @returns a function that gives further tests the home's AWS endpoint
+ * @returns a function that gives further tests the running home and its AWS endpoint
  */
-export function testReleasedHome(release: string): () => string {
+export function testReleasedHome(release: string): () => { home: string; endpoint: string } {
   const folder = join(VECTORS, `home-${release}`);
   const saved = JSON.parse(readFileSync(join(folder, 'expect.json'), 'utf8'));
   const keyArn = `arn:aws:kms:us-east-1:123456789012:key/${saved.key}`;
@@ -49,7 +50,7 @@ export function testReleasedHome(release: string): () => string {
   });
 
   async function succeed(...command: string[]): Promise<string> {
-    const { code, stdout, stderr } = await keyspan(command, { home: daemon.home.root });
+    const { code, stdout, stderr } = await quickKeyspan(command, { home: daemon.home.root });
     expect(code, stderr).toBe(0);
     return stdout.toString();
   }
@@ -223,7 +224,7 @@ export function testReleasedHome(release: string): () => string {
     await succeed('cluster', 'check');
   });
 
-  return () => endpoint;
+  return () => ({ home: daemon.home.root, endpoint });
 }
 
 /** Checks what every home has since 0.5.0. */
@@ -254,7 +255,8 @@ export async function expectBaselineKept(release: string): Promise<void> {
   const suite = join(VECTORS, 'home-0.4.0/suite.sh');
   const report = join(temporaryDirectory(), 'report.json');
   const check = ['--check=cloudhsm', `--check-baseline=${baseline}`, `--check-report=${report}`];
-  const { code, stderr } = await keyspan(['run', '--softhsm', ...check, '--', 'bash', suite]);
+  const words = ['run', '--hsms=1', '--softhsm', ...check, '--', 'bash', suite];
+  const { code, stderr } = await keyspan(words);
   expect(code, stderr).toBe(0);
   const readSubjects = (path: string): string[] =>
     JSON.parse(readFileSync(path, 'utf8')).findings.map(({ subject }) => subject);

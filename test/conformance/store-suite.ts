@@ -253,8 +253,8 @@ export function testStore(kind: string, openStore: () => Promise<Store>): void {
 
     test('is never larger than the limit', async () => {
       const store = await open();
-      const all = Array.from({ length: 1_001 }, (_, i) => write(store, putOp(`n/${i}`)));
-      await Promise.all(all);
+      const puts = Array.from({ length: 1_001 }, (_, i) => putOp(`n/${i}`));
+      while (puts.length > 0) await write(store, ...puts.splice(0, LIMITS.store_commit_writes_max));
       const range = await store.range('n/', { limit: 5_000 });
       expect([range.entries.length, range.more]).toEqual([LIMITS.store_range_max, true]);
     });

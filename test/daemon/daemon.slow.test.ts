@@ -143,10 +143,11 @@ describe('a permanent home', () => {
     await expectDecrypts(daemon, ciphertext);
   });
 
-  test('continues with the HSMs whose tokens are left', async () => {
+  test('continues with the HSMs whose tokens are left, and does not start without any', async () => {
     const daemon = await start({ hsms: 2 });
     const ciphertext = await createTestData(daemon);
-    const [lost = ''] = getHsmIds(await daemon.status());
+    const ids = getHsmIds(await daemon.status());
+    const [lost = ''] = ids;
     await daemon.down();
     rmSync(join(daemon.home.hsms, lost, 'tokens'), { recursive: true });
     const status = await daemon.up();
@@ -154,12 +155,7 @@ describe('a permanent home', () => {
     expect(status.cluster.hsms[0]?.state).toBe('FAILED');
     await expectDecrypts(daemon, ciphertext);
     expect(readdirSync(join(daemon.home.hsms, lost, 'tokens'))).toEqual([]);
-  });
 
-  test('does not start, and creates nothing, when every token is gone', async () => {
-    const daemon = await start({ hsms: 2 });
-    await createTestData(daemon);
-    const ids = getHsmIds(await daemon.status());
     await daemon.down();
     for (const id of ids) rmSync(join(daemon.home.hsms, id), { recursive: true });
     const { code, message } = await refusal(daemon);
@@ -211,17 +207,7 @@ describe('one HSM', () => {
 });
 
 describe('an ephemeral home', () => {
-  test('leaves nothing behind', async () => {
-    const daemon = await start({ ephemeral: true });
-    const { root, runtime } = daemon.home;
-    await createTestData(daemon);
-    expect(await daemon.down()).toBe(0);
-    expect(existsSync(root) ? readdirSync(root) : []).toEqual([]);
-    expect(existsSync(runtime)).toBe(false);
-    await daemon.noProcesses();
-  });
-
-  test('has one daemon too, and a second one does not clear it', async () => {
+  test('is not cleared by a second daemon, and leaves nothing behind when its own stops', async () => {
     const daemon = await start({ ephemeral: true });
     const ciphertext = await createTestData(daemon);
     for (const options of [{ ephemeral: true }, {}]) {
@@ -230,6 +216,12 @@ describe('an ephemeral home', () => {
       expect(message).toContain('keyspan down');
     }
     await expectDecrypts(daemon, ciphertext);
+
+    const { root, runtime } = daemon.home;
+    expect(await daemon.down()).toBe(0);
+    expect(existsSync(root) ? readdirSync(root) : []).toEqual([]);
+    expect(existsSync(runtime)).toBe(false);
+    await daemon.noProcesses();
   });
 
   test('is empty after kill -9, and kills the hung processes that were left in it', async () => {

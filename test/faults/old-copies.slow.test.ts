@@ -54,7 +54,7 @@ describe('a store that is an older copy', () => {
   let shared: HsmKeyId;
 
   beforeAll(async () => {
-    scene = await FaultScene.start(3, WITH_RECORD_EDITOR);
+    scene = await FaultScene.start(3, { ...WITH_RECORD_EDITOR, hsms: 2 });
     const { daemon } = scene;
     const directory = join(daemon.home.hsms, (await scene.hsm(0)).id);
     const before = new Set(objectFiles(directory));
@@ -162,7 +162,7 @@ describe('a store that is an older copy', () => {
     expect(await check()).toMatchObject({ clean: true, live: LIVE });
     await scene.expectDecryptsEverywhere();
     const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
-    expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
+    expect(audit.match(/"step":"discarded"/g)).toHaveLength(4);
     expect(audit).toContain('"action":"cluster discard-unknown"');
   });
 
@@ -192,7 +192,7 @@ describe('a store that is an older copy', () => {
   test('does not restore a revoked share: before its adoption, after it, or later', async () => {
     const { daemon } = scene;
     const recordClient = new RecordEditor(daemon);
-    const nowhere = [false, false, false];
+    const nowhere = [false, false];
     await undo(() => recordClient.change(shared, { unshare: [SHAREE] }), WITH_RECORD_EDITOR);
     expect(await isBehind()).toBe(true);
     expect(await recordClient.allows(shared)).toEqual(nowhere);
@@ -210,7 +210,7 @@ describe('a store that is an older copy', () => {
     // and the key can be shared again
     await recordClient.change(shared, { share: [SHAREE] });
     await scene.expectHealthy();
-    expect(await recordClient.allows(shared)).toEqual([true, true, true]);
+    expect(await recordClient.allows(shared)).toEqual([true, true]);
   });
 });
 

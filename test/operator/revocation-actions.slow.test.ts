@@ -6,8 +6,8 @@ import { KeyspanClient } from '../../src/client/client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
 import { query } from '../support/aws/query-client.js';
 import { issueFolder } from '../support/daemon/client-folder.js';
-import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(() => daemon[Symbol.asyncDispose]());
 
 async function run(line: string, { home } = daemon): Promise<string> {
-  const { code, stdout, stderr } = await keyspan(line.split(' '), { home: home.root });
+  const { code, stdout, stderr } = await quickKeyspan(line.split(' '), { home: home.root });
   if (code !== 0) throw new Error(stderr);
   return stdout.toString();
 }
@@ -222,7 +222,7 @@ test('a restore names the access keys that it brings back', async () => {
 
   await iam('DeleteAccessKey', { ...user, AccessKeyId: deleted });
   await iam('UpdateAccessKey', { ...user, AccessKeyId: deactivated, Status: 'Inactive' });
-  const { stderr } = await keyspan(['snapshot', 'restore', 'with-keys'], {
+  const { stderr } = await quickKeyspan(['snapshot', 'restore', 'with-keys'], {
     home: daemon.home.root,
   });
   for (const id of [deleted, deactivated]) {
