@@ -39,7 +39,7 @@ export const GROUPS = [
       'test/auth/policies/precedence.test.ts',
       'test/auth/policies/condition.test.ts',
       'test/auth/policies/account-access.test.ts',
-      'test/auth/policies/explain.test.ts',
+      'test/auth/evaluate-limits.test.ts',
     ],
   },
   {
@@ -118,7 +118,6 @@ export const GROUPS = [
       'test/hsm/authority/approvals.test.ts',
       'test/hsm/authority/mtls-authority.test.ts',
       'test/hsm/authority/key-attributes.test.ts',
-      'test/hsm/authority/key-refusals.test.ts',
       'test/hsm/authority/user-refusals.test.ts',
       'test/hsm/authority/key-quorum-errors.test.ts',
     ],

@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { holds, readCondition } from '../../../src/auth/policies/condition.js';
+import { setAwsPartition } from '../../../src/core/arn.js';
 
 const KEY = 'kms:Some';
 
@@ -23,6 +24,8 @@ const TYPES: Readonly<Record<string, Row[]>> = {
   String: [
     ['StringEquals', ['a', 'b'], ['b'], true],
     ['StringEquals', ['a'], ['A'], false],
+    ['StringEquals', [''], [''], true],
+    ['StringEqualsIfExists', ['a'], [''], false],
     ['StringEquals', ['a*'], ['ab'], false],
     ['StringEquals', ['${aws:username}'], ['alice'], true],
     ['StringEquals', ['${aws:userid}'], ['alice'], false],
@@ -273,4 +276,24 @@ test.each([
   const condition = readCondition(operator, KEY, [value], { variables: true });
   expect(condition?.isReadable).toBe(false);
   if (operator !== 'Null') expect(evaluated(operator, [value], [value])).toBe(false);
+});
+
+test.each([
+  [['true', 'FALSE'], true],
+  [['true', 'yes'], false],
+])('Null can read the values %j: %s', (values, isReadable) => {
+  expect(readCondition('Null', KEY, values, { variables: true })?.isReadable).toBe(isReadable);
+});
+
+test.each([
+  ['aws-cn', false, true],
+  ['aws-cn', true, false],
+  ['aws', true, true],
+  ['aws-us-gov', false, false],
+])('in China, arn:aws: matches arn:%s: (enforced: %s): %s', (given, isPartitionEnforced, isMet) => {
+  setAwsPartition('aws-cn');
+  onTestFinished(() => setAwsPartition('aws'));
+  const condition = readCondition('ArnEquals', KEY, [ROLE], { variables: true })!;
+  const context = { isPartitionEnforced, get: () => [ROLE.replace('aws', given)] };
+  expect(holds(condition, context)).toBe(isMet);
 });

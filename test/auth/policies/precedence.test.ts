@@ -1,5 +1,8 @@
 // How much a resource policy's Allow is worth depends on how closely it names the caller.
 import { describe, expect, test } from 'vitest';
+import { evaluate, isWithinLimits } from '../../../src/auth/policies/evaluate.js';
+import { parsePolicy, type PolicyKind } from '../../../src/auth/policies/policy-document.js';
+import { parsePrincipal, toCanonicalId } from '../../../src/auth/principal.js';
 import {
   allow,
   decide,
@@ -69,4 +72,39 @@ test.each([
   const identity = [{ ...identityAllow, Resource: `arn:aws:s3:::${pattern}` }];
   const resource = 'arn:aws:s3:::home/alice';
   expect(decide({ principal: user(OWN), identity, resource, context })).toBe(expected);
+});
+
+describe('in S3', () => {
+  const resource = 'arn:aws:s3:::bucket/object';
+  const ask = (arn: string) => ({
+    principal: parsePrincipal(arn),
+    action: 's3:GetObject',
+    resource,
+    context: () => new Map(),
+  });
+
+  function allowing(kind: PolicyKind, more: object = {}) {
+    const Statement = { Effect: 'Allow', Action: 's3:GetObject', Resource: resource, ...more };
+    return parsePolicy(JSON.stringify({ Version: '2012-10-17', Statement }), kind);
+  }
+
+  test.each([
+    [OWN, OTHER, true],
+    [OTHER, OTHER, true],
+    [OTHER, OWN, false],
+  ])("a user of %s reads from a bucket that names %s's canonical id: %s", (own, named, allowed) => {
+    const document = allowing('bucket', { Principal: { CanonicalUser: toCanonicalId(named) } });
+    const bucket = { document, account: OWN, isOptional: true };
+    const identity = [allowing('identity')];
+    expect(evaluate(ask(user(own)), { resource: bucket, identity }).allowed).toBe(allowed);
+    expect(evaluate(ask(user(own)), { resource: bucket, identity: [] }).allowed).toBe(false);
+  });
+
+  test.each([
+    ['s3:*', true],
+    ['s3:PutObject', false],
+  ])('a read is within a boundary of %s, without any other Allow: %s', (Action, isWithin) => {
+    const boundary = allowing('identity', { Action });
+    expect(isWithinLimits(ask(session), { identity: [], boundary })).toBe(isWithin);
+  });
 });

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { newHsmId, type HsmId } from '../../../src/core/ids.js';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
@@ -110,7 +111,7 @@ test('a store is behind a token with a higher watermark', async () => {
 
 test('a different store is always behind', async () => {
   for (const key of ['a', 'b', 'c']) await write(key);
-  Object.assign(token, { store: 'another', stamp: 1 });
+  Object.assign(token, { store: 'another', stamp: 0 });
   await compare();
   expect(age.isBehind).toBe(true);
 });
@@ -147,12 +148,24 @@ test('an old copy is detected again after an adoption', async () => {
   expect(age.isBehind).toBe(false);
 });
 
+test('the next adoption follows the last one that a token or a backup has seen', async () => {
+  adoption = 2;
+  token.stamp = age.watermarkAt(7);
+  adoption = 4;
+  const inBackup = age.watermarkAt(7);
+  adoption = 0;
+  await compare();
+  expect(age.nextAdoption()).toBe(3);
+  expect(age.nextAdoption(inBackup)).toBe(5);
+});
+
 test('a repair waits for starting HSMs, but not forever', async () => {
   const other = new RememberingToken();
   age.expect([token.id, other.id]);
   let isSettled = false;
   const settled = age.settled().then(() => (isSettled = true));
   await compare();
+  await setImmediate();
   expect(isSettled).toBe(false);
   token = other;
   await compare();
@@ -202,5 +215,12 @@ describe('with several machines', () => {
     await change(second);
     await elect();
     expect(age.isBehind).toBe(false);
+  });
+
+  test('a copy that lacks a single commit is old', async () => {
+    const term = await elect();
+    token.stamp = age.watermarkAt((await change(term)) + 1);
+    await elect();
+    expect(age.isBehind).toBe(true);
   });
 });

@@ -48,6 +48,16 @@ describe.each([0, 1, 2] as const)('a key stays if only HSM %i', (at) => {
   });
 });
 
+test('a key stays if its loss is not approved', async () => {
+  const key = await scene.addKey([]);
+  const approve = (lost: readonly object[]) =>
+    Promise.reject(new Error(`${lost.length} in a backup`));
+  await expect(discardLost(scene.cluster, { holdsKmsKeys: true, approve })).rejects.toThrow(
+    '1 in a backup',
+  );
+  expect(isKept(key)).toBe(true);
+});
+
 test('without HSMs, no key is known to be lost', () => {
   expect(findLost([])).toEqual(new Set());
 });

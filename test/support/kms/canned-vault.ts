@@ -17,6 +17,7 @@ const answer = async (): Promise<Buffer> => cannedResult();
  */
 export class CannedVault extends SoftwareVault {
   readonly sign = answer;
+  readonly rsaDecrypt = answer;
   readonly mac = answer;
   readonly agree = answer;
   readonly decapsulate = answer;

@@ -1,6 +1,7 @@
 // What each action that uses a key has authorized: its permission, its key and its condition keys.
 import type { X509Certificate } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { lastPart } from '../../../../src/core/arn.js';
 import { ecdsaToDer } from '../../../../src/core/cryptography/der.js';
 import type { KmsAction } from '../../../../src/protocol/aws/kms.js';
 import { CANNED_PUBLIC_KEY, cannedResult, CannedVault } from '../../../support/kms/canned-vault.js';
@@ -211,6 +212,24 @@ test.each([
   expect((await at.call('Verify', { ...request, Signature })).SignatureValid).toBe(true);
 });
 
+test("a bare id names another account's key only together with that key's ciphertext", async () => {
+  const { arn, request } = await prepare('Decrypt');
+  const byId = { ...request, KeyId: lastPart(arn) };
+  expect(await at.refused('Decrypt', byId, OTHER_ROOT)).toMatch(/^AccessDenied.*this ciphertext/);
+  await permit(arn, '*');
+  expect(await at.call('Decrypt', byId, OTHER_ROOT)).toMatchObject({ KeyId: arn });
+  const ignoring = { ...byId, DryRun: true, DryRunModifiers: ['IGNORE_CIPHERTEXT'] };
+  expect(await refusedWith(at.call('Decrypt', ignoring, OTHER_ROOT))).toBe('NotFoundException');
+});
+
+test('an RSA key decrypts only if the request names its algorithm', async () => {
+  const request = { KeyId: await createKey('alias/rsa', RSA), CiphertextBlob: Buffer.alloc(256) };
+  expect(await refusedWith(at.call('Decrypt', request))).toBe('InvalidCiphertextException');
+  const answer = await at.call('Decrypt', { ...request, EncryptionAlgorithm: 'RSAES_OAEP_SHA_1' });
+  expect(answer.Plaintext).toEqual(cannedResult());
+  expect(answer).not.toHaveProperty('KeyMaterialId');
+});
+
 describe('ReEncrypt', () => {
   const describeSide = (side: string) => ({
     'kms:EncryptionContext:side': side,
@@ -269,6 +288,20 @@ describe('ReEncrypt', () => {
     const { source, attempt } = await prepareSides();
     await permit(source, permission, { 'kms:ReEncryptOnSameKey': 'true' });
     expect(await attempt({ DestinationKeyId: source })).toBe(outcome);
+  });
+
+  test('refuses data that is too long for an RSA destination', async () => {
+    const { source, destination } = await prepareSides(RSA);
+    const { CiphertextBlob } = await at.call('Encrypt', {
+      KeyId: source,
+      Plaintext: Buffer.alloc(191),
+    });
+    const request = {
+      CiphertextBlob,
+      DestinationKeyId: destination,
+      DestinationEncryptionAlgorithm: 'RSAES_OAEP_SHA_256',
+    };
+    expect(await at.refused('ReEncrypt', request)).toMatch(/^ValidationException.* 190 bytes/);
   });
 
   test.each(['source', 'destination'] as const)('needs an enabled %s', async (side) => {
