@@ -60,6 +60,8 @@ export const GROUPS = [
       'test/aws/kms/identity-policies.test.ts',
       'test/aws/kms/actions/policies.test.ts',
       'test/aws/kms/actions/managed-keys.test.ts',
+      'test/aws/kms/actions/trail-fields.test.ts',
+      'test/aws/kms/access/explanation.test.ts',
     ],
   },
   {

@@ -82,6 +82,12 @@ const ROWS = [
     { step: 'fix-access', tokens: [{ hsm: 'a' }] },
     '',
   ],
+  [
+    'only the token of a former HSM was tried',
+    outage([], { tokens: [{ hsm: 'c', kind: 'damaged' }] }),
+    { step: 'examine-tokens' },
+    'up --recover',
+  ],
   ['a token was not tried', outage(['damaged']), { step: 'examine-tokens' }, 'up --recover'],
   [
     'the tokens are gone',

@@ -236,6 +236,10 @@ describe('users', () => {
     );
     expect(checkUserCreation(new Map(full), 'bob')?.refuse).toBe('HsmBusy');
     expect(checkUserCreation(new Map(full.slice(1)), 'bob')).toBeUndefined();
+    expect(checkUserCreation(new Map(full.slice(1)), 'bob', new Set(['pending']))).toMatchObject({
+      refuse: 'HsmBusy',
+      detail: { kind: 'hsm-full' },
+    });
   });
 
   test('cannot delete themselves', () => {

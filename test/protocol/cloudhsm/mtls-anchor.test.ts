@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { objectId, octetString, sequence } from '../../../src/core/cryptography/der.js';
+import {
+  bitString,
+  der,
+  objectId,
+  octetString,
+  sequence,
+} from '../../../src/core/cryptography/der.js';
 import { basicConstraints, keyUsages } from '../../../src/core/x509.js';
 import { checkMtlsAnchor } from '../../../src/protocol/cloudhsm/trust-anchor.js';
 import {
@@ -12,6 +18,12 @@ const NOW_MS = Math.floor(Date.now() / 1_000) * 1_000;
 const CA = basicConstraints(true);
 /** CA:TRUE, pathlen:0 */
 const LAST_CA = sequence(objectId('551d13'), octetString(Buffer.from('30060101ff020100', 'hex')));
+
+const integer = (bytes: number): Buffer => der(0x02, Buffer.alloc(bytes + 1, 0xff).fill(0, 0, 1));
+const DSA_2048 = sequence(
+  sequence(objectId('2a8648ce380401'), sequence(integer(256), integer(32), integer(1))),
+  bitString(integer(1)),
+);
 
 const root = certifyCa('root');
 const middle = certifyCa('middle', { issuer: root });
@@ -44,6 +56,7 @@ test.each<[string, () => Certified[]]>([
   ['Certificate 1 is not a CA', () => [certify({ CN: 'client' }, { issuer: root }), root]],
   ['has no Basic Constraints', () => [withExtensions(keyUsages('keyCertSign'))]],
   ['does not allow it to sign', () => [withExtensions(CA, keyUsages('digitalSignature'))]],
+  ['must be RSA 2048', () => [certifyCa('DSA', { issuer: root, spki: DSA_2048 }), root]],
   ['has a duplicate extension', () => [withExtensions(CA, CA)]],
   ['allows only 0 CAs below it', () => withCaBelow(withExtensions(LAST_CA))],
   [

@@ -18,6 +18,8 @@ export interface Certified {
 export interface CertificateTerms {
   /** if absent, the certificate is self-signed */
   readonly issuer?: Pick<Certified, 'name' | 'key'>;
+  /** a public key to certify instead of the new one */
+  readonly spki?: Buffer;
   readonly extensions?: readonly Buffer[];
   readonly notBeforeMs?: number;
   readonly notAfterMs?: number;

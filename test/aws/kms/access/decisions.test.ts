@@ -14,6 +14,7 @@ import {
 
 const ANY_KEY = `arn:aws:kms:${REGION}:${ACCOUNT}:key/*`;
 const ALIAS = `arn:aws:kms:${REGION}:${ACCOUNT}:alias/a`;
+const STRANGER = makeCaller(`arn:aws:iam::${OTHER_ACCOUNT}:user/bob`);
 const Tags = [{ TagKey: 'team', TagValue: 'blue' }];
 
 /** The actions in the statements that a denial advises adding. */
@@ -87,16 +88,24 @@ test.each([
 
 test("a denial gives another account no key's ARN that it did not know", async () => {
   const { at, KeyId, setKeyPolicy } = await openAccessScene();
-  const stranger = makeCaller(`arn:aws:iam::${OTHER_ACCOUNT}:user/bob`);
   const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.of(1) });
-  const describeKey = () => at.refused('DescribeKey', { KeyId }, stranger);
-  expect(await describeKey()).toBe(undisclosed(stranger, 'kms:DescribeKey'));
+  const describeKey = () => at.refused('DescribeKey', { KeyId }, STRANGER);
+  expect(await describeKey()).toBe(undisclosed(STRANGER, 'kms:DescribeKey'));
 
   await setKeyPolicy(allow(OTHER_ROOT.principal.arn));
   expect(await describeKey()).toContain(`on resource: ${KeyId} because no identity-based policy`);
-  expect(await at.refused('Decrypt', { CiphertextBlob }, stranger)).toContain(
+  expect(await at.refused('Decrypt', { CiphertextBlob }, STRANGER)).toContain(
     'on the resource associated with this ciphertext because no identity-based policy',
   );
+});
+
+test("a denial's audit record names the key or alias that was asked for", async () => {
+  const { at, KeyId, attempt, describeKey } = await openAccessScene();
+  await describeKey();
+  await attempt('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
+  await attempt('ListKeys', {});
+  const denials = (await at.auditLines()).filter(({ errorCode }) => errorCode);
+  expect(denials.map(({ resources }) => resources?.[0]?.ARN)).toEqual([KeyId, ALIAS, undefined]);
 });
 
 describe('the recorder of permissions', () => {
@@ -108,6 +117,16 @@ describe('the recorder of permissions', () => {
       resourcePattern: ANY_KEY,
       requestTags: [{ key: 'team', value: 'blue' }],
     });
+  });
+
+  test("does not count a grant to the account if the other policies lack the caller's Allow", async () => {
+    const { describeKey, grant, observed, setIdentity } = await openAccessScene();
+    await grant({ GranteePrincipal: OTHER_ROOT.principal.arn });
+    setIdentity(STRANGER, { policies: [allowing('kms:*')] });
+    expect(await describeKey(STRANGER)).toBe('done');
+    const [{ allows, policies }] = observed;
+    expect(allows?.(policies)).toBe(true);
+    expect(allows?.({ ...policies, identity: [] })).toBe(false);
   });
 
   test('can decide a request again under other policies, and counts grants', async () => {

@@ -1,5 +1,6 @@
 // Whom a grant means once IAM knows the caller, and when it applies.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { LIMITS } from '../../../../src/core/limits.js';
 import { allowing, DENIED, openAccessScene } from '../../../support/kms/access-scene.js';
 import {
   ACCOUNT,
@@ -106,6 +107,42 @@ test("a grant outlasts its grantee's RevokeGrant, and a RetireGrant in another r
   const elsewhere = inRegion(ROOT, 'us-east-2');
   expect(await attempt('RevokeGrant', { KeyId, GrantId })).toBe(DENIED);
   expect(await attempt('RetireGrant', { GrantToken }, elsewhere)).toBe('NotFoundException');
+  expect(await describeKey()).toBe('done');
+});
+
+test.each([
+  ['a user whom IAM could allow', ALICE, 1],
+  [
+    'an account that the grant does not involve',
+    makeCaller('arn:aws:iam::777788889999:user/bob'),
+    0,
+  ],
+])(
+  'a refused RetireGrant advises a statement only if it would help: %s',
+  async (_, caller, length) => {
+    const { at, grant } = await openAccessScene();
+    const { GrantToken } = await grant();
+    await expect(at.call('RetireGrant', { GrantToken }, caller)).rejects.toMatchObject({
+      code: DENIED,
+      denial: { fixes: { length } },
+    });
+  },
+);
+
+test('a key at its limit of grants refuses even a dry run, but accepts a repetition', async () => {
+  const limits = { ...LIMITS };
+  onTestFinished(() => void Object.assign(LIMITS, limits));
+  Object.assign(LIMITS, { kms_grants_per_key_max: 1 });
+  const { grant } = await openAccessScene();
+  const { GrantId } = await grant({ Name: 'first' });
+  await expect(grant({ DryRun: true })).rejects.toMatchObject({ code: 'LimitExceededException' });
+  expect(await grant({ Name: 'first' })).toMatchObject({ GrantId });
+});
+
+test('a grant stays in effect when the clock moves back', async () => {
+  const { at, describeKey, grant } = await openAccessScene();
+  await grant();
+  at.time.simulated -= 1_000;
   expect(await describeKey()).toBe('done');
 });
 

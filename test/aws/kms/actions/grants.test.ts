@@ -325,6 +325,7 @@ describe('RetireGrant', () => {
     'ValidationException: You must specify either a grant token or a key ID and a grant ID.';
   test.each<[object, string]>([
     [{}, either],
+    [{ GrantToken: 't', KeyId: 'k' }, either],
     [{ KeyId: 'k' }, either],
     [{ GrantId: 'g' }, either],
     [{ GrantToken: 'a', GrantId: 'g' }, either],

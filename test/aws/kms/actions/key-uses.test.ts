@@ -1,6 +1,6 @@
 // What each action that uses a key has authorized: its permission, its key and its condition keys.
 import type { X509Certificate } from 'node:crypto';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { lastPart } from '../../../../src/core/arn.js';
 import { ecdsaToDer } from '../../../../src/core/cryptography/der.js';
 import type { KmsAction } from '../../../../src/protocol/aws/kms.js';
@@ -173,6 +173,20 @@ test.each([
   const answer = await at.call(action, { ...request, Recipient }, ALICE);
   expect(answer).toHaveProperty('CiphertextForRecipient');
   expect(answer[field]).toHaveLength(0);
+});
+
+test.each(['GenerateDataKeyWithoutPlaintext', 'GenerateDataKeyPairWithoutPlaintext'] as const)(
+  'with %s, the plaintext does not even leave the vault',
+  async (action) => {
+    const dataKey = vi.spyOn(at.vault, 'dataKey');
+    await at.call(action, (await prepare(action)).request);
+    expect(await dataKey.mock.results[0]?.value).not.toHaveProperty('plaintext');
+  },
+);
+
+test('VerifyMac reports a valid MAC', async () => {
+  const { request } = await prepare('VerifyMac');
+  expect(await at.call('VerifyMac', request)).toMatchObject({ MacValid: true });
 });
 
 const RSA = { KeySpec: 'RSA_2048', KeyUsage: 'ENCRYPT_DECRYPT' };
