@@ -21,8 +21,6 @@ export const GROUPS = [
       'test/auth/directory/seed.test.ts',
       'test/websocket/client-principal.test.ts',
       'test/websocket/signed-upgrade.test.ts',
-      'test/websocket/refused-upgrades.test.ts',
-      'test/websocket/open-connections.test.ts',
       'test/console/server/guards.test.ts',
     ],
   },

@@ -83,7 +83,7 @@ test.each([
   ['two certificates', presentChain(2), 2],
   ['too many certificates', presentChain(CHAIN_MAX + 1), CHAIN_MAX],
 ])('the chain of a client with %s', (_, peer, length) => {
-  const socket = { getPeerCertificate: () => peer } as TLSSocket;
+  const socket = { getPeerCertificate: (withIssuers: boolean) => withIssuers && peer } as TLSSocket;
   expect(rememberChain(socket)?.length).toBe(length);
   expect(getChain(socket)?.length).toBe(length);
 });

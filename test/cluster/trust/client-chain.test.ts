@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { chainsTo } from '../../../src/cluster/trust/client-chain.js';
 import { objectId, octetString, sequence } from '../../../src/core/cryptography/der.js';
 import {
@@ -55,4 +55,12 @@ test.each([
   const anchor = certifyCa('brief', { notBeforeMs: Date.now(), notAfterMs: Date.now() + 60_000 });
   const nowMs = Date.parse(anchor.x509[end]) + ms;
   expect(chainsTo(anchor.x509, [client(anchor).x509], nowMs)).toBe(isTrusted);
+});
+
+test('a signature that OpenSSL cannot check is not trusted', () => {
+  const { x509 } = client(root);
+  vi.spyOn(x509, 'verify').mockImplementation(() => {
+    throw new Error('unsupported');
+  });
+  expect(chainsTo(root.x509, [x509], Date.now())).toBe(false);
 });

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { X509Certificate } from 'node:crypto';
+import { expect, test, vi } from 'vitest';
 import {
   bitString,
   der,
@@ -69,4 +70,12 @@ test.each<[string, () => Certified[]]>([
     code: 'CloudHsmInvalidRequestException',
     message: expect.stringContaining(message),
   });
+});
+
+test('an anchor is refused if OpenSSL cannot check its signature', async () => {
+  using verify = vi.spyOn(X509Certificate.prototype, 'verify');
+  verify.mockImplementation(() => {
+    throw new Error('unsupported');
+  });
+  await expect(checkMtlsAnchor(root.pem, NOW_MS)).rejects.toThrow('is not self-signed');
 });

@@ -99,6 +99,16 @@ test("a denial gives another account no key's ARN that it did not know", async (
   );
 });
 
+test('a multi-Region key needs a permission in IAM, which can end on the simulated clock', async () => {
+  const { at, attempt, setIdentity } = await openAccessScene({ enforce: true });
+  const end = new Date(at.time.simulated + 60_000).toISOString();
+  const Condition = { DateLessThan: { 'aws:CurrentTime': end } };
+  setIdentity(ALICE, { policies: [allowing('kms:*'), allowing('iam:*', { Condition })] });
+  expect(await attempt('CreateKey', { MultiRegion: true })).toBe('done');
+  at.time.simulated += 120_000;
+  expect(await attempt('CreateKey', { MultiRegion: true })).toBe(DENIED);
+});
+
 test("a denial's audit record names the key or alias that was asked for", async () => {
   const { at, KeyId, attempt, describeKey } = await openAccessScene();
   await describeKey();

@@ -10,6 +10,7 @@ import {
   ledgerSize,
 } from '../../../support/kms/imported-key.js';
 import { inRegion, KmsFixture, REGION, ROOT, text } from '../../../support/kms/kms-fixture.js';
+import { SoftwareVault } from '../../../support/kms/software-vault.js';
 
 const OHIO = 'us-east-2';
 const TOKYO = 'ap-northeast-1';
@@ -29,6 +30,8 @@ afterEach(() => at[Symbol.asyncDispose]());
 async function passDays(days: number): Promise<void> {
   at.time.simulated += days * DAY_MS;
   await at.kms.jobs.run();
+  // a job that fails only leaves its key due
+  expect(at.kms.jobs.listDueKeys(9).filter(({ atMs }) => atMs <= at.time.simulated)).toEqual([]);
 }
 
 async function createWithReplicas(): Promise<string> {
@@ -55,6 +58,17 @@ test("a replica's deletion leaves the material to the related keys", async () =>
   expect(await fetchMetadata(at, KeyId)).toMatchObject({
     MultiRegionConfiguration: { ReplicaKeys: [{ Region: TOKYO }] },
   });
+});
+
+test('a replica in a vault of its own takes only that copy of the material with it', async () => {
+  at.vaults.regional.set(OHIO, at.vault);
+  at.vaults.prefer(new SoftwareVault('cluster-software567'));
+  const KeyId = await createWithReplicas();
+  expect(await ledgerSize(at)).toBe(2);
+  await schedule(KeyId, 7, OHIO);
+  await passDays(7);
+  expect(await ledgerSize(at)).toBe(1);
+  expect((await at.store.range(`ledger/${at.vault.id}/`)).entries).toEqual([]);
 });
 
 test("a primary key's waiting period begins when its last replica is gone", async () => {
