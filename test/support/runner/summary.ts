@@ -23,10 +23,15 @@ export default class Summary implements Reporter {
     this.#config = config;
   }
 
+  /** Only scripts/test asks for the counts. A test may start plain vitest without its variables. */
+  get #recordsCosts(): boolean {
+    return !IS_NESTED && this.#config.outputFile?.['counts'] !== undefined;
+  }
+
   onTestRunStart({ length }: readonly TestSpecification[]): void {
     this.#ended = [];
     mkdirSync(dirname(COSTS), { recursive: true });
-    if (!IS_NESTED) writeFileSync(COSTS, '');
+    if (this.#recordsCosts) writeFileSync(COSTS, '');
     // the list is that of all shards
     const total = this.#config.shard ? '' : ` of ${length}`;
     this.#timer = setInterval(() => {
@@ -38,7 +43,7 @@ export default class Summary implements Reporter {
 
   onTestModuleEnd(module: TestModule): void {
     this.#ended.push(module.state());
-    if (!IS_NESTED) recordCost(module);
+    if (this.#recordsCosts) recordCost(module);
   }
 
   onTestRunEnd(modules: readonly TestModule[], errors: readonly object[]): void {
