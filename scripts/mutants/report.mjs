@@ -9,6 +9,9 @@ const OUTCOMES = {
   RuntimeError: 'crashed',
 };
 
+const collator = new Intl.Collator('en', { numeric: true });
+const byPlace = (a, b) => collator.compare(a, b);
+
 function formatMutant({ fileName, location: { start }, status, replacement }) {
   const place = `${relative('.', fileName)}:${start.line}:${start.column}`;
   return `${place}: ${OUTCOMES[status]}: ${replacement.replaceAll(/\s+/g, ' ')}`;
@@ -29,8 +32,8 @@ export function formatReport(results) {
   const remaining = mutants
     .filter(({ status }) => status !== 'Killed')
     .map(formatMutant)
-    .sort(new Intl.Collator('en', { numeric: true }).compare);
-  const files = [...new Set(mutants.map(({ fileName }) => fileName))].sort().map((file) => {
+    .sort(byPlace);
+  const files = [...new Set(mutants.map(({ fileName }) => fileName))].sort(byPlace).map((file) => {
     const own = mutants.filter(({ fileName }) => fileName === file);
     return `${relative('.', file)}: ${formatCounts(own)}`;
   });

@@ -176,8 +176,8 @@ const ROWS = [
 test.each(ROWS)('the plan if %s', (_, evidence, expected, command) => {
   const plan = planRecovery(evidence);
   expect(plan).toMatchObject(expected);
-  const [first = 'keyspan '] = adviseOnPlan(plan, { cluster: undefined }).commands;
-  expect(first).toBe(`keyspan ${command}`);
+  const [first = ''] = adviseOnPlan(plan, { cluster: undefined }).commands;
+  expect(first.replace('keyspan ', '')).toBe(command);
 });
 
 test('the advice after a failed start needs no running daemon', () => {

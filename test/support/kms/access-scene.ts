@@ -51,7 +51,7 @@ export async function openAccessScene({ enforce = false, grantDelayMs = 0 } = {}
         Policy: makePolicy(allow(ROOT.principal.arn), ...statements),
       }),
     /** By default, the grant lets alice describe the key. */
-    grant(terms: object = {}, issuer = ROOT) {
+    grant: (terms: object = {}, issuer = ROOT) => {
       const defaults = { GranteePrincipal: ALICE.principal.arn, Operations: ['DescribeKey'] };
       return at.call('CreateGrant', { KeyId, ...defaults, ...terms }, issuer);
     },
