@@ -49,6 +49,7 @@ describe() {
 
 # In seconds. An HSM usually takes five minutes on AWS, but it can take 25.
 WAIT_TIMEOUT=${WAIT_TIMEOUT:-3600}
+[[ $WAIT_TIMEOUT =~ ^(0|[1-9][0-9]*)$ ]] || fail 'WAIT_TIMEOUT must be a whole number of seconds.'
 
 # await QUERY VALUE [CLUSTER]: repeats the query until it gives the value
 await() {

@@ -38,6 +38,9 @@ BOB_PASSWORD=bob-has-another
 # Both are in seconds. An HSM usually takes five minutes on AWS, but it can take 25.
 WAIT_TIMEOUT=${WAIT_TIMEOUT:-3600}
 SESSION_TIMEOUT=${SESSION_TIMEOUT:-300}
+for limit in WAIT_TIMEOUT SESSION_TIMEOUT; do
+  [[ ${!limit} =~ ^(0|[1-9][0-9]*)$ ]] || fail "$limit must be a whole number of seconds."
+done
 
 # These run one command as a user. Passwords are passed through the environment and pipes, because
 # every user of the machine can read command lines.

@@ -22,6 +22,9 @@ fail() {
   printf '%s\n' "$*" >&2
   exit 1
 }
+for limit in WAIT_TIMEOUT SESSION_TIMEOUT; do
+  [[ ${!limit} =~ ^(0|[1-9][0-9]*)$ ]] || fail "$limit must be a whole number of seconds."
+done
 use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
 query() { aws "${@:2}" --output text --query "$1"; }
 cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"; }

@@ -44,6 +44,10 @@ test('a wait stops at once when its request fails', async () => {
   );
 });
 
+test.each(['WAIT_TIMEOUT', 'SESSION_TIMEOUT'])('%s with a unit is refused', async (name) => {
+  await expect(runFunctions('true', { [name]: '5m' })).rejects.toThrow(`${name} must be a whole`);
+});
+
 const LOGIN = '"login --username carol --role admin"';
 const answerAndHang = (code: number): string =>
   `printf '{\\n"error_code": ${code}\\n}\\n'; exec sleep 600`;

@@ -1,3 +1,4 @@
+// `keyspan ceremony rehearse`, which runs docs/ceremony.sh.
 // @module-tag python
 // @module-tag aws-cli
 import { X509Certificate } from 'node:crypto';

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** Runs commands with a script's functions, but without its steps. */
 function runFunctions(script: string, commands: string): Promise<string> {
-  const text = readFileSync(packageFile(`docs/${script}`), 'utf8');
+  const text = readFileSync(packageFile(script), 'utf8');
   const functions = text.match(/^\w+\(\) \{(?: .*|\n[^]*?\n\})$/gm).join('\n');
   // an error quotes the arguments, which must not have the expected message in them
   const words = ['bash', '-euo', 'pipefail', '-c', `eval "$FUNCTIONS"; ${commands}`];
@@ -18,11 +18,11 @@ function runFunctions(script: string, commands: string): Promise<string> {
 const STUCK_CLIENT = `jq() { echo 0; }; cloudhsm-cli() { echo '}'; exec sleep 600; }`;
 
 test.each([
-  ['ceremony.sh', 'aws() { false; }; WAIT_TIMEOUT=600; await State ACTIVE', 'keeps failing'],
-  ['ceremony.sh', 'aws() { echo DEGRADED; }; await State ACTIVE', 'but got DEGRADED'],
-  ['operators.sh', 'cloudhsm-cli() { false; }; await_active 2', 'Expected 2, but got nothing'],
-  ['operators.sh', 'cloudhsm-cli() { exec sleep 600; }; begin a b', 'did not answer'],
-  ['operators.sh', `${STUCK_CLIENT}; begin a b; end`, 'did not quit'],
+  ['docs/ceremony.sh', 'aws() { false; }; WAIT_TIMEOUT=600; await State ACTIVE', 'keeps failing'],
+  ['docs/ceremony.sh', 'aws() { echo DEGRADED; }; await State ACTIVE', 'but got DEGRADED'],
+  ['docs/operators.sh', 'cloudhsm-cli() { false; }; await_active 2', 'Expected 2, but got nothing'],
+  ['docs/operators.sh', 'cloudhsm-cli() { exec sleep 600; }; begin a b', 'did not answer'],
+  ['docs/operators.sh', `${STUCK_CLIENT}; begin a b; end`, 'did not quit'],
 ])('%s gives up on: %s', async (script, commands, message) => {
   await expect(runFunctions(script, commands)).rejects.toThrow(message);
 });
@@ -30,5 +30,5 @@ test.each([
 test('the ceremony goes on after a request that fails once', async () => {
   const aws = 'aws() { if [ -e asked ]; then echo ACTIVE; else : > asked; false; fi; }';
   const commands = `${aws}; WAIT_TIMEOUT=600; await State ACTIVE; echo done`;
-  expect(await runFunctions('ceremony.sh', commands)).toContain('done');
+  expect(await runFunctions('docs/ceremony.sh', commands)).toContain('done');
 });
