@@ -282,7 +282,8 @@ describe('the project', () => {
   test('has no test that is retried, is skipped without a reason, or accepts any error', () => {
     const banned = /\b(?:test|describe)\.(?:skip|skipIf|runIf|only|todo)\b|\bskip\(\)|\bretry: \d/;
     expect(wordViolations(tests, { banned, inComments: false })).toEqual([]);
-    const anyError = /(?<!\.not)\.toThrow(?:Error)?\((?:Error)?\)/;
+    const anyError =
+      /(?<!\.not)\.toThrow(?:Error)?\((?:Error|undefined|\/\.\/|expect\.anything\(\))?\)/;
     expect(wordViolations(tests, { banned: anyError, inComments: false })).toEqual([]);
   });
 

@@ -87,7 +87,9 @@ async function s3(who: SigningOptions | string): Promise<S3> {
 let seen = '';
 /** Makes a request that must be denied, and returns the advice of `audit tail --denied`. */
 async function denied(request: () => Promise<unknown>) {
-  await expect(request()).rejects.toThrow(/./);
+  await expect(request()).rejects.toSatisfy((error) =>
+    /AccessDenied|UnauthorizedOperation|InvalidSignature/.test(`${error.code} ${error}`),
+  );
   const last = () => text('audit tail --denied -n 1 --json');
   await expect.poll(last, { interval: 10, timeout: 20_000 }).not.toBe(seen);
   seen = await last();

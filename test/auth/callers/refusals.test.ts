@@ -84,3 +84,23 @@ test('only a role gets a temporary key of --as, and the key needs its token', as
   expect(() => strict.find(accessKeyId)).toThrow(unrecognized);
   expect(() => lenient.find(accessKeyId, 'made-up')).toThrow(unrecognized);
 });
+
+test('a key of --as that was in use is refused once its role has been recreated', async () => {
+  await using fixture = await PrincipalsFixture.open();
+  const { directory, sessions } = fixture;
+  const keys = new RoleKeys({ directory, sessions, secret, requiresToken: false });
+  const createRoleWithKey = async () => {
+    const { Role } = await fixture.call('CreateRole', {
+      RoleName: 'app',
+      AssumeRolePolicyDocument: trusting(ROOT.arn),
+    });
+    return keys.issue(iamPrincipal('role/app'), Role.RoleId).accessKeyId;
+  };
+  const former = await createRoleWithKey();
+  expect(keys.find(former)?.id).toBe(former);
+
+  await fixture.call('DeleteRole', { RoleName: 'app' });
+  const current = await createRoleWithKey();
+  expect(() => keys.find(former)).toThrow(refused('UnrecognizedClientException'));
+  expect(keys.find(current)?.id).toBe(current);
+});
