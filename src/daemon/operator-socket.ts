@@ -138,7 +138,8 @@ export async function listenForOperator(
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  await sockets.keep(() => operator.listen(locateRuntime(config.home).operatorSocket));
+  const locate = (): string => locateRuntime(config.home).operatorSocket;
+  await sockets.keep({ listPaths: () => [locate()], open: () => operator.listen(locate()) });
   cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);

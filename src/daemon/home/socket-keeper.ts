@@ -1,5 +1,6 @@
-import { existsSync } from 'node:fs';
+import { existsSync, lstatSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { tryOr } from '../../core/fallback.js';
 import { locateRuntime, prepareRuntime, relocateRuntime } from '../../core/files/runtime-folder.js';
 import type { Home } from '../../core/home-paths.js';
 import { LIMITS } from '../../core/limits.js';
@@ -8,6 +9,17 @@ import { findRunning } from '../../core/processes/process-identity.js';
 import { reopenHsmSockets } from '../../supervision/process.js';
 import { recordDaemon } from './installation.js';
 
+interface KeptSocket {
+  /** The socket and the links to it. They move with the runtime folder. */
+  readonly listPaths: () => readonly string[];
+  readonly open: () => Promise<void>;
+}
+
+/** A nested `up` replaces a socket with a link, which leads nowhere while its daemon is stopped. */
+const isPresent = (path: string): boolean => tryOr(() => Boolean(lstatSync(path)), false);
+
+const hasVanished = ({ listPaths }: KeptSocket): boolean => !listPaths().every(isPresent);
+
 /**
  * Creates the daemon's sockets, and the record that leads to them, again when they vanish. A logout
  * removes XDG_RUNTIME_DIR with everything in it.
@@ -15,7 +27,7 @@ import { recordDaemon } from './installation.js';
 export class SocketKeeper implements AsyncDisposable {
   readonly #home: Home;
   readonly #log: Logger;
-  readonly #openers: (() => Promise<void>)[] = [];
+  readonly #sockets: KeptSocket[] = [];
   #timer: NodeJS.Timeout | undefined;
   #checking: Promise<void> | undefined;
   #hasFailed = false;
@@ -25,10 +37,10 @@ export class SocketKeeper implements AsyncDisposable {
     this.#log = log;
   }
 
-  /** Opens a socket now, and again whenever the sockets have vanished. */
-  async keep(open: () => Promise<void>): Promise<void> {
-    await open();
-    this.#openers.push(open);
+  /** Opens a socket now, and again whenever it has vanished. */
+  async keep(socket: KeptSocket): Promise<void> {
+    await socket.open();
+    this.#sockets.push(socket);
   }
 
   watch(): this {
@@ -47,11 +59,10 @@ export class SocketKeeper implements AsyncDisposable {
 
   async #check(): Promise<void> {
     const { installationKey, daemonRecord } = this.#home;
-    const { operatorSocket, pkcs11Socket } = locateRuntime(this.#home);
     const recorded = findRunning(daemonRecord)?.pid;
     // the home has been deleted, and may have another daemon by now
     if (!existsSync(installationKey) || (recorded ?? process.pid) !== process.pid) return;
-    const areIntact = !this.#hasFailed && existsSync(operatorSocket) && existsSync(pkcs11Socket);
+    const areIntact = !this.#hasFailed && !this.#sockets.some(hasVanished);
     try {
       if (areIntact && recorded === undefined) recordDaemon(this.#home);
       if (areIntact) return;
@@ -70,7 +81,8 @@ export class SocketKeeper implements AsyncDisposable {
     if (this.#hasFailed || !existsSync(dirname(locateRuntime(home).runtime))) relocateRuntime(home);
     const runtime = prepareRuntime(home);
     reopenHsmSockets(runtime);
-    await Promise.all(this.#openers.map((open) => open()));
+    // opening an intact socket again would drop the clients that are just connecting
+    await Promise.all(this.#sockets.filter(hasVanished).map(({ open }) => open()));
     // this comes last, because commands follow the record
     recordDaemon(home);
   }

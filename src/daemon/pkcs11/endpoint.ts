@@ -50,7 +50,7 @@ export async function openPkcs11(
     passwordChanged: ({ cluster }, username, password) =>
       storeShownPassword({ cluster, secrets }, username, password),
   });
-  if (!context.isUnlisted) await context.sockets.keep(() => listenLocally(endpoint, config));
+  if (!context.isUnlisted) await keepListening(context, endpoint);
   context.cleanup.use(endpoint);
   const watcher = context.isUnlisted ? undefined : await watchSoftHsm(context, watched, tracer);
   const tokens = new SeededTokens(context, clusters);
@@ -71,6 +71,16 @@ export async function openPkcs11(
     tokens,
     handlers: tokenContentHandlers(context, { clusters, tokens }, findDefault),
   };
+}
+
+async function keepListening(
+  { config, sockets }: DaemonContext,
+  endpoint: P11Endpoint,
+): Promise<void> {
+  await sockets.keep({
+    listPaths: () => [getPkcs11SocketPath(config), locateRuntime(config.home).pkcs11Socket],
+    open: () => listenLocally(endpoint, config),
+  });
 }
 
 async function listenLocally(endpoint: P11Endpoint, config: DaemonConfig): Promise<void> {

@@ -2,7 +2,7 @@ import type { ClusterSet } from '../../cluster/clusters.js';
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import type { FaultInjector } from '../../cluster/fault-injector.js';
 import type { Member } from '../../cluster/records/member.js';
-import { removeWatchFolder } from '../../core/pkcs11-libraries/softhsm-library.js';
+import { removeWatchFolder, softHsmLink } from '../../core/pkcs11-libraries/softhsm-library.js';
 import { examineLibrary } from '../../core/pkcs11-libraries/watched-library.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { Watcher } from '../../pkcs11/watch/watcher.js';
@@ -30,7 +30,10 @@ export async function watchSoftHsm(
   const library = examineLibrary(config.module);
   const { Watcher: Loaded } = await import('../../pkcs11/watch/watcher.js');
   const socket = createWatchFolder(config.home);
-  await context.sockets.keep(() => linkWatchSocket(config.home, socket));
+  await context.sockets.keep({
+    listPaths: () => [softHsmLink(config.home)],
+    open: () => linkWatchSocket(config.home, socket),
+  });
   cleanup.defer(() => removeWatchFolder(config.home));
   const findCluster = (): { members: readonly Member[]; faults?: FaultInjector } | undefined =>
     findTokenCluster(clusters.all);

@@ -1,5 +1,17 @@
 // A logout removes XDG_RUNTIME_DIR, and a later login may create it again.
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
@@ -88,5 +100,31 @@ describe.each([
     await use('--keygen --key-type AES:32 --label after');
     const labels = (await use('--list-objects')).match(/(?<=label: +)\w+/g);
     expect(labels.toSorted()).toEqual(['after', 'before']);
+  });
+});
+
+test('only a socket that has vanished is opened again', MANY_STEPS, async () => {
+  const { base, findCurrent } = await start('');
+  const { operatorSocket, pkcs11Socket, daemonRecord, runtime } = findCurrent();
+
+  await step('a command that has just connected gets its answer', async () => {
+    const early = connect(operatorSocket);
+    await once(early, 'connect');
+    const { ino } = statSync(operatorSocket);
+    rmSync(pkcs11Socket);
+    await expect.poll(() => existsSync(pkcs11Socket)).toBe(true);
+    expect(statSync(operatorSocket).ino).toBe(ino);
+    early.write('GET /metrics HTTP/1.1\r\nHost: keyspan\r\nConnection: close\r\n\r\n');
+    expect(Buffer.concat(await early.toArray()).toString()).toMatch(/^HTTP\/1.1 200/);
+  });
+
+  await step("a nested up's link stays while that installation is stopped", async () => {
+    const stopped = join(base, 'stopped.sock');
+    symlinkSync(stopped, `${pkcs11Socket}.link`);
+    renameSync(`${pkcs11Socket}.link`, pkcs11Socket);
+    // the same check repairs the record, which shows that it has run
+    writeFileSync(daemonRecord, '{damaged');
+    await expect.poll(() => readFileSync(daemonRecord, 'utf8')).toContain(runtime);
+    expect(readlinkSync(pkcs11Socket)).toBe(stopped);
   });
 });
