@@ -193,12 +193,15 @@ describe('unsupported items are refused before any expensive work', () => {
     ['a set', hex('d9 0102 81 01')],
     ['a date', hex('c1 00')],
     ['a map tag on a value that is not a map', hex('d9 0103 01')],
+  ])('%s', (_what, bytes) => {
+    expect(() => decodeCborItem(bytes)).toThrow(/the tag \d+ is not supported/);
+  });
+
+  test.each([
     ['deep nesting', Buffer.alloc(200_000, 0x81)],
     ['deep nesting of tagged maps', Buffer.alloc(200_000, hex('d90103a100'))],
   ])('%s', (_what, bytes) => {
-    expect(() => decodeCborItem(bytes)).toThrow(
-      /the tag \d+ is not supported|the nesting is too deep/,
-    );
+    expect(() => decodeCborItem(bytes)).toThrow('the nesting is too deep');
   });
 
   test.each([

@@ -58,3 +58,13 @@ test('a run counts skips with their reasons, and remembers failed files until th
   run('rejects', 'dies');
   expect(listFailed()).toEqual(['broken.test.js', 'dies.test.js', 'rejects.test.js']);
 });
+
+test("a run of scripts/test records each file's costs", () => {
+  const cwd = temporaryDirectory();
+  for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text);
+  const vitest = packageFile('node_modules/vitest/vitest.mjs');
+  const env = { ...process.env, VITEST_WORKER_ID: undefined };
+  spawnSync(process.execPath, [vitest, 'run', '--outputFile.counts=counts', 'skips'], { cwd, env });
+  const costs = readFileSync(join(cwd, 'node_modules/.cache/keyspan/costs.tsv'), 'utf8');
+  expect(costs).toMatch(/^\d+\.\d\t\d+\.\d\tskips\.test\.js\t/);
+});

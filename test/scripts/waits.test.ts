@@ -16,13 +16,14 @@ function runFunctions(script: string, commands: string): Promise<string> {
 }
 
 const STUCK_CLIENT = `jq() { echo 0; }; cloudhsm-cli() { echo '}'; exec sleep 600; }`;
+const PATIENT_LOGIN = 'SESSION_TIMEOUT=600; begin a b; SESSION_TIMEOUT=1';
 
 test.each([
   ['docs/ceremony.sh', 'aws() { false; }; WAIT_TIMEOUT=600; await State ACTIVE', 'keeps failing'],
   ['docs/ceremony.sh', 'aws() { echo DEGRADED; }; await State ACTIVE', 'but got DEGRADED'],
   ['docs/operators.sh', 'cloudhsm-cli() { false; }; await_active 2', 'Expected 2, but got nothing'],
   ['docs/operators.sh', 'cloudhsm-cli() { exec sleep 600; }; begin a b', 'did not answer'],
-  ['docs/operators.sh', `${STUCK_CLIENT}; begin a b; end`, 'did not quit'],
+  ['docs/operators.sh', `${STUCK_CLIENT}; ${PATIENT_LOGIN}; end`, 'did not quit'],
 ])('%s gives up on: %s', async (script, commands, message) => {
   await expect(runFunctions(script, commands)).rejects.toThrow(message);
 });

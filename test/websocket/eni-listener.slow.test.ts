@@ -145,7 +145,9 @@ test('serves the cluster certificate, which any TLS client can verify', async ()
   expect(text).toMatch(new RegExp(`CN ?= ?HSM:${status.cluster.id}:PARTN:1`));
   expect(text).toMatch(/Protocol version: TLSv1\.3/);
   await expect(openssl(...trust, '-verify_ip', '10.9.8.7')).rejects.toThrow(/IP address mismatch/);
-  await expect(openssl('-tls1_1')).rejects.toThrow(/alert protocol version|no protocols available/);
+  // at its default level, the client itself would refuse this version
+  const oldVersion = openssl('-tls1_1', '-cipher', 'DEFAULT@SECLEVEL=0');
+  await expect(oldVersion).rejects.toThrow('alert protocol version');
 });
 
 /**

@@ -81,7 +81,9 @@ async function prepareHome() {
   await text(`backup export ${backup} -o ${exported}`);
   await text('key delete deleted --days 7');
   await text('clock advance 8d');
-  await expect.poll(async () => (await run('key show deleted')).code).not.toBe(0);
+  await expect
+    .poll(async () => (await run('key show deleted')).said)
+    .toContain('NotFoundException');
   const late = await createKey('late');
   await scene.daemon.down();
   scene.damageAllBut(backup);

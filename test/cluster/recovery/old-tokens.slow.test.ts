@@ -28,10 +28,15 @@ test('a token that was set aside gives back its live keys', MANY_STEPS, async ()
   const newer = await createKey('newer');
   await text('key delete deleted --days 7');
   await text('clock advance 8d');
-  await expect.poll(async () => (await run('key show deleted')).code).not.toBe(0);
+  await expect
+    .poll(async () => (await run('key show deleted')).said)
+    .toContain('NotFoundException');
 
   const expectAdvice = async (advice: string, source = folder): Promise<void> => {
-    expect(await run('cluster discard-lost')).toMatchObject({ code: 254 });
+    expect(await run('cluster discard-lost')).toMatchObject({
+      code: 254,
+      said: expect.stringContaining('may still return'),
+    });
     for (const line of ['key show late', 'cluster check', 'status']) {
       const answers: string[] = [];
       const ask = async (): Promise<string> => {

@@ -9,16 +9,22 @@ import type { Approval } from '../../../src/protocol/hsm/user-schemas.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
 
-const { publicKey, privateKey } = rsaPair();
-const REGISTERED = { quorum: true, publicKey: publicKey.export({ format: 'der', type: 'spki' }) };
+/** The second approver of each quorum has another key than the first. */
+const findPair = (username: string) => rsaPair(2_048, /^(?:admin2|friend)$/.test(username) ? 1 : 0);
+
+function register(username: string, role: string) {
+  const publicKey = findPair(username).publicKey.export({ format: 'der', type: 'spki' });
+  return { username, role, quorum: true, publicKey };
+}
+
 const USERS = [
-  { username: 'admin', role: 'admin', ...REGISTERED },
-  { username: 'admin2', role: 'admin', ...REGISTERED },
-  { username: 'only-mfa', role: 'admin', ...REGISTERED, quorum: false },
+  register('admin', 'admin'),
+  register('admin2', 'admin'),
+  { ...register('only-mfa', 'admin'), quorum: false },
   { username: 'keyless', role: 'admin' },
-  { username: 'owner', role: 'crypto-user', ...REGISTERED },
-  { username: 'friend', role: 'crypto-user', ...REGISTERED },
-  { username: 'stranger', role: 'crypto-user', ...REGISTERED },
+  register('owner', 'crypto-user'),
+  register('friend', 'crypto-user'),
+  register('stranger', 'crypto-user'),
 ] as unknown as UserRecord[];
 
 const SESSION = { id: 1, username: 'owner', role: 'crypto-user' } as const;
@@ -47,8 +53,11 @@ const issue = (wanted: ApprovalRequirement = KEY_USAGE, { tokens } = hsm): Uint8
   tokens.issue(SESSION, wanted.service, 'key' in wanted ? wanted.key.reference : undefined);
 
 function approve(data: Uint8Array, names = ['owner', 'friend'], claims: object = {}): Approval {
-  const signature = sign('sha256', data, privateKey);
-  return { data, signatures: names.map((username) => ({ username, signature, ...claims })) };
+  const signatures = names.map((username) => {
+    const signature = sign('sha256', data, findPair(username).privateKey);
+    return { username, signature, ...claims };
+  });
+  return { data, signatures };
 }
 
 const verify = (approval: Approval | undefined, wanted: ApprovalRequirement = KEY_USAGE) =>
@@ -97,6 +106,12 @@ test.each<[string, () => Approval, unknown]>([
 ])('signatures for %s are refused', (_, makeApproval, refusal) => {
   const approval = makeApproval();
   expect(() => verify(approval)).toThrow(refusal);
+});
+
+test("one user cannot sign in another's name", () => {
+  const { data, signatures } = approve(issue(), ['owner']);
+  const forged = { ...signatures[0], username: 'friend' };
+  expect(() => verify({ data, signatures: [...signatures, forged] })).toThrow(WRONG);
 });
 
 test('one approval covers the tokens of several HSMs, and works once', () => {

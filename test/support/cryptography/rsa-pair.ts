@@ -14,7 +14,7 @@ export interface RsaPair {
 }
 
 const FOLDER = packageFile('node_modules/.cache/keyspan/rsa');
-/** Has the first pair of each large size, which would take seconds to generate. */
+/** Checked-in pairs of the large sizes, which take seconds to generate. */
 const STORED = packageFile('test/vectors/rsa');
 const PKCS8 = { format: 'pem', type: 'pkcs8' } as const;
 const known = new Map<string, RsaPair>();

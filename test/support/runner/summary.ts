@@ -23,7 +23,7 @@ export default class Summary implements Reporter {
     this.#config = config;
   }
 
-  /** Only scripts/test asks for the counts. A test may start plain vitest without its variables. */
+  /** A nested vitest may lack VITEST_WORKER_ID, but only scripts/test passes a counts file. */
   get #recordsCosts(): boolean {
     return !IS_NESTED && this.#config.outputFile?.['counts'] !== undefined;
   }
