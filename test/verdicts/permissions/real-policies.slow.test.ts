@@ -1,21 +1,25 @@
 // What AWS requires beyond the action's own permission, and of the policy's text.
-import { describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { awsCli } from '../../support/aws/aws-cli.js';
 import { allow, ENCRYPT, runScript, seedRole, toPolicy } from '../../support/aws/role-project.js';
 
-const AWS = 'aws --endpoint-url "$AWS_ENDPOINT_URL"';
 const ROOT_POLICY = JSON.stringify(
   toPolicy([allow('kms:*', { Principal: { AWS: '123456789012' } })]),
 );
-const CREATE_KEY = `${AWS} kms create-key --policy '${ROOT_POLICY}'`;
+const CREATE_KEY = `aws kms create-key --policy '${ROOT_POLICY}'`;
 const CREATE_HSM =
-  `ID=$(${AWS} cloudhsmv2 describe-clusters --query 'Clusters[0].ClusterId' --output text); ` +
-  `${AWS} cloudhsmv2 create-hsm --cluster-id "$ID" --availability-zone us-east-1a`;
-const CREATE_BUCKET = `${AWS} s3api create-bucket --bucket abc --object-ownership ObjectWriter`;
+  `ID=$(aws cloudhsmv2 describe-clusters --query 'Clusters[0].ClusterId' --output text); ` +
+  'aws cloudhsmv2 create-hsm --cluster-id "$ID" --availability-zone us-east-1a';
+const CREATE_BUCKET = 'aws s3api create-bucket --bucket abc --object-ownership ObjectWriter';
 
 describe('with the AWS CLI', { tags: 'aws-cli' }, () => {
+  beforeAll(async () => {
+    process.env['PATH'] = `${await awsCli()}:${process.env['PATH']}`;
+  });
+
   test('a learned policy has the dependent permissions, in a form that IAM stores', async () => {
     const tagged = `${CREATE_KEY} --tags TagKey=office,TagValue=Gdańsk TagKey=ż,TagValue=a`;
-    const script = [tagged, CREATE_BUCKET, `${AWS} iam list-roles`, CREATE_HSM].join('; ');
+    const script = [tagged, CREATE_BUCKET, 'aws iam list-roles', CREATE_HSM].join('; ');
     const { code, stdout, stderr } = await runScript('permissions', seedRole(), script, {
       LC_ALL: 'C.UTF-8',
     });
@@ -72,7 +76,7 @@ Keyspan cannot see the use of:
   test('a Deny without TLS suggests --tls, with which the command passes', async () => {
     const Condition = { Bool: { 'aws:SecureTransport': 'false' } };
     const seed = seedRole(allow('kms:*'), allow('kms:*', { Effect: 'Deny', Condition }));
-    const script = `${AWS} kms list-keys`;
+    const script = 'aws kms list-keys';
     expect((await runScript('run --as role/app', seed, script)).stderr).toContain('add --tls');
     const nested = `${script}; keyspan run --hsms 1 -- bash -ec '${script}'`;
     expect(await runScript('check --tls --as role/app', seed, nested)).toMatchObject({ code: 0 });
