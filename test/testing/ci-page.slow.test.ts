@@ -31,6 +31,9 @@ const STUBS = {
   'apt-get': 'echo "apt-get $*"',
 };
 
+/** For recipes that kill no HSM. */
+const ONE_HSM = { KEYSPAN_HSMS: '1' };
+
 const installed = new InstalledPackage();
 afterAll(() => installed[Symbol.dispose]());
 let archive: string;
@@ -48,10 +51,10 @@ function newProject(): string {
   return project;
 }
 
-async function runScript(script: string, path = installed.withoutNpm.PATH): Promise<string> {
+async function runScript(script: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
   const project = newProject();
-  const PATH = `${join(project, 'stubs')}:${path}`;
-  const env = { PATH, KEYSPAN_HOME: join(project, 'home') };
+  const PATH = `${join(project, 'stubs')}:${variables['PATH'] ?? installed.withoutNpm.PATH}`;
+  const env = { ...variables, PATH, KEYSPAN_HOME: join(project, 'home') };
   return await outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], env);
 }
 
@@ -60,31 +63,27 @@ describe('a pipeline', () => {
     await expectWalkthrough(['docs/tutorials/test-in-ci.md'], runScript);
   }, 120_000);
 
-  test('on GitHub runs the tests', async () => {
+  test('on GitHub and on GitLab runs the tests, with the same commands', async () => {
     const { jobs } = parse(blockIn('GitHub Actions', 'yaml')) as {
       jobs: { test: { steps: { run?: string }[] } };
     };
-    const lines = jobs.test.steps.flatMap(({ run }) => run ?? []);
-    const output = await runScript(lines.join('\n'), process.env['PATH']);
-    expect(output).toContain('tested with 8 bytes');
-  });
-
-  test('on GitLab runs the tests', async () => {
-    const { test: job } = parse(blockIn('GitLab', 'yaml')) as {
+    const { test: gitLab } = parse(blockIn('GitLab', 'yaml')) as {
       test: { before_script: string[]; script: string[] };
     };
-    const lines = [...job.before_script, ...job.script];
-    const output = await runScript(lines.join('\n'), process.env['PATH']);
+    const lines = jobs.test.steps.flatMap(({ run }) => run?.trim().split('\n') ?? []);
+    expect([...gitLab.before_script, ...gitLab.script]).toEqual(lines);
+    const output = await runScript(lines.join('\n'), { ...ONE_HSM, PATH: process.env['PATH'] });
     expect(output).toContain('tested with 8 bytes');
   });
 
   test('can install the archive as the manual says', async () => {
     const script = `export HOME=$PWD\n${loadRecipes('docs/guides/installing.md')('The archive')}`;
-    expect(await runScript(script, process.env['PATH'])).toMatch(/^[0-9a-f-]{36}$/m);
+    const output = await runScript(script, { ...ONE_HSM, PATH: process.env['PATH'] });
+    expect(output).toMatch(/^[0-9a-f-]{36}$/m);
   });
 
   test('shares a cluster between steps', async () => {
-    const told = await runScript(blockIn('Several steps with one cluster', 'sh'));
+    const told = await runScript(blockIn('Several steps with one cluster', 'sh'), ONE_HSM);
     expect(told).toContain('tested with 8 bytes');
     expect(told).toMatch(/^Stopped /m);
   });
@@ -101,7 +100,8 @@ describe('a program', () => {
     const project = newProject();
     const source = blockIn('Undoing what a test changed', 'js');
     writeFileSync(join(project, 'undone.test.mjs'), source);
-    expect(await outputIn(project, ['node', '--test', 'undone.test.mjs'])).toMatch(/pass 2\b/);
+    const output = await outputIn(project, ['node', '--test', 'undone.test.mjs'], ONE_HSM);
+    expect(output).toMatch(/pass 2\b/);
   });
 
   test('using vitest passes options to the setup', async () => {
@@ -145,13 +145,13 @@ describe('a program', () => {
         await keyspan.stop();
       });`;
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
-    expect(await outputIn(project, ['node', program])).toMatch(/Tests: +2 passed/);
+    expect(await outputIn(project, ['node', program], ONE_HSM)).toMatch(/Tests: +2 passed/);
   });
 });
 
 test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
   const script = loadRecipes('docs/guides/seeds.md')('Keys');
-  expect((await runScript(script)).match(/"KeyId"/g)).toHaveLength(2);
+  expect((await runScript(script, ONE_HSM)).match(/"KeyId"/g)).toHaveLength(2);
 });
 
 test('faults fire as their page describes', async () => {
