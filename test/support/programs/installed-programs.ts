@@ -31,9 +31,12 @@ export function installOnce(name: string, install: (folder: string) => void): st
   }
 }
 
-/** The arguments of micromamba that install packages of conda-forge. */
+/**
+ * The arguments of micromamba that install packages of conda-forge. Python compiles the few modules
+ * that a test imports, which takes far less time than compiling all of them here.
+ */
 export const condaArguments = (folder: string, packages: readonly string[]): string[] =>
-  ['create', '-y', '-q', '-p', folder, '-c', 'conda-forge'].concat(packages);
+  ['create', '-y', '-q', '--no-pyc', '-p', folder, '-c', 'conda-forge'].concat(packages);
 
 /**
  * The prefix of an environment with these packages of conda-forge. All checkouts on a machine
