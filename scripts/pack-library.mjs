@@ -1,7 +1,7 @@
 // The package's exports. Their code and types exist once, as CommonJS, which Jest needs. The ES
 // modules only re-export them, so `instanceof` holds across entry points, `import` and `require`.
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 
@@ -11,9 +11,17 @@ export const LIBRARY = {
     client: 'dist/client/client.js',
     testing: 'dist/testing/testing.js',
     'global-setup': 'dist/testing/global-setup.js',
+    'vitest-config': 'dist/testing/vitest/config.js',
+    'vitest-global-setup': 'dist/testing/vitest/global-setup.js',
+    'vitest-worker': 'dist/testing/vitest/worker.js',
   },
   chunks: 'shared',
 };
+/** The bundles that only the kit for vitest loads. They need no types. */
+const INTERNAL = new Set(['vitest-global-setup', 'vitest-worker']);
+/** These import vitest, which only ES modules can. All that they need is in `vitest-worker`. */
+const FIXTURES = 'dist/testing/vitest/fixtures.js';
+const ES_MODULES = { vitest: FIXTURES, 'vitest-setup': 'dist/testing/vitest/setup-file.js' };
 const TYPES = join(LIBRARY.dir, 'types');
 const EMITTED = 'node_modules/.cache/keyspan/declarations';
 
@@ -35,9 +43,22 @@ function copyDeclarations(modules) {
   writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }\n');
 }
 
+function writeEsModules() {
+  for (const [name, module] of Object.entries(ES_MODULES)) {
+    const code = readFileSync(module, 'utf8').replace("'./worker.js'", "'./vitest-worker.mjs'");
+    writeFileSync(join(LIBRARY.dir, `${name}.mjs`), code);
+  }
+  const types = join(TYPES, relative('dist', FIXTURES));
+  renameSync(types.replace(/js$/, 'd.ts'), types.replace(/js$/, 'd.mts'));
+  const target = relative(LIBRARY.dir, types.replace(/js$/, 'mjs'));
+  writeFileSync(join(LIBRARY.dir, 'vitest.d.mts'), `export * from './${target}';\n`);
+}
+
 /** Writes the ES module and the declarations beside each bundle of `LIBRARY`. */
 export function writeLibraryEntries() {
-  copyDeclarations(Object.values(LIBRARY.input));
+  const typed = Object.entries(LIBRARY.input).filter(([name]) => !INTERNAL.has(name));
+  copyDeclarations([...typed.map(([, module]) => module), FIXTURES]);
+  writeEsModules();
   for (const [name, module] of Object.entries(LIBRARY.input)) {
     const write = (extension, text) => writeFileSync(join(LIBRARY.dir, name + extension), text);
     const exported = createRequire(import.meta.url)(resolve(LIBRARY.dir, `${name}.cjs`));
@@ -46,6 +67,7 @@ export function writeLibraryEntries() {
     const isDefault = typeof exported === 'function';
     const names = isDefault ? 'default' : Object.keys(exported).join(', ');
     write('.mjs', `export { ${names} } from './${name}.cjs';\n`);
+    if (INTERNAL.has(name)) continue;
     write('.d.mts', `export ${isDefault ? '{ default }' : '*'} from './${name}.cjs';\n`);
     const main = `declare const main: typeof import('${types}').default;\nexport = main;\n`;
     write('.d.cts', isDefault ? main : `export * from '${types}';\n`);

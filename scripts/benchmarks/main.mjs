@@ -38,6 +38,7 @@ import { soak } from './soak.mjs';
 import { softhsm } from './softhsm.mjs';
 import { subnets } from './subnets.mjs';
 import { users } from './users.mjs';
+import { vitest } from './vitest.mjs';
 import { verdicts } from './verdicts.mjs';
 import { xks } from './xks.mjs';
 
@@ -257,6 +258,7 @@ const LONG = {
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
   cold: () => cold({ root, program: CLI }),
   pytest: () => pytest({ root, program: CLI }),
+  vitest: () => vitest({ root }),
   archive: () => archive({ root }),
   install: () => install({ root, cli: cliAt }),
   machines: () => runScenario('figures'),

@@ -49,6 +49,7 @@ function countLeniencies(events: Events): Leniencies {
 
 function watchTests(events: Events): RunningTests {
   const tests = new RunningTests();
+  events.watchCalls({ noteArrival: (requestId, socket) => tests.noteArrival(requestId, socket) });
   events.watchFailures((record, event) => {
     if (!event || !isHarmlessProbe(event)) tests.noteRefusal(record);
   });

@@ -43,6 +43,9 @@ const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
 const CUT_CODES = new Set(['ECONNRESET', 'EPIPE']);
 const CUT = 'the daemon closed the connection before it responded; it may have stopped or crashed';
 
+/** A test may replace the module's function later, as nock and msw do. */
+const sendRequest = request;
+
 let tellSuspension: ((text: string) => void) | undefined;
 
 /** Lets a command say, once, that it is waiting for a suspended daemon. Libraries stay silent. */
@@ -134,7 +137,9 @@ async function send(
   timeoutMs: number,
 ): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const watch = setInterval(checkSuspension, LIMITS.operator_suspension_check_ms, home).unref();
+  const watch =
+    tellSuspension &&
+    setInterval(checkSuspension, LIMITS.operator_suspension_check_ms, home).unref();
   try {
     const message = { method: 'POST', body: JSON.stringify(params), signal };
     const { status, body } = await exchange(home.operatorSocket, `/v1/${action}`, message);
@@ -255,7 +260,7 @@ async function exchange(
     // IP address
     const to = { socketPath, servername: '', path };
     const options = { ...to, method, headers, agent: false as const };
-    request({ ...options, signal }, resolve)
+    sendRequest({ ...options, signal }, resolve)
       .once('error', reject)
       .end(sent);
   });

@@ -150,7 +150,7 @@ export class RequestLog implements CallWatcher {
   }
 
   noteActivation(event: ActivationEvent): void {
-    this.#waits.noteActivation(event, this.#tests.findName());
+    this.#waits.noteActivation(event, this.#tests.findSender(event));
   }
 
   noteUnserved(requestId: string, name: string): void {
@@ -169,7 +169,7 @@ export class RequestLog implements CallWatcher {
   noteBreach({ breach, action, ...request }: BreachEvent): void {
     if (this.#ignored.has(request.requestId)) return;
     if (breach.rule in FIPS_RULES && this.#target !== 'cloudhsm-fips') return;
-    this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
+    this.#add(breach, { function: action, ...request, test: this.#tests.findSender(request) });
   }
 
   #isSelected({ door, requestId, caller, code }: ApiCallEvent): boolean {
@@ -186,7 +186,7 @@ export class RequestLog implements CallWatcher {
   #list(event: ApiCallEvent): void {
     const { requestId, breaches = [] } = event;
     const resource = shortenName(event.resource);
-    const { arn: caller, account } = event.caller.principal;
+    const { arn: caller } = event.caller.principal;
     const name = nameAction(event);
     if (!INTERNAL.has(event.door)) {
       this.#callers.add(event);
@@ -199,15 +199,20 @@ export class RequestLog implements CallWatcher {
       if (isDenied(event)) this.#addDenial(event);
       if (error) this.#failed += 1;
       if (error && lacksWait(event)) {
-        const test = this.#tests.findNameByAccount(account);
+        const test = this.#findTest(event);
         this.#waits.noteRefusal(event, { caller, resource, requestId, test });
       }
     }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];
     for (const breach of [...breaches, ...uncertainties]) {
-      const test = this.#tests.findNameByAccount(account);
+      const test = this.#findTest(event);
       this.#add(breach, { function: name, caller, resource, requestId, test });
     }
+  }
+
+  #findTest({ requestId, caller: { principal, origin } }: ApiCallEvent): string | undefined {
+    const { account } = principal;
+    return this.#tests.findSender({ requestId, account, userAgent: origin?.userAgent });
   }
 
   /** A full list drops the action and the error first, because `report --as` needs the caller. */

@@ -1,58 +1,86 @@
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
+import type { ClientSocket } from '../core/faults/application-faults.js';
 import { LIMITS } from '../core/limits.js';
+import { BoundedMap } from '../core/memo.js';
 import { hasEnded, identify, type ProcessIdentity } from '../core/processes/process-identity.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../operator/server.js';
-import type { TestRefusal } from '../protocol/keyspan/test-actions.js';
+import { readWorkerTag, type TestRefusal, type Worker } from '../protocol/keyspan/test-actions.js';
+import { findSocketOwner } from './socket-owner.js';
 
-interface RunningTest {
+interface NewTest extends Worker {
   readonly name: string;
-  readonly pid: number;
-  readonly owner: ProcessIdentity;
   readonly isGroup: boolean;
+  readonly isConcurrent?: boolean | undefined;
+}
+
+interface RunningTest extends NewTest {
+  readonly owner: ProcessIdentity;
   claim?: 'waiting' | 'granted';
   readonly accounts: Set<string>;
   readonly records: TestRefusal[];
   omitted: number;
   readonly otherPids: Set<number>;
+  /** whether another thread or a concurrent test has run in its process meanwhile */
+  sharesProcess: boolean;
 }
+
+/** What shows which test has sent an AWS request. */
+export interface SentRequest {
+  readonly requestId: string;
+  readonly account?: string | undefined;
+  readonly userAgent?: string | undefined;
+}
+
+const isSameWorker = (test: Worker, other: Worker): boolean =>
+  test.pid === other.pid && test.thread === other.thread;
+
+const areOneWorker = (tests: readonly Worker[]): boolean =>
+  tests.every((test) => isSameWorker(test, tests[0] ?? test));
+
+/** Other tests of one worker are nested, and the newest of them is the one that runs. */
+const areAmbiguous = (tests: readonly RunningTest[]): boolean =>
+  !areOneWorker(tests) || tests.filter(({ isConcurrent }) => isConcurrent).length > 1;
+
+const nameNewest = (tests: readonly RunningTest[]): string | undefined =>
+  areAmbiguous(tests) ? undefined : tests.at(-1)?.name;
 
 /**
  * The tests that are running, so that reports can name them and each gets its own refusals.
  *
  * It also keeps parallel workers apart: a test that disturbs the whole installation first claims
- * it, and waits until the tests of all other processes have ended or wait for a claim too. The
- * tests of one process never wait for each other, because a runner may suspend one of them until
- * another has ended.
+ * it, and waits until the tests of all other workers have ended or wait for a claim too. The tests
+ * of one worker never wait for each other, because a runner may suspend one of them until another
+ * has ended.
  */
 export class RunningTests {
   readonly #tests = new Map<number, RunningTest>();
+  /** the connections of recent requests. Only a failure or a finding looks up their process */
+  readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
   #lastId = 0;
 
-  /** The newest test of a process, or else the only test that is running. */
-  findName(pid?: number): string | undefined {
-    const running = this.#all().filter(({ claim }) => claim !== 'waiting');
-    const isOneProcess = running.every((test) => test.pid === running[0]?.pid);
-    return running.findLast((test) => isOneProcess || test.pid === pid)?.name;
+  /** The test that a process or one of its threads is running, or else the only running test. */
+  findName(pid?: number, thread?: number): string | undefined {
+    const running = this.#listRunning();
+    return nameNewest(areOneWorker(running) ? running : selectOwn(running, { pid, thread }));
   }
 
-  /** The test that has sent a request from this account, as far as that is known. */
-  findNameByAccount(account: string): string | undefined {
-    return this.#all().find(({ accounts }) => accounts.has(account))?.name ?? this.findName();
+  /** The test that has sent a request, if that is certain. */
+  findSender(request: SentRequest): string | undefined {
+    return nameNewest(this.#listSenders(request));
+  }
+
+  noteArrival(requestId: string, socket: ClientSocket): void {
+    if (this.#tests.size > 1) this.#sockets.set(requestId, socket);
   }
 
   /** @param record the audit record of a failed request, as JSON */
   noteRefusal(record: string): void {
     if (this.#tests.size === 0) return;
-    const account =
-      tryOr(() => JSON.parse(record) as Caller, undefined)?.userIdentity?.accountId ?? '';
-    const running = this.#all().filter(({ claim }) => claim !== 'waiting');
-    const owner = running.find(({ accounts }) => accounts.has(account));
-    const isShared = !owner && running.some(({ pid }) => pid !== running[0]?.pid);
-    for (const test of running) {
-      // a subtest may use its parent's account
-      if (owner && owner.pid !== test.pid) continue;
+    const senders = this.#listSenders(readRequest(record));
+    const isShared = areAmbiguous(senders);
+    for (const test of senders) {
       if (test.records.push({ record, isShared }) <= LIMITS.test_refusals_max) continue;
       test.records.shift();
       test.omitted += 1;
@@ -61,7 +89,7 @@ export class RunningTests {
 
   handlers() {
     return {
-      TestBegin: async (params) => this.#begin(params),
+      TestBegin: async ({ owner, ...test }) => this.#begin(test, owner),
       TestClaim: async ({ id }) => this.#claim(this.#require(id)),
       TestAccount: async ({ id, account }) => {
         const { accounts } = this.#require(id);
@@ -69,8 +97,8 @@ export class RunningTests {
         return {};
       },
       TestRefusals: async ({ id }) => {
-        const { records, omitted, otherPids } = this.#require(id);
-        return { records, omitted, otherPids: [...otherPids] };
+        const { records, omitted, otherPids, sharesProcess } = this.#require(id);
+        return { records, omitted, otherPids: [...otherPids], sharesProcess };
       },
       TestEnd: async ({ id }) => {
         this.#tests.delete(id);
@@ -79,46 +107,70 @@ export class RunningTests {
     } satisfies Partial<OperatorHandlers>;
   }
 
-  #begin(params: {
-    name: string;
-    pid: number;
-    owner: number;
-    isGroup: boolean;
-  }): OperatorResults['TestBegin'] {
-    const { pid } = params;
-    const others = this.#listOthers(pid);
+  /** The tests that may have sent a request, oldest first. */
+  #listSenders({ requestId, account = '', userAgent }: SentRequest): RunningTest[] {
+    const running = this.#listRunning();
+    const owner = running.find(({ accounts }) => accounts.has(account));
+    if (owner?.isConcurrent) return [owner];
+    // a subtest may use its parent's account
+    if (owner) return running.filter((test) => isSameWorker(test, owner));
+    if (areOneWorker(running)) return running;
+    const own = selectOwn(running, readWorkerTag(userAgent) ?? { pid: this.#findPid(requestId) });
+    // any test may have started the program that has sent it
+    return own.length > 0 ? own : running;
+  }
+
+  #findPid(requestId: string): number | undefined {
+    const socket = this.#sockets.get(requestId);
+    return socket && findSocketOwner(socket)?.program;
+  }
+
+  #begin(given: NewTest, owner: number): OperatorResults['TestBegin'] {
+    const others = this.#listOthers(given);
     const claimant = others.find(({ claim }) => claim !== undefined);
     if (claimant && others.length === this.#all().length) return { waitsFor: claimant.name };
     if (this.#tests.size >= LIMITS.tests_running_max) {
       throw new KeyspanError('KeyspanRefused', 'Too many tests have begun and not ended.');
     }
-    for (const other of others) other.otherPids.add(pid);
-    const otherPids = new Set(others.map((other) => other.pid));
-    const owner = identify(params.owner);
-    const test = { ...params, owner, accounts: new Set<string>(), records: [], omitted: 0 };
+    const test: RunningTest = {
+      ...given,
+      owner: identify(owner),
+      accounts: new Set(),
+      records: [],
+      omitted: 0,
+      otherPids: new Set(),
+      sharesProcess: false,
+    };
+    for (const other of this.#all()) noteOverlap(test, other);
     this.#lastId += 1;
-    this.#tests.set(this.#lastId, { ...test, otherPids });
+    this.#tests.set(this.#lastId, test);
     return { id: this.#lastId };
   }
 
   #claim(test: RunningTest): OperatorResults['TestClaim'] {
     test.claim ??= 'waiting';
-    const others = this.#listOthers(test.pid);
-    const waiting = new Set(others.filter(({ claim }) => claim === 'waiting').map((t) => t.pid));
-    const obstacle = others.find(({ claim, pid }) => claim === 'granted' || !waiting.has(pid));
+    const others = this.#listOthers(test);
+    const waiting = others.filter(({ claim }) => claim === 'waiting');
+    const obstacle = others.find(
+      (other) => other.claim === 'granted' || !waiting.some((idle) => isSameWorker(idle, other)),
+    );
     if (obstacle) return { waitsFor: obstacle.name };
     test.claim = 'granted';
     return { othersWait: others.length > 0 };
   }
 
-  /** The tests of other processes. It forgets those whose owner was killed. */
-  #listOthers(pid: number): RunningTest[] {
+  /** The tests of other workers. It forgets those whose owner was killed. */
+  #listOthers(worker: Worker): RunningTest[] {
     for (const [id, test] of this.#tests) {
       // an owner in another container cannot be seen from here
       const isVisible = test.owner.startedAt !== '';
-      if (test.pid !== pid && isVisible && hasEnded(test.owner)) this.#tests.delete(id);
+      if (!isSameWorker(test, worker) && isVisible && hasEnded(test.owner)) this.#tests.delete(id);
     }
-    return this.#all().filter((test) => test.pid !== pid);
+    return this.#all().filter((test) => !isSameWorker(test, worker));
+  }
+
+  #listRunning(): RunningTest[] {
+    return this.#all().filter(({ claim }) => claim !== 'waiting');
   }
 
   #all(): RunningTest[] {
@@ -132,6 +184,32 @@ export class RunningTests {
   }
 }
 
-interface Caller {
+/** Without a thread, this selects all tests of the process. */
+const selectOwn = (
+  tests: readonly RunningTest[],
+  { pid, thread }: { pid: number | undefined; thread?: number | undefined },
+): RunningTest[] =>
+  tests.filter((test) => test.pid === pid && (thread === undefined || test.thread === thread));
+
+/** A PKCS #11 call names only its process, so each test must know who else has run meanwhile. */
+function noteOverlap(test: RunningTest, other: RunningTest): void {
+  if (test.pid !== other.pid) {
+    test.otherPids.add(other.pid);
+    other.otherPids.add(test.pid);
+  } else if (areAmbiguous([test, other])) {
+    test.sharesProcess = true;
+    other.sharesProcess = true;
+  }
+}
+
+interface AuditRecord {
+  readonly requestID?: string;
+  readonly userAgent?: string;
   readonly userIdentity?: { readonly accountId?: string };
+}
+
+function readRequest(record: string): SentRequest {
+  const fields: AuditRecord = tryOr(() => JSON.parse(record) as AuditRecord, {});
+  const { requestID: requestId = '', userAgent, userIdentity } = fields;
+  return { requestId, userAgent, account: userIdentity?.accountId };
 }

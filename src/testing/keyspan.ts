@@ -24,7 +24,7 @@ import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js
 import { rememberClock, SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { rememberHsms, TestHsm } from './test-hsm.js';
-import { FAULTS, HSMS, TestScope, type Runner } from './test-scope.js';
+import { FAULTS, HSMS, TestScope, type Runner, type TestKind } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
 import { note } from '../terminal/output.js';
 import { warnOfUnwatched } from './test-warnings.js';
@@ -129,6 +129,14 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
+   * Returns the installation with the variables that a kit's engine has chosen for it.
+   * @internal
+   */
+  withVariables(env: Found['env']): Keyspan {
+    return new Keyspan(this.#home, { ...this.#found, env }, this.#end);
+  }
+
+  /**
    * Returns the installation as one test sees it. Its `stop` ends the test: it clears the test's
    * faults, brings back its HSMs, resets its clock, and deletes its tokens and snapshots. A test
    * that disturbs the installation first waits for the tests of other processes to end.
@@ -138,15 +146,20 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /** @internal */
-  async beginTestOf(runner: Runner, name: string, { isGroup = false } = {}): Promise<Keyspan> {
-    const test = await TestScope.begin(this.#home, { name, isGroup }, runner);
+  async beginTestOf(runner: Runner, name: string, kind: TestKind = {}): Promise<Keyspan> {
+    const test = await TestScope.begin(this.#home, { ...kind, name }, runner);
     test.defer(async () => test.warn(warnOfUnwatched(runner.pid, this.env)));
     return new Keyspan(this.#home, this.#found, () => test.end(), test);
   }
 
   /** Says what was refused since `beginTest`, and why. It is empty if nothing was. */
   async refusals(): Promise<string> {
-    return await this.#requireTest().describeRefusals();
+    return await this.refusalsDuring('this test');
+  }
+
+  /** @internal */
+  async refusalsDuring(subject: string): Promise<string> {
+    return await this.#requireTest().describeRefusals(subject);
   }
 
   /** Takes a snapshot, which is restored when the test of `beginTest` ends. */

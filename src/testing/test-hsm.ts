@@ -1,9 +1,10 @@
 import { callOperator } from '../installation/operator-client.js';
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
+import { pauseInRealTime } from './real-time.js';
 
 const POLL_MS = 20;
 
@@ -71,7 +72,7 @@ export class TestHsm {
       if (hasPassed(deadline)) {
         throw new KeyspanError('KeyspanDeadlineExceeded', `${id} is ${state}, not ${wanted}`);
       }
-      if (state !== undefined) await pause(POLL_MS);
+      if (state !== undefined) await pauseInRealTime(POLL_MS);
       ({ state } = await this.status());
     }
   }

@@ -1,26 +1,40 @@
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
-import type { Waiting } from '../protocol/keyspan/test-actions.js';
+import type { Waiting, Worker } from '../protocol/keyspan/test-actions.js';
 import { explainFailure, formatFailure, type FailedRequest } from '../terminal/failed-request.js';
 import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
 import { warnOnce } from '../terminal/warn-once.js';
+import { pauseInRealTime, readRealTime } from './real-time.js';
 import { listIdleFaults } from './test-warnings.js';
 
 const POLL_MS = 20;
 
-/** The process whose tests these are, if it is not this one. */
-export interface Runner {
-  readonly pid: number;
+const CONCURRENT =
+  'This call would disturb the tests that run concurrently with this one. Make the test ' +
+  'sequential, and take it out of any concurrent suite.';
+
+/** The worker whose tests these are. It may be another process than this one. */
+export interface Runner extends Worker {
+  /** the system's id of the thread that will end the tests, unless that is the whole process */
+  readonly owner?: number;
   /** aborted when it is gone */
   readonly gone?: AbortSignal;
   /** takes the warnings that would otherwise be printed at once */
   readonly warn?: (warning: string) => void;
 }
 
+export interface TestKind {
+  /** a class of tests, which keeps no other worker waiting until it disturbs them */
+  readonly isGroup?: boolean | undefined;
+  /** whether it runs beside other tests of its worker */
+  readonly isConcurrent?: boolean | undefined;
+}
+
+type NamedTest = TestKind & { readonly name: string };
 type Undo = () => Promise<unknown>;
 
 /** One test: what must be undone when it ends, and what was refused while it ran. */
@@ -29,40 +43,51 @@ export class TestScope {
   readonly name: string;
   readonly #home: Home;
   readonly #runner: Runner;
-  readonly #began = new Date().toISOString();
+  readonly #isConcurrent: boolean;
+  readonly #began = readRealTime();
   readonly #undo = new Map<unknown, Undo>();
   #claim: Promise<{ othersWait: boolean }> | undefined;
+  /** the test of another worker that the claim is waiting for */
+  #obstacle: string | undefined;
   #hasEnded = false;
 
-  private constructor(home: Home, runner: Runner, id: number, name: string) {
+  private constructor(home: Home, runner: Runner, id: number, test: NamedTest) {
     this.#home = home;
     this.#runner = runner;
+    this.#isConcurrent = test.isConcurrent ?? false;
     this.id = id;
-    this.name = name;
+    this.name = test.name;
   }
 
-  /** Waits while a test of another process has claimed the installation. */
-  static async begin(
-    home: Home,
-    test: { name: string; isGroup: boolean },
-    runner: Runner,
-  ): Promise<TestScope> {
+  /** Waits while a test of another worker has claimed the installation. */
+  static async begin(home: Home, test: NamedTest, runner: Runner): Promise<TestScope> {
     const name = test.name.slice(0, LIMITS.test_name_max_chars);
-    const params = { ...test, name, pid: runner.pid, owner: process.pid };
+    const { isGroup = false, isConcurrent } = test;
+    const { pid, thread, owner = process.pid } = runner;
+    const params = { name, pid, thread, owner, isGroup, isConcurrent };
     const { id } = await awaitTurn<{ id: number }>(
       () => callOperator(home, 'TestBegin', params),
       runner,
     );
-    return new TestScope(home, runner, id, name);
+    return new TestScope(home, runner, id, { ...test, name });
   }
 
-  /** Waits until no test of another process runs. Call it before a change that all clients see. */
+  /**
+   * Waits until no test of another worker runs. Call it before a change that all clients see.
+   * @throws KeyspanError KeyspanUsage in a concurrent test, or if the test has ended
+   */
   async claim(): Promise<{ othersWait: boolean }> {
+    if (this.#isConcurrent) throw new KeyspanError('KeyspanUsage', CONCURRENT);
     this.requireRunning();
-    return await (this.#claim ??= awaitTurn<{ othersWait: boolean }>(
-      () => callOperator(this.#home, 'TestClaim', { id: this.id }),
-      this.#runner,
-    ));
+    const ask = async (): Promise<Waiting | { othersWait: boolean }> => {
+      const answer = await callOperator(this.#home, 'TestClaim', { id: this.id });
+      this.#obstacle = 'waitsFor' in answer ? answer.waitsFor : undefined;
+      return answer;
+    };
+    const claim = await (this.#claim ??= awaitTurn<{ othersWait: boolean }>(ask, this.#runner));
+    // the runner may have ended the test meanwhile, at its time limit
+    this.requireRunning();
+    return claim;
   }
 
   /** @throws KeyspanError KeyspanUsage, because nothing would undo a later change */
@@ -93,24 +118,19 @@ export class TestScope {
     await callOperator(this.#home, 'TestAccount', { id: this.id, account });
   }
 
-  /** The requests and calls that have failed since the test began, with reasons; or nothing. */
-  async describeRefusals(): Promise<string> {
-    const [{ records, omitted, otherPids }, { calls }] = await Promise.all([
-      callOperator(this.#home, 'TestRefusals', { id: this.id }),
-      callOperator(this.#home, 'Pkcs11Refusals'),
-    ]);
-    const requests = records.map(({ record, isShared }) => {
-      const request = JSON.parse(record) as FailedRequest;
-      const remark = isShared ? ' (may be from another worker)' : '';
-      return [formatFailure(request) + remark, ...explainFailure(request)];
-    });
-    const own = calls
-      .filter(({ time, pid }) => time >= this.#began && !otherPids.includes(pid ?? -1))
-      .map((call) => [`${formatCaller(call)} ${formatCall(call)}`, formatOutcome(call)]);
-    const entries = [...requests, ...own].map((lines) => `  ${lines.join('\n    ')}`);
-    if (entries.length === 0) return '';
-    const earlier = omitted > 0 ? [`  (${omitted} earlier requests are left out)`] : [];
-    return ['Keyspan refused during this test:', ...earlier, ...new Set(entries)].join('\n');
+  /**
+   * The requests and calls that have failed since the test began, with reasons; or nothing.
+   * @param subject what the heading calls the test
+   */
+  async describeRefusals(subject: string): Promise<string> {
+    const obstacle = this.#obstacle;
+    const wait =
+      obstacle === undefined
+        ? []
+        : [line`This test must run alone, and was still waiting for the end of ${obstacle}.`];
+    const entries = await this.#listRefusals();
+    const heading = entries.length > 0 ? [line`Keyspan refused during ${subject}:`] : [];
+    return [...wait, ...heading, ...entries].join('\n');
   }
 
   /** @throws the first error, after it has undone all that it can */
@@ -125,6 +145,27 @@ export class TestScope {
       await undo().catch((error: unknown) => errors.push(error));
     }
     if (errors.length > 0) throw errors[0];
+  }
+
+  async #listRefusals(): Promise<string[]> {
+    const [{ records, omitted, otherPids, sharesProcess }, { calls }] = await Promise.all([
+      callOperator(this.#home, 'TestRefusals', { id: this.id }),
+      callOperator(this.#home, 'Pkcs11Refusals'),
+    ]);
+    const remark = ` (may be from another ${this.#isConcurrent ? 'test' : 'worker'})`;
+    const requests = records.map(({ record, isShared }) => {
+      const request = JSON.parse(record) as FailedRequest;
+      return [formatFailure(request) + (isShared ? remark : ''), ...explainFailure(request)];
+    });
+    const own = calls
+      .filter(({ time, pid }) => time >= this.#began && !otherPids.includes(pid ?? -1))
+      .map((call) => [
+        `${formatCaller(call)} ${formatCall(call)}${sharesProcess ? remark : ''}`,
+        formatOutcome(call),
+      ]);
+    const entries = [...requests, ...own].map((lines) => `  ${lines.join('\n    ')}`);
+    const earlier = omitted > 0 ? [`  (${omitted} earlier requests are left out)`] : [];
+    return [...earlier, ...new Set(entries)];
   }
 }
 
@@ -146,6 +187,6 @@ async function awaitTurn<T extends object>(
         'With --separate, each process gets an installation of its own.';
       throw new KeyspanError('KeyspanDeadlineExceeded', message);
     }
-    await pause(POLL_MS);
+    await pauseInRealTime(POLL_MS);
   }
 }

@@ -286,9 +286,14 @@ describe('the package, installed into an empty folder', () => {
   test('has the right types for every way to load it', async ({ skip }) => {
     skip(unreachable !== undefined, unreachable);
     const attw = await installTool('@arethetypeswrong/cli@0.18.5', 'attw');
-    const { code, stdout } = await run(attw, [tarball], folder);
-    expect(stdout).toContain('No problems found');
-    expect(code).toBe(0);
+    // vitest itself cannot be required
+    for (const scope of [
+      ['--exclude-entrypoints', 'vitest'],
+      ['--profile', 'esm-only', '--entrypoints', 'vitest'],
+    ]) {
+      const { code, stdout } = await run(attw, [tarball, ...scope], folder);
+      expect(code, stdout).toBe(0);
+    }
   });
 
   test(
@@ -300,13 +305,17 @@ describe('the package, installed into an empty folder', () => {
       expect(readFileSync(join(copy, 'README.md'), 'utf8')).toMatch(
         /npm install --save-dev \S+tgz/,
       );
-      const installed = await run('npm', ['install', ...QUICK, '--save-dev', tarball], copy);
+      const install = ['install', ...QUICK, '--ignore-scripts', '--save-dev', tarball];
+      const installed = await run('npm', install, copy);
       expect(installed, installed.stderr).toMatchObject({ code: 0 });
+      // its own build would download the headers of Node.js
+      const binding = 'node_modules/pkcs11js/build/Release/pkcs11.node';
+      cpSync(packageFile(binding), join(copy, binding));
       // the console's pages are bundled, so `dist` has no such module
       const { KITS } = await import(packageFile('src/console/pages/connect/kit-snippets.ts'));
       const { name, text } = KITS.find(({ id }) => id === 'vitest').file;
       writeFileSync(join(copy, name), text);
-      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +4 passed/);
+      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +7 passed/);
     },
     INSTALL_MS,
   );

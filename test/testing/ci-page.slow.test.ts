@@ -31,6 +31,8 @@ const STUBS = {
   'apt-get': 'echo "apt-get $*"',
 };
 
+const HOOKS = 'Hooks for Jest and node:test';
+
 /** For recipes that kill no HSM. */
 const ONE_HSM = { KEYSPAN_HSMS: '1' };
 
@@ -96,6 +98,19 @@ describe('a program', () => {
     expect(await outputIn(project, ['node', '--test', 'own.test.mjs'])).toMatch(/pass 1\b/);
   });
 
+  test("using node:test gets a failed test's reasons from the hooks", async () => {
+    const project = newProject();
+    const body = `import { test } from 'node:test';
+      ${blockIn(HOOKS, 'js', 1)}
+      const describeKey = async (id) => (await keyspan.client()).kms.describeKey(id);
+      test('passes', () => describeKey('alias/expected').catch(() => {}));
+      test('fails', () => describeKey('alias/missing'));`;
+    writeFileSync(join(project, 'hooks.test.mjs'), body);
+    const output = await outputIn(project, ['node', 'hooks.test.mjs'], ONE_HSM).catch(String);
+    expect(output).toMatch(/refused during this test:\n.*DescribeKey.*\n.*alias\/missing/);
+    expect(output).not.toContain('alias/expected');
+  });
+
   test('undoes what a test changed', async () => {
     const project = newProject();
     const source = blockIn('Undoing what a test changed', 'js');
@@ -137,13 +152,12 @@ describe('a program', () => {
     const project = installed.project();
     const [, line] = /`(globalSetup: [^`]+)`/.exec(readFileSync(packageFile(PAGE), 'utf8')) ?? [];
     writeFileSync(join(project, 'jest.config.js'), `module.exports = { ${line} };`);
-    const body = `const { connectKeyspan } = require('keyspan/testing');
+    const body = `${blockIn(HOOKS, 'js')}
       test('x', async () => {
-        const keyspan = await connectKeyspan();
         const { kms } = await keyspan.client();
         await kms.createKey();
-        await keyspan.stop();
-      });`;
+        await keyspan.fault({ action: 'kms:CreateKey', error: 'ThrottlingException' });
+      }, 60_000);`;
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
     expect(await outputIn(project, ['node', program], ONE_HSM)).toMatch(/Tests: +2 passed/);
   });

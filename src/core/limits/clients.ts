@@ -84,4 +84,10 @@ export const CLIENT_LIMITS = {
   test_refusals_max: 20,
   /** the refusals of a test's further accounts are also reported to parallel tests */
   test_accounts_max: 100,
+  /** recent requests whose connection is kept, to find the worker that has sent one */
+  test_requests_max: 1_024,
+  /** how long a kit waits for an answer of its engine */
+  kit_answer_timeout_ms: 1_800_000,
+  /** a test's or hook's time in a vitest project that sets none */
+  vitest_test_timeout_ms: 60_000,
 } as const;

@@ -29,6 +29,7 @@ export const SCALED_LIMITS = [
   'hsm_start_timeout_ms',
   'hsm_step_timeout_ms',
   'key_creation_timeout_ms',
+  'kit_answer_timeout_ms',
   'key_store_connect_timeout_ms',
   'leftover_wait_ms',
   'leftover_stop_ms',
@@ -42,6 +43,7 @@ export const SCALED_LIMITS = [
   's3_upload_stall_ms',
   'start_settle_ms',
   'store_call_timeout_ms',
+  'vitest_test_timeout_ms',
   'xks_check_patience_ms',
 ] as const;
 

@@ -1,7 +1,7 @@
 // What `keyspan/testing` and the kits tell the daemon about the tests that are running.
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { flag, int, object, text } from '../schema.js';
+import { flag, int, object, optional, text } from '../schema.js';
 
 const id = int({ min: 1 });
 const pid = int({ min: 0 });
@@ -9,21 +9,24 @@ const pid = int({ min: 0 });
 export const TEST_ACTIONS = {
   /**
    * `pid` is the process that runs the test, and `owner` the one that will end it. A group, such as
-   * a class of tests, counts as running only once it has asked for a claim
+   * a class of tests, counts as running only once it has asked for a claim. A concurrent test runs
+   * beside others of its worker
    */
   TestBegin: action(
     object({
       name: text({ min: 0, max: LIMITS.test_name_max_chars }),
       pid,
       owner: pid,
+      thread: optional(int({ min: 0 })),
       isGroup: flag,
+      isConcurrent: optional(flag),
     }),
     returns<Waiting | { readonly id: number }>(),
   ),
-  /** asks to be the only process whose tests run, until this test ends */
+  /** asks to be the only worker whose tests run, until this test ends */
   TestClaim: action(
     object({ id }),
-    // `othersWait`: tests of other processes are half done, and wait for their own claims
+    // `othersWait`: tests of other workers are half done, and wait for their own claims
     returns<Waiting | { readonly othersWait: boolean }>(),
   ),
   /** what this account is refused concerns no other test */
@@ -37,6 +40,8 @@ export const TEST_ACTIONS = {
       readonly omitted: number;
       /** the other processes that have run tests in the meantime */
       readonly otherPids: readonly number[];
+      /** whether another thread or a concurrent test has run in the test's own process */
+      readonly sharesProcess?: boolean;
     }>(),
   ),
   TestEnd: action(object({ id }), returns()),
@@ -51,6 +56,20 @@ export interface Waiting {
 export interface TestRefusal {
   /** the audit record, as JSON */
   readonly record: string;
-  /** whether a test of another process may have sent the request */
+  /** whether another test may have sent the request */
   readonly isShared: boolean;
+}
+
+/** A process that runs tests, or one of its threads if the runner's workers are threads. */
+export interface Worker {
+  readonly pid: number;
+  readonly thread?: number | undefined;
+}
+
+/** The application id with which a thread's AWS clients show who has sent a request. */
+export const formatWorkerTag = ({ pid, thread }: Worker): string => `keyspan-${pid}-${thread}`;
+
+export function readWorkerTag(userAgent = ''): Worker | undefined {
+  const found = /\bapp\/keyspan-(\d+)-(\d+)\b/.exec(userAgent);
+  return found ? { pid: Number(found[1]), thread: Number(found[2]) } : undefined;
 }

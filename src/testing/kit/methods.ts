@@ -31,6 +31,7 @@ import {
 import { takeClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { INPUT_VARIABLES } from './input-files.js';
+import { explainEndedDaemon } from '../ended-daemon.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
 import { listPolicyFiles } from '../seed-content.js';
 import type { Runner } from '../test-scope.js';
@@ -111,9 +112,6 @@ const METHODS: Readonly<Record<string, Method>> = {
   refusals: method(none, async (keyspan) => ({ text: await keyspan.refusals() })),
 };
 
-const DAEMON_ENDED =
-  "Keyspan's daemon has ended during the tests. It may have been killed, or run out of memory.";
-
 const target = open({ test: optional(int({ min: 1 })) });
 
 /** One kit's installation, and its tests that have begun. */
@@ -155,10 +153,7 @@ export class KitMethods {
       if (!keyspan) throw new KeyspanError('KeyspanUsage', 'The test has ended.');
       return await methods[wanted]?.(keyspan, params);
     } catch (error) {
-      if (isKeyspanError(error, 'KeyspanNotRunning')) {
-        throw new KeyspanError('KeyspanNotRunning', DAEMON_ENDED, { cause: error });
-      }
-      if (!(error instanceof SchemaError)) throw error;
+      if (!(error instanceof SchemaError)) throw explainEndedDaemon(error);
       throw new KeyspanError('KeyspanUsage', line`${wanted}: ${error.message}`);
     }
   }

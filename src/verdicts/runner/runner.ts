@@ -17,7 +17,7 @@ import { findEvidence } from '../../run-analysis/evidence.js';
 import { note } from '../../terminal/output.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 import { runCommand, type CaptureOptions, type CommandRun } from './command-run.js';
-import { rememberState } from './first-state.js';
+import { rememberState } from '../../installation/first-state.js';
 import { copyLogs, directoryFor } from './kept-logs.js';
 import { prepareLaunch, type Installation, type Launch } from './launch.js';
 import type { RunPlan } from './plan.js';

@@ -1,5 +1,5 @@
-import type { Home } from '../../core/home-paths.js';
-import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import type { Home } from '../core/home-paths.js';
+import { callLongRunning, callOperator } from './operator-client.js';
 
 /** The command may have added, removed or stopped HSMs with `keyspan`. */
 async function describeHsms(home: Home): Promise<string> {

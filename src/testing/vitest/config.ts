@@ -1,0 +1,83 @@
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { packageFile } from '../../core/package-file.js';
+import { line } from '../../core/text/printable-text.js';
+import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import { FLAGS, formatFlag } from '../../settings/flags.js';
+import type { KeyspanOptions } from '../start.js';
+import { ARGUMENTS } from './handover.js';
+
+/** The options of `keyspan run`, in camel case. Paths are relative to the project's root. */
+export interface VitestOptions
+  extends Omit<KeyspanOptions, 'seed' | 'clock' | 'faults' | 'cloudhsmClient'>, RoutingOptions {
+  /** the path of a seed file */
+  readonly seed?: string;
+  /** starts an installation even if there is one to join or share */
+  readonly separate?: boolean;
+}
+
+/** A plugin for vitest. Its type names no type of Vite, so it fits every version. */
+export interface VitestPlugin {
+  readonly name: string;
+  readonly config: (config: object) => void;
+}
+
+/** The settings of vitest that the plugin changes. */
+interface TestConfig {
+  globalSetup?: string | string[];
+  setupFiles?: string | string[];
+  provide?: object;
+  testTimeout?: number;
+  hookTimeout?: number;
+  server?: { deps?: { inline?: true | (string | RegExp)[] } };
+}
+
+/** Vite gives this module the running vitest, whereas Node.js might find another copy or none. */
+const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
+
+/**
+ * Starts Keyspan for a vitest project, and points every test at it:
+ * `plugins: [keyspan({ hsms: 2 })]`.
+ * @throws KeyspanError KeyspanUsage if an option has a value of the wrong kind
+ */
+export function keyspan(options: VitestOptions = {}): VitestPlugin {
+  const words = Object.entries(options).flatMap(([name, value]) => formatOption(name, value));
+  return {
+    name: 'keyspan',
+    config: (config: { test?: TestConfig }) => addKit((config.test ??= {}), words),
+  };
+}
+
+/** It changes the settings in place, because Vite would put returned files after the project's. */
+function addKit(test: TestConfig, words: readonly string[]): void {
+  const putFirst = (name: string, own: string | string[] = []): string[] =>
+    [packageFile(`dist/library/${name}.mjs`), own].flat();
+  test.globalSetup = putFirst('vitest-global-setup', test.globalSetup);
+  test.setupFiles = putFirst('vitest-setup', test.setupFiles);
+  test.provide = { ...test.provide, [ARGUMENTS]: words };
+  // a test's time includes its wait for the tests of other workers
+  test.testTimeout ??= LIMITS.vitest_test_timeout_ms;
+  test.hookTimeout ??= LIMITS.vitest_test_timeout_ms;
+  const deps = ((test.server ??= {}).deps ??= {});
+  if (deps.inline !== true) deps.inline = [FIXTURES, ...(deps.inline ?? [])];
+}
+
+/** The engine checks the names and the values, as it does for every kit. */
+function formatOption(name: string, value: unknown): string[] {
+  if (value === undefined) return [];
+  const flag = FLAGS.find(({ option }) => option === name);
+  const isSwitch = flag ? flag.type.kind === 'switch' : typeof value === 'boolean';
+  const values = [value].flat();
+  if (!(isSwitch ? typeof value === 'boolean' : values.every(isWord))) {
+    const expected = isSwitch ? 'true or false' : 'a string or a number';
+    throw new KeyspanError('KeyspanUsage', line`Keyspan's option ${name} must be ${expected}.`);
+  }
+  if (name === 'faults' && !value)
+    throw new KeyspanError('KeyspanUsage', "A kit cannot switch off Keyspan's option faults.");
+  if (flag) return formatFlag(flag, value);
+  const long = `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+  if (isSwitch) return value ? [long] : [];
+  return values.flatMap((item) => [long, String(item)]);
+}
+
+const isWord = (value: unknown): boolean => typeof value === 'string' || typeof value === 'number';

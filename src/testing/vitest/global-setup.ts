@@ -1,0 +1,60 @@
+// Runs once for each project, in vitest's own process.
+import { randomUUID } from 'node:crypto';
+import type { TestProject } from 'vitest/node';
+import { line } from '../../core/text/printable-text.js';
+import { describeError, note } from '../../terminal/output.js';
+import { ARGUMENTS, HANDOVER, type Handover } from './handover.js';
+import { ProjectInstallation } from './project-installation.js';
+
+/** by vitest's configuration, which is loaded again whenever its file changes */
+const runs = new WeakMap<object, string>();
+/** by project. After a change of its configuration, vitest may set it up without a teardown */
+const installations = new Map<string, ProjectInstallation>();
+
+const readArguments = ({ config }: TestProject): string[] | undefined =>
+  (config.provide as Record<string, string[] | undefined> | undefined)?.[ARGUMENTS];
+
+async function setUp(project: TestProject): Promise<(() => Promise<void>) | undefined> {
+  const { config, projects } = project.vitest;
+  if (!projects.includes(project)) return warnOfOtherProjects(projects);
+  const run = runs.get(config) ?? randomUUID();
+  runs.set(config, run);
+  const { root } = project.config;
+  const words = readArguments(project) ?? [];
+  const installation = new ProjectInstallation({ root, words, run, isWatching: config.watch });
+  const key = JSON.stringify([root, project.name]);
+  await installations.get(key)?.close();
+  installations.set(key, installation);
+
+  const provide = project.provide as (name: string, value: Handover) => void;
+  provide(HANDOVER, await installation.open().catch(explainFailedStart));
+  project.onTestsRerun(async () => {
+    try {
+      const handover = await installation.reset().catch(explainFailedStart);
+      if (handover) provide(HANDOVER, handover);
+    } catch (error) {
+      // this must not end the watch, because the next change may repair the seed
+      note((error as Error).message);
+    }
+  });
+  return () => installation.close();
+}
+
+/** Vitest prints an error's frames and properties, which would only hide the message. */
+function explainFailedStart(cause: unknown): never {
+  const error = new Error(`Keyspan did not start: ${describeError(cause).error.message}`);
+  error.stack = `${error.name}: ${error.message}`;
+  throw error;
+}
+
+/** The plugin is in a configuration that has no tests of its own, but lists projects. */
+function warnOfOtherProjects(projects: readonly TestProject[]): undefined {
+  for (const { name } of projects.filter((project) => !readArguments(project))) {
+    note(
+      line`Warning: the tests of the project "${name}" do not get Keyspan. ` +
+        'Give that project the plugin, or "extends: true".',
+    );
+  }
+}
+
+export { setUp as default };

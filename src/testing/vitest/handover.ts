@@ -1,0 +1,17 @@
+// What the parts of the kit pass to each other through vitest's `provide`.
+
+/** The name of the engine's arguments, which go from the plugin to the global setup. */
+export const ARGUMENTS = 'keyspan:arguments';
+/** The name of the `Handover`, which goes from the global setup to the workers. */
+export const HANDOVER = 'keyspan:installation';
+
+export interface Variables {
+  /** the variables to set */
+  readonly env: Readonly<Record<string, string>>;
+  /** the variables to remove */
+  readonly unset: readonly string[];
+}
+
+export interface Handover extends Variables {
+  readonly home: string;
+}

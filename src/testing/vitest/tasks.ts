@@ -1,0 +1,28 @@
+// Reads and amends vitest's descriptions of files, suites and tests.
+import type { RunnerTask, RunnerTestSuite, TestError } from 'vitest';
+
+/** The task and the suites around it, outermost first. The file is not among them. */
+const listLineage = (task: RunnerTask): RunnerTask[] =>
+  task === task.file ? [] : [...(task.suite ? listLineage(task.suite) : []), task];
+
+/** The name that vitest's reports show. */
+export const formatName = (task: RunnerTask): string =>
+  [task.file, ...listLineage(task)].map(({ name }) => name).join(' > ');
+
+/** A sequential test in a concurrent suite still runs beside the other suites. */
+export const isConcurrent = (task: RunnerTask): boolean =>
+  listLineage(task).some(({ concurrent }) => concurrent === true);
+
+/** The suite, and all suites inside it. */
+export const listSuites = (suite: RunnerTestSuite): RunnerTestSuite[] => [
+  suite,
+  ...suite.tasks.flatMap((task) => (task.type === 'suite' ? listSuites(task) : [])),
+];
+
+/** Some reporters print an error's message, and others its stack. */
+export function appendToError(error: TestError, text: string): void {
+  const { message = '', stack } = error;
+  error.message = `${message}\n\n${text}\n`;
+  if (stack?.includes(message)) error.stack = stack.replace(message, () => error.message);
+  else if (stack !== undefined) error.stack = `${error.message}\n${stack}`;
+}

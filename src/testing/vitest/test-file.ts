@@ -1,0 +1,118 @@
+import type { RunnerTestCase, RunnerTestFile, RunnerTestSuite, TestContext } from 'vitest';
+import { explainEndedDaemon } from '../ended-daemon.js';
+import type { Keyspan } from '../keyspan.js';
+import { pauseInRealTime } from '../real-time.js';
+import type { Runner } from '../test-scope.js';
+import { appendToError, formatName, isConcurrent, listSuites } from './tasks.js';
+
+/** The kit's hooks wait for other workers, and have deadlines of their own. */
+export const NO_TIMEOUT = 0;
+const END_POLL_MS = 200;
+
+export type HookContext = Pick<TestContext, 'task' | 'onTestFinished'>;
+
+/**
+ * Tells the daemon what one file of tests is running. Whenever none of its tests runs, its
+ * `beforeAll` and `afterAll` hooks count as a test, so that no other worker disturbs them either.
+ */
+export class TestFile {
+  readonly #file: RunnerTestFile;
+  readonly #installation: Keyspan;
+  readonly #runner: Runner;
+  readonly #tests = new Map<RunnerTestCase, Promise<Keyspan>>();
+  /** the suites whose hooks have not failed so far */
+  readonly #soundSuites: Set<RunnerTestSuite>;
+  readonly #reasonsOfHooks: string[] = [];
+  #hooks: Keyspan | undefined;
+  /** concurrent tests begin and end at any time, so the changes take turns */
+  #lastChange: Promise<unknown> = Promise.resolve();
+  #hasEnded = false;
+
+  constructor(file: RunnerTestFile, installation: Keyspan, runner: Runner) {
+    this.#file = file;
+    this.#installation = installation;
+    this.#runner = runner;
+    this.#soundSuites = new Set(listSuites(file));
+  }
+
+  async begin(): Promise<void> {
+    void this.#endEventually();
+    await this.#change(() => this.#beginHooks());
+  }
+
+  /** Begins a test, unless a fixture or the kit's hook has done so. It ends after its last hook. */
+  beginTest({ task, onTestFinished }: HookContext): Promise<Keyspan> {
+    const known = this.#tests.get(task);
+    if (known) return known;
+    const beginning = this.#change(async () => {
+      await this.#endHooks();
+      const kind = { isConcurrent: isConcurrent(task) };
+      return await this.#installation.beginTestOf(this.#runner, formatName(task), kind);
+    });
+    this.#tests.set(task, beginning);
+    // a test that is retried keeps the errors of its earlier attempts
+    const earlierErrors = task.result?.errors?.length ?? 0;
+    onTestFinished(() => this.#endTest(task, earlierErrors), NO_TIMEOUT);
+    return beginning;
+  }
+
+  async end(): Promise<void> {
+    this.#hasEnded = true;
+    await this.#change(() => this.#endHooks());
+    // vitest has already reported the suites, so the file's result takes their reasons
+    const { result } = this.#file;
+    for (const message of this.#reasonsOfHooks.splice(0)) {
+      if (result) (result.errors ??= []).push({ name: 'Reasons', message });
+    }
+  }
+
+  async #endTest(task: RunnerTestCase, earlierErrors: number): Promise<void> {
+    // if it could not begin, that is already its error
+    const test = await this.#tests.get(task)?.catch(() => undefined);
+    const error = task.result?.errors?.[earlierErrors];
+    const reasons = error && (await test?.refusals().catch(() => ''));
+    if (error && reasons) appendToError(error, reasons);
+    this.#tests.delete(task);
+    if (!test) return;
+    await this.#change(async () => {
+      try {
+        await test.stop();
+      } finally {
+        await this.#beginHooks();
+      }
+    });
+  }
+
+  async #beginHooks(): Promise<void> {
+    if (this.#hooks || this.#tests.size > 0 || this.#hasEnded) return;
+    this.#hooks = await this.#installation.beginTestOf(this.#runner, formatName(this.#file));
+  }
+
+  async #endHooks(): Promise<void> {
+    const hooks = this.#hooks;
+    this.#hooks = undefined;
+    if (!hooks) return;
+    const failed = [...this.#soundSuites].filter(({ result }) => result?.errors?.length);
+    for (const suite of failed) this.#soundSuites.delete(suite);
+    const subject = `the hooks of ${failed.map(formatName).join(' and ')}`;
+    const reasons = failed.length > 0 && (await hooks.refusalsDuring(subject).catch(() => ''));
+    if (reasons) this.#reasonsOfHooks.push(reasons);
+    await hooks.stop();
+  }
+
+  /** Vitest skips the kit's `afterAll` if another one throws, and may keep the worker idle. */
+  async #endEventually(): Promise<void> {
+    while (!this.#hasEnded && this.#file.result?.state === 'run') {
+      await pauseInRealTime(END_POLL_MS, { keepsAlive: false });
+    }
+    if (!this.#hasEnded) await this.end().catch(() => undefined);
+  }
+
+  #change<T>(work: () => Promise<T>): Promise<T> {
+    const change = this.#lastChange.then(work).catch((error: unknown) => {
+      throw explainEndedDaemon(error);
+    });
+    this.#lastChange = change.catch(() => undefined);
+    return change;
+  }
+}

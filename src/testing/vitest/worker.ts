@@ -1,0 +1,88 @@
+// The kit's state in a worker. Vitest may evaluate setup-file.ts and fixtures.ts again for each
+// file of tests, but Node.js loads this module once, so that is where the two meet.
+import { readlinkSync } from 'node:fs';
+import { basename } from 'node:path';
+import { isMainThread, threadId } from 'node:worker_threads';
+import type { RunnerTestFile } from 'vitest';
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { findOriginalHome } from '../../core/home-paths.js';
+import { formatWorkerTag } from '../../protocol/keyspan/test-actions.js';
+import { explainEndedDaemon } from '../ended-daemon.js';
+import { Keyspan, type TestAccount } from '../keyspan.js';
+import type { Runner } from '../test-scope.js';
+import type { Handover } from './handover.js';
+import { isConcurrent } from './tasks.js';
+import { TestFile, type HookContext } from './test-file.js';
+import { setVariables } from './variables.js';
+
+export { HANDOVER } from './handover.js';
+export { NO_TIMEOUT } from './test-file.js';
+
+const NO_PLUGIN =
+  "Keyspan's fixtures need its plugin. In vitest.config.ts, import { keyspan } from " +
+  "'keyspan/vitest/config', and add plugins: [keyspan()].";
+const CONCURRENT_ACCOUNT =
+  'keyspanAccount changes process.env, which concurrent tests share. Call keyspan.account() ' +
+  'instead, and give its aws to your client.';
+
+let handover: Handover | undefined;
+let file: TestFile | undefined;
+
+/** Points the worker's clients at the installation, before a file of tests is imported. */
+export function prepareWorker(given: Handover): void {
+  handover = given;
+  setVariables(given);
+  // AWS's SDKs put this into their user agent. A process is known by its connections
+  if (!isMainThread) process.env['AWS_SDK_UA_APP_ID'] ??= formatWorkerTag(describeRunner());
+}
+
+/** Connects to the installation. The result's `stop` only closes its clients. */
+export async function connect(): Promise<Keyspan> {
+  if (!handover) throw new KeyspanError('KeyspanUsage', NO_PLUGIN);
+  try {
+    return (await Keyspan.at(findOriginalHome(handover.home))).withVariables(handover.env);
+  } catch (error) {
+    throw explainEndedDaemon(error);
+  }
+}
+
+export async function beginFile(task: RunnerTestFile): Promise<void> {
+  await endFile();
+  file = new TestFile(task, await connect(), describeRunner());
+  await file.begin();
+}
+
+export async function endFile(): Promise<void> {
+  const ending = file;
+  file = undefined;
+  await ending?.end();
+}
+
+export async function beginTest(context: HookContext): Promise<Keyspan> {
+  if (!file) throw new KeyspanError('KeyspanUsage', NO_PLUGIN);
+  return await file.beginTest(context);
+}
+
+/** Creates an empty account, which the worker's variables name while `use` runs. */
+export async function useAccount(
+  { keyspan, task }: { keyspan: Keyspan } & Pick<HookContext, 'task'>,
+  use: (account: TestAccount) => Promise<void>,
+): Promise<void> {
+  if (isConcurrent(task)) throw new KeyspanError('KeyspanUsage', CONCURRENT_ACCOUNT);
+  const account = await keyspan.account();
+  const restore = setVariables({ env: account.env, unset: ['AWS_SESSION_TOKEN'] });
+  try {
+    await use(account);
+  } finally {
+    restore();
+  }
+}
+
+function describeRunner(): Runner {
+  const { pid } = process;
+  if (isMainThread) return { pid };
+  // Linux lists a thread like a process, so the daemon can tell when vitest has terminated it
+  const owner = tryOr(() => Number(basename(readlinkSync('/proc/thread-self'))), pid);
+  return { pid, thread: threadId, owner };
+}

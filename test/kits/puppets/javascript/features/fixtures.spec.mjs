@@ -1,0 +1,54 @@
+import { KMS } from '@aws-sdk/client-kms';
+import http from 'node:http';
+import { test as base } from 'keyspan/vitest';
+import { describe, expect, vi } from 'vitest';
+
+const test = base.extend({
+  sharedKey: [
+    async ({ keyspanFile }, use) => {
+      const { KeyMetadata } = await new KMS(keyspanFile.aws).createKey({});
+      await use(KeyMetadata.KeyId);
+    },
+    { scope: 'file' },
+  ],
+});
+const listKeys = async () => (await new KMS().listKeys({})).Keys.map(({ KeyId }) => KeyId);
+
+test('has an empty account', async ({ keyspanAccount, sharedKey }) => {
+  expect(await listKeys()).toEqual([]);
+  const { KeyMetadata } = await new KMS().createKey({});
+  expect(KeyMetadata.AWSAccountId).toBe(keyspanAccount.id);
+  expect(KeyMetadata.KeyId).not.toBe(sharedKey);
+});
+
+test('has the usual account again', async ({ sharedKey }) => {
+  expect(await listKeys()).toContain(sharedKey);
+});
+
+test('kills an HSM with fake timers and a mocked http, and leaves both', async ({ keyspan }) => {
+  vi.useFakeTimers();
+  vi.spyOn(http, 'request').mockImplementation(() => expect.unreachable());
+  await keyspan.hsm('a').kill();
+});
+
+test('has that HSM back', async ({ keyspan }) => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+  expect((await keyspan.hsm('a').status()).state).toBe('ACTIVE');
+});
+
+test('has a fault that never fires', async ({ keyspan }) => {
+  await keyspan.fault({ action: 'kms:Sign', error: 'ThrottlingException' });
+});
+
+describe.concurrent('concurrently', () => {
+  let fail;
+  const failed = new Promise((resolve) => (fail = resolve));
+
+  test('cannot kill an HSM', ({ keyspan }) => keyspan.hsm('a').kill());
+  test('cannot move the clock', ({ keyspan }) => keyspan.clock.advance('1d'));
+  test('cannot have its account in the variables', ({ keyspanAccount: _ }) => {});
+  test('waits', () => failed);
+  test('fails beside another test', () =>
+    new KMS().describeKey({ KeyId: 'alias/concurrent' }).finally(fail));
+});

@@ -1,0 +1,3 @@
+import { declareParallelTest } from '../parallel-test.mjs';
+
+declareParallelTest('right', 'left');

@@ -1,0 +1,3 @@
+import { declarePuppets } from '../puppet-tests.mjs';
+
+declarePuppets();

@@ -1,0 +1,211 @@
+// @module-tag release
+import { spawn } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'vitest';
+import { RunDirectory, RunningCommand } from '../support/daemon/run-directory.js';
+import { blocksByHeading } from '../support/manual/recipes.js';
+import { installTool } from '../support/programs/npm-tool.js';
+import { otherNode } from '../support/programs/other-node.js';
+import { isExcusedOutage } from '../support/programs/registry.js';
+import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
+import { MANY_STEPS, step } from '../support/step.js';
+import { SCENARIOS, type Runner } from './scenarios.js';
+import { UnpackedTarball } from './vitest-project.js';
+
+const VITEST = 'node_modules/vitest/vitest.mjs';
+const OLDEST = { version: '3.2.4', nodeMajor: undefined };
+const NEWEST = { version: '5.1.2', nodeMajor: 22 };
+
+let tarball: UnpackedTarball;
+beforeAll(async () => {
+  tarball = new UnpackedTarball((await packRelease()).tarball);
+}, PACK_TIMEOUT_MS);
+afterAll(() => tarball?.[Symbol.dispose]());
+
+/** Without the variables of the vitest that runs this file. */
+function createEnvironment(given: NodeJS.ProcessEnv, options = '--hsms 1'): NodeJS.ProcessEnv {
+  const kept = Object.entries(given).filter(([name]) => !/^(?:VITEST|TEST$)/.test(name));
+  const own = { NO_COLOR: '1', AWS_EC2_METADATA_DISABLED: 'true', PUPPET_OPTIONS: options };
+  return { ...Object.fromEntries(kept), ...own };
+}
+
+function start(cwd: string, [program, ...words]: string[], env = createEnvironment(process.env)) {
+  return new RunningCommand(spawn(program, words, { cwd, env, detached: true }));
+}
+
+function write(project: string, name: string, text: string): void {
+  mkdirSync(dirname(join(project, name)), { recursive: true });
+  writeFileSync(join(project, name), text);
+}
+
+/** Runs a project with these files, and returns its exit code and all its output. */
+async function runFiles(files: Record<string, string>, ...words: string[]) {
+  const project = tarball.createProject();
+  for (const [name, text] of Object.entries(files)) write(project, name, text);
+  const { code, stdout, stderr } = await start(project, ['node', VITEST, 'run', ...words]).ended;
+  return { code, output: stdout + stderr };
+}
+
+/** The errors of each test by its title, from the JSON report. */
+function readErrors(project: string): Record<string, string[]> {
+  const { testResults } = JSON.parse(readFileSync(join(project, 'results.json'), 'utf8'));
+  const tests = testResults.flatMap(({ assertionResults }) => assertionResults);
+  const failed = tests.filter(({ status }) => status === 'failed');
+  return Object.fromEntries(failed.map(({ title, failureMessages }) => [title, failureMessages]));
+}
+const REPORTERS = ['--reporter=default', '--reporter=json', '--outputFile.json=results.json'];
+
+const runPuppets =
+  (pool: string): Runner =>
+  (options, workers) => {
+    const files = ['puppets/first', 'puppets/second'].slice(0, workers);
+    return {
+      command: ['node', VITEST, 'run', `--pool=${pool}`, '--maxWorkers=2', ...files],
+      folder: tarball.createProject(),
+      env: createEnvironment(process.env, options),
+    };
+  };
+
+describe('like every kit, it', () => {
+  for (const [title, scenario] of Object.entries(SCENARIOS)) {
+    test(title, MANY_STEPS, () => scenario(runPuppets('forks'), tarball.command));
+  }
+  const [, [sharing, share]] = Object.entries(SCENARIOS);
+  test(`${sharing}, with threads`, MANY_STEPS, () => share(runPuppets('threads'), tarball.command));
+});
+
+async function provide(wanted: typeof OLDEST | typeof NEWEST | undefined, { skip }: TestContext) {
+  if (!wanted) return { node: 'node', project: tarball.createProject() };
+  const node = wanted.nodeMajor === undefined ? 'node' : otherNode(wanted.nodeMajor);
+  if (node === undefined) return skip('nodejs.org cannot be reached');
+  const program = await installTool(`vitest@${wanted.version}`, 'vitest').catch((error: Error) => {
+    skip(isExcusedOutage(error.message), 'the registry cannot be reached');
+    throw error;
+  });
+  return { node, project: tarball.createProject(join(program, '../../vitest')) };
+}
+
+const containing = (pattern: RegExp): unknown[] => [expect.stringMatching(pattern)];
+
+test.for([
+  ['the oldest vitest', ['--pool=forks'], OLDEST],
+  ['the oldest vitest, in threads that stay', ['--pool=threads', '--no-isolate'], OLDEST],
+  ["the checkout's vitest, in threads", ['--pool=threads'], undefined],
+  ['the newest vitest', ['--pool=forks'], NEWEST],
+] as const)('fixtures and reasons work with %s', MANY_STEPS, async ([, pool, wanted], context) => {
+  const { node, project } = await provide(wanted, context);
+  const command = [node, VITEST, 'run', 'features/', '--maxWorkers=3', ...pool, ...REPORTERS];
+  const env = createEnvironment(process.env, '--hsms 2');
+  const { stderr } = await start(project, command, env).ended;
+  const disturbing = containing(/would disturb the tests that run concurrently/);
+  expect(readErrors(project), stderr).toEqual({
+    'fails for a missing key': containing(/during this test:\n.*DescribeKey.*\n.*alias\/unchanged/),
+    'fails twice': [1, 2].flatMap((attempt) =>
+      containing(new RegExp(`refused during this test:\\n.*\\n.*alias/attempt-${attempt}`)),
+    ),
+    'cannot kill an HSM': disturbing,
+    'cannot move the clock': disturbing,
+    'cannot have its account in the variables': containing(/Call keyspan\.account\(\)/),
+    'fails beside another test': containing(/DescribeKey.*\(may be from another test\)/),
+  });
+  expect(stderr).toMatch(/refused during the hooks of .* > a suite:\n.*\n.*alias\/in-hook/);
+  expect(stderr).toMatch(/the fault for kms:Sign in .* never fired/);
+  expect(stderr).toContain('the teardown is broken');
+});
+
+test.for(['forks', 'threads'])(
+  'in a check, parallel %s each get their own reasons and names',
+  MANY_STEPS,
+  async (pool) => {
+    const project = tarball.createProject();
+    const check = ['node', tarball.command, 'check', '--hsms', '1', '--report', 'check.json', '--'];
+    const vitest = ['node', VITEST, 'run', 'parallel/', `--pool=${pool}`, '--maxWorkers=2'];
+    const { stderr } = await start(project, [...check, ...vitest, ...REPORTERS]).ended;
+    const { findings } = JSON.parse(readFileSync(join(project, 'check.json'), 'utf8'));
+    for (const [name, other] of [
+      ['left', 'right'],
+      ['right', 'left'],
+    ]) {
+      const [error] = readErrors(project)[`${name} grants`];
+      expect(error, stderr).toMatch(new RegExp(`refused during this test:\\n.*\\n.*alias/${name}`));
+      expect(error).not.toMatch(new RegExp(`alias/${other}|may be from`));
+      const own = findings.map(JSON.stringify).filter((text) => text.includes(`role/${name}`));
+      expect(own).toEqual([expect.stringContaining(`parallel/${name}.spec.mjs > ${name} grants`)]);
+    }
+  },
+);
+
+const CREATES_ALIAS = `
+import { test } from 'keyspan/vitest';
+test('creates an alias', async ({ keyspan }) => {
+  const { kms } = await keyspan.client();
+  await kms.createAlias({ name: 'alias/own', targetKeyId: (await kms.createKey()).KeyId });
+  const { Aliases } = await kms.listAliases({});
+  const names = Aliases.map(({ AliasName }) => AliasName).filter((name) => !name.includes('aws/'));
+  process.stdout.write('aliases: ' + names.toSorted() + ' in ' + keyspan.home + '\\n');
+});`;
+
+test('in watch mode each run starts clean, and Ctrl-C leaves nothing', MANY_STEPS, async () => {
+  using temporary = new RunDirectory();
+  const project = tarball.createProject();
+  write(project, 'seed.yaml', 'keys: [{ aliases: [first] }]');
+  write(project, 'watched.spec.mjs', CREATES_ALIAS);
+  const env = createEnvironment(temporary.environment, '--hsms 1 --seed seed.yaml');
+  const vitest = start(project, ['node', VITEST, '--watch', 'watched'], env);
+  let runs = 0;
+  const awaitRun = async (): Promise<string> => {
+    runs += 1;
+    const countEnds = () => vitest.stdout.match(/Waiting for file|Watching for file/g)?.length;
+    await expect.poll(countEnds, { timeout: 120_000 }).toBe(runs);
+    const lines = vitest.stdout.match(/^aliases: .*/gm) ?? [];
+    expect(lines, vitest.stderr).toHaveLength(runs);
+    return lines.at(-1);
+  };
+  const rerun = (): Promise<string> => {
+    write(project, 'watched.spec.mjs', `${CREATES_ALIAS} // ${runs}`);
+    return awaitRun();
+  };
+
+  const first = await awaitRun();
+  expect(first).toContain('alias/first,alias/own');
+  await step('a rerun has the same installation', async () => expect(await rerun()).toBe(first));
+  await step('a changed seed applies', async () => {
+    write(project, 'seed.yaml', 'keys: [{ aliases: [second] }]');
+    expect(await rerun()).toContain('aliases: alias/own,alias/second');
+  });
+  process.kill(-vitest.child.pid, 'SIGINT');
+  await vitest.ended;
+  const isOurs = (name: string): boolean => /^(?:keyspan|process)/.test(name);
+  await expect.poll(() => temporary.left().filter(isOurs), { timeout: 60_000 }).toEqual([]);
+});
+
+test("passes the manual's test", MANY_STEPS, async () => {
+  const [config, example] = blocksByHeading('docs/guides/test-kits.md', 'ts').get('JavaScript');
+  const files = { 'own.config.ts': config, 'seed.yaml': 'keys: []', 'failover.test.ts': example };
+  const { code, output } = await runFiles(files, '--config=own.config.ts', 'failover');
+  expect(code, output).toBe(0);
+  expect(output).toMatch(/Tests +1 passed/);
+});
+
+const configure = (fields: string): string =>
+  `import { keyspan } from 'keyspan/vitest/config'; export default { ${fields} };`;
+
+test.each([
+  // without the plugin, the linked package would not find the project's vitest
+  [
+    'test: { server: { deps: { inline: [/library.vitest.mjs/] } } }',
+    "Keyspan's fixtures need its plugin",
+  ],
+  ['plugins: [keyspan({ hsm: 2 })]', "Keyspan did not start: error: unknown option '--hsm'"],
+  ['plugins: [keyspan({ seed: {} })]', "Keyspan's option seed must be a string"],
+  ["plugins: [keyspan({ fips: 'false' })]", "Keyspan's option fips must be true or false"],
+  [
+    "plugins: [keyspan()], test: { projects: [{ test: { name: 'unit' } }] }",
+    'the tests of the project "unit" do not get Keyspan',
+  ],
+])('explains the configuration { %s }', async (fields, message) => {
+  const files = { 'vitest.config.mjs': configure(fields), 'alias.spec.mjs': CREATES_ALIAS };
+  const { code, output } = await runFiles(files, 'alias.spec');
+  expect([code, output]).toEqual([1, expect.stringContaining(message)]);
+});
