@@ -33,7 +33,7 @@ type Flag = (typeof FLAGS)[number];
 /** The command-line arguments that give a setting this value. */
 export function formatFlag({ long, type, default: unset }: Flag, value: unknown): string[] {
   if (value === undefined) return [];
-  if (type.kind === 'switch') return Boolean(value) === unset ? [] : [`--${long}`];
+  if (type.kind === 'switch') return Boolean(value) === Boolean(unset) ? [] : [`--${long}`];
   return [value as string | number | string[]]
     .flat()
     .flatMap((item) => [`--${long}`, String(item)]);

@@ -108,6 +108,7 @@ function explain(
   if (secret) return `the installation is running with another value. ${restart}`;
   if (name === 'ephemeral') return 'the installation is persistent.';
   if (name === 'ownCluster') return 'the installation already has a cluster.';
+  if (name === 'fips' && actual === false) return 'the installation is not in FIPS mode.';
   if (name === 'hsms') {
     if (actual === 0) return 'the installation has no cluster of its own.';
     return `the cluster has ${Number(actual)}. Use \`keyspan hsm add\` or \`keyspan hsm remove\`.`;
