@@ -1,5 +1,6 @@
 // CloudHSM's rules about mechanisms, functions and logins.
 import { ALL_CLIENTS, COMPONENTS, LIBRARY, type RuleTable } from './rule.js';
+import { citeMechanism } from './vendor-mechanisms.js';
 
 const MECHANISM = { kind: 'mechanism', clients: COMPONENTS, rv: 'MECHANISM_INVALID' } as const;
 const PARAMETER = { ...MECHANISM, rv: 'MECHANISM_PARAM_INVALID' } as const;
@@ -37,7 +38,9 @@ export const MECHANISM_RULES = {
     title: 'CKM_AES_KEY_WRAP or CKM_AES_KEY_WRAP_PAD',
     problem: 'CloudHSM refuses the standard AES key wrap mechanisms',
     reason: 'CloudHSM lists this mechanism, but refuses it',
-    advice: 'Use CKM_CLOUDHSM_AES_KEY_WRAP_NO_PAD or CKM_CLOUDHSM_AES_KEY_WRAP_ZERO_PAD.',
+    advice:
+      `Use ${citeMechanism('CLOUDHSM_AES_KEY_WRAP_NO_PAD')} or ` +
+      `${citeMechanism('CLOUDHSM_AES_KEY_WRAP_ZERO_PAD')}.`,
     adviceNeeds: ['cloudhsm-feature'],
     source: 'probe; inferred for unwrapping',
   },

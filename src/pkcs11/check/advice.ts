@@ -1,6 +1,7 @@
 // Suggests alternatives to what CloudHSM does not support.
 import { CKM } from '../../core/pkcs11.js';
 import { describeBreach, type Breach, type Detail } from '../../rule-books/cloudhsm-rules.js';
+import { citeMechanism } from '../../rule-books/vendor-mechanisms.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { blockBytes, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../protocol/p11/mechanism-uses.js';
@@ -17,13 +18,17 @@ const withEd25519 = (advice: string): Detail => ({
 const ECDH = 'CKM_ECDH1_DERIVE with CKD_CLOUDHSM_X963_SHA256_KDF';
 const NO_KEM = cloudHsmOnly(`Use ${ECDH}, or wrap keys with CKM_RSA_PKCS_OAEP.`);
 const GCM = 'CKM_AES_GCM with an IV of 12 zero bytes';
+const ZERO_PAD = citeMechanism('CLOUDHSM_AES_KEY_WRAP_ZERO_PAD');
+const PKCS5_PAD = citeMechanism('CLOUDHSM_AES_KEY_WRAP_PKCS5_PAD');
+const ML_DSA_KEY_PAIR_GEN = citeMechanism('CLOUDHSM_ML_DSA_KEY_PAIR_GEN');
+const ML_DSA = citeMechanism('CLOUDHSM_ML_DSA');
 const NO_ASYNC = portable('Use ordinary sessions, one for each thread.');
 
 const NO_RECOVERY = portable(
   'Use C_Sign and C_Verify, and send the data along with the signature.',
 );
 const NO_STATE = portable('Give each unfinished operation a session of its own.');
-const USE_KDF = cloudHsmOnly('Use CKM_CLOUDHSM_SP800_108_COUNTER_KDF.');
+const USE_KDF = cloudHsmOnly(`Use ${citeMechanism('CLOUDHSM_SP800_108_COUNTER_KDF')}.`);
 const NO_PARAMETER = 'Pass no parameter: set pParameter to NULL and ulParameterLen to 0.';
 
 /**
@@ -36,22 +41,19 @@ const MECHANISMS: readonly (readonly [RegExp, Detail])[] = [
   [/_RSA_PKCS$/, portable('Use CKM_SHA256_RSA_PKCS.')],
   [/ECDSA_SHA/, portable('Use CKM_ECDSA_SHA256, or hash in the application and use CKM_ECDSA.')],
   [/ML_KEM/, NO_KEM],
-  [/ML_DSA|SLH_DSA/, cloudHsmOnly('Use CKM_CLOUDHSM_ML_DSA_KEY_PAIR_GEN and CKM_CLOUDHSM_ML_DSA.')],
+  [/ML_DSA|SLH_DSA/, cloudHsmOnly(`Use ${ML_DSA_KEY_PAIR_GEN} and ${ML_DSA}.`)],
   [/EDWARDS/, withEd25519('Generate Ed25519 keys with CKM_EC_KEY_PAIR_GEN.')],
-  [/EDDSA/, withEd25519('Use CKM_CLOUDHSM_EDDSA with an Ed25519 key.')],
+  [/EDDSA/, withEd25519(`Use ${citeMechanism('CLOUDHSM_EDDSA')} with an Ed25519 key.`)],
   [/^CKM_DSA/, portable('Use CKM_EC_KEY_PAIR_GEN and CKM_ECDSA.')],
   [/DH|MONTGOMERY/, cloudHsmOnly(`Use CKM_EC_KEY_PAIR_GEN, and ${ECDH}.`)],
   [/ENCRYPT_DATA|KDF|CONCATENATE|DERIV/, USE_KDF],
   [/MAC/, portable('Use CKM_AES_CMAC.')],
-  [/KWP/, cloudHsmOnly('Use CKM_CLOUDHSM_AES_KEY_WRAP_ZERO_PAD.')],
-  [/PKCS7/, cloudHsmOnly('Use CKM_CLOUDHSM_AES_KEY_WRAP_PKCS5_PAD.')],
+  [/KWP/, cloudHsmOnly(`Use ${ZERO_PAD}.`)],
+  [/PKCS7/, cloudHsmOnly(`Use ${PKCS5_PAD}.`)],
   [/DES.*KEY_GEN/, portable('Use CKM_AES_KEY_GEN.')],
   [
     /DES|AES|CHACHA/,
-    cloudHsmOnly(
-      `To encrypt, use CKM_AES_CBC_PAD or ${GCM}. ` +
-        'To wrap, use CKM_CLOUDHSM_AES_KEY_WRAP_PKCS5_PAD.',
-    ),
+    cloudHsmOnly(`To encrypt, use CKM_AES_CBC_PAD or ${GCM}. To wrap, use ${PKCS5_PAD}.`),
   ],
   [/(?:SHA|MD5).*KEY_GEN/, portable('Use CKM_GENERIC_SECRET_KEY_GEN.')],
   [/MD5|RIPEMD|SHA3_|SHA512_/, portable('Use CKM_SHA256, or hash in the application.')],
@@ -65,7 +67,7 @@ export function adviseOnUse({ family }: MechanismInfo, use: MechanismUse): Detai
   const isWrapping = use === 'WRAP' || use === 'UNWRAP';
   const isCipher = use === 'ENCRYPT' || use === 'DECRYPT';
   if (family === 'rsa' && (isWrapping || isCipher)) return portable('Use CKM_RSA_PKCS_OAEP.');
-  if (isWrapping) return cloudHsmOnly('Use CKM_CLOUDHSM_AES_KEY_WRAP_ZERO_PAD with an AES key.');
+  if (isWrapping) return cloudHsmOnly(`Use ${ZERO_PAD} with an AES key.`);
   if (isCipher) return portable('Use CKM_AES_GCM or CKM_AES_CBC_PAD.');
   if (use === 'DERIVE') return family === 'ec' ? cloudHsmOnly(`Use ${ECDH}.`) : USE_KDF;
   return {};

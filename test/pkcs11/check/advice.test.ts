@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CKM } from '../../../src/core/pkcs11.js';
+import { CKK, CKM } from '../../../src/core/pkcs11.js';
 import {
   adviseOnCall,
   adviseOnMechanism,
@@ -7,6 +7,7 @@ import {
   fitAdvice,
 } from '../../../src/pkcs11/check/advice.js';
 import { checkMechanism } from '../../../src/pkcs11/check/mechanism-rules.js';
+import { adviseOnKeyType } from '../../../src/pkcs11/server/cloudhsm/key-advice.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
 import { nameMechanism } from '../../../src/protocol/p11/names.js';
 import { RULES, RuleSet, type Detail } from '../../../src/rule-books/cloudhsm-rules.js';
@@ -46,15 +47,33 @@ test.for([
   expect(check({ ...mechanism, ...change }, use)).toEqual([]);
 });
 
-test('advice declares everything that its words require', () => {
+function listAdvice(): Detail[] {
   const uses = ['ENCRYPT', 'WRAP', 'DERIVE'] as const;
-  const all: Detail[] = [
+  return [
     ...Object.values(RULES),
     ...Object.values(CKM).map((type) => adviseOnMechanism(nameMechanism(type))),
     ...[...MECHANISMS.values()].flatMap((info) => uses.map((use) => adviseOnUse(info, use))),
     ...(['C_EncapsulateKey', 'C_WrapKeyAuthenticated', 'C_SetPIN'] as const).map(adviseOnCall),
   ];
-  for (const { advice = '', adviceNeeds = [] } of all) {
+}
+
+test("advice gives the number of each of AWS's mechanisms", () => {
+  const all = [
+    ...listAdvice(),
+    ...check({ type: CKM.AES_KEY_WRAP }, 'WRAP'),
+    adviseOnKeyType('private-key', CKK.ML_DSA),
+  ];
+  const named = all.flatMap(({ advice = '' }) => [
+    ...advice.matchAll(/CKM_(CLOUDHSM_\w+)(?: \((\w+)\))?/g),
+  ]);
+  expect(named.length).toBeGreaterThan(10);
+  for (const [text, name, number] of named) {
+    expect(Number(number), text).toBe(CKM[name as keyof typeof CKM]);
+  }
+});
+
+test('advice declares everything that its words require', () => {
+  for (const { advice = '', adviceNeeds = [] } of listAdvice()) {
     const expected = [
       /CK[MD]_CLOUDHSM_|12 zero bytes|Ed25519/.test(advice) && 'cloudhsm-feature',
       advice.includes('configure-pkcs11') && 'configure-tool',

@@ -4,6 +4,7 @@ import { isKeyClass, type ObjectClass } from '../../../protocol/hsm/objects.js';
 import type { P11CallName } from '../../../protocol/p11/calls.js';
 import { nameKeyType } from '../../../protocol/p11/names.js';
 import type { Detail } from '../../../rule-books/cloudhsm-rules.js';
+import { citeMechanism } from '../../../rule-books/vendor-mechanisms.js';
 import type { KeyCategory } from './attribute-tables.js';
 
 export function adviseOnKeySize(kind: KeyCategory | undefined): Detail {
@@ -34,7 +35,8 @@ export function adviseOnKeyType(
     return { advice: 'Use the type CKK_EC, and name the curve in CKA_EC_PARAMS.' };
   }
   if (type === CKK.ML_DSA) {
-    const advice = 'Generate the key pair in the HSM with CKM_CLOUDHSM_ML_DSA_KEY_PAIR_GEN.';
+    const mechanism = citeMechanism('CLOUDHSM_ML_DSA_KEY_PAIR_GEN');
+    const advice = `Generate the key pair in the HSM with ${mechanism}.`;
     return { advice, adviceNeeds: ['cloudhsm-feature'] };
   }
   if (objectClass === 'secret-key') {

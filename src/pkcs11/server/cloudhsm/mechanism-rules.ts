@@ -2,6 +2,7 @@
 import { CKM } from '../../../core/pkcs11.js';
 import { hashNamed, hashOfMgf } from '../../../core/cryptography/hashes.js';
 import type { Detectors } from '../../../rule-books/cloudhsm-rules.js';
+import { citeMechanism, type VendorMechanism } from '../../../rule-books/vendor-mechanisms.js';
 import { CKF_MECHANISM, type MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import type { P11Mechanism, P11Parameter } from '../../../protocol/p11/mechanism.js';
 import type { MechanismUse } from '../../../protocol/p11/mechanism-uses.js';
@@ -33,9 +34,9 @@ export const describeAsLibrary = (info: MechanismInfo): MechanismInfo => ({
 });
 
 /** Mechanisms that the library lists and refuses, with their equivalents. */
-const LISTED_ONLY: ReadonlyMap<number, number> = new Map([
-  [CKM.AES_KEY_WRAP, CKM.CLOUDHSM_AES_KEY_WRAP_NO_PAD],
-  [CKM.AES_KEY_WRAP_PAD, CKM.CLOUDHSM_AES_KEY_WRAP_ZERO_PAD],
+const LISTED_ONLY: ReadonlyMap<number, VendorMechanism> = new Map([
+  [CKM.AES_KEY_WRAP, 'CLOUDHSM_AES_KEY_WRAP_NO_PAD'],
+  [CKM.AES_KEY_WRAP_PAD, 'CLOUDHSM_AES_KEY_WRAP_ZERO_PAD'],
 ]);
 
 const CKD_VENDOR_DEFINED = 0x8000_0000;
@@ -59,7 +60,7 @@ export const MECHANISM_DETECTORS: Detectors<MechanismCall> = {
   'standard-key-wrap': ({ type }) => {
     const equivalent = LISTED_ONLY.get(type);
     if (equivalent === undefined) return false;
-    const advice = `Use ${nameMechanism(equivalent)}.`;
+    const advice = `Use ${citeMechanism(equivalent)}.`;
     return { subject: nameMechanism(type), advice, adviceNeeds: ['cloudhsm-feature'] };
   },
   'oaep-mgf': ({ parameter }) => mixesHashes(parameter),
