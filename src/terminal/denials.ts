@@ -1,5 +1,6 @@
 import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
+import { adviseOnCondition } from '../protocol/aws/condition-advice.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
 /** The fields of audit records that tell of a denial: CloudTrail's, and those of other events. */
@@ -41,15 +42,14 @@ export function explainEntry(entry: DeniedEntry): string[] {
   return [...message, advice];
 }
 
-const MEET_CONDITION = 'To allow it, make the request meet the condition, or change the condition.';
-
-export function formatDenial({ reason, fixes, failsOnCondition }: DenialExplanation): string[] {
+export function formatDenial(denial: DenialExplanation): string[] {
+  const { reason, fixes, failsOnCondition } = denial;
   const advice = fixes.flatMap(({ where, statement }, at) => [
     line`${at === 0 ? 'To allow it, add to' : 'and to'} ${where}:`,
     line`  ${JSON.stringify(statement)}`,
   ]);
-  // each statement that the reason names begins a line
+  // each statement or grant that the reason names begins a line
   const reasons = splitAtStatements(printable(reason));
-  if (failsOnCondition) return [...reasons, MEET_CONDITION];
+  if (failsOnCondition) return [...reasons, adviseOnCondition(denial)];
   return [...reasons, ...(fixes.length > 0 ? advice : ['No added statement can allow it.'])];
 }

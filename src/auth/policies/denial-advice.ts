@@ -27,6 +27,8 @@ export interface Authorization {
   readonly resourcePattern?: string | undefined;
   /** why the resource policy cannot be changed, if it cannot */
   readonly unchangeable?: string | undefined;
+  /** says why a grant that restricts this access does not allow it, if the caller has one */
+  readonly describeNearestGrant?: (() => string | undefined) | undefined;
 }
 
 /** An access denial. Its explanation goes to the audit log, and never to the caller. */
@@ -65,6 +67,12 @@ function explainWith(checks: readonly Authorization[], wording: Wording): Denial
     if (gaps.length === 0) continue;
     const reason = describeGaps(request, policies, gaps, wording);
     if (unchangeable && gaps.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
+    // a grant can stand in only for these two types of policies
+    const couldBeGranted = gaps.includes(RESOURCE) || gaps.includes('identity-based policy');
+    const grant = couldBeGranted ? check.describeNearestGrant?.() : undefined;
+    if (grant !== undefined) {
+      return { ...hopeless(`${reason} ${grant}`), failsOnCondition: true, failsOnGrant: true };
+    }
     if (failsOnCondition(request, policies, gaps)) {
       return { ...hopeless(reason), failsOnCondition: true };
     }

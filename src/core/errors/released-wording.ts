@@ -72,9 +72,9 @@ export function readS3Denial(message: string): Record<'action' | 'resource', str
   return { action, resource };
 }
 
-/** Splits the reason for a denial in an audit record before each statement that it names. */
+/** Splits the reason for a denial in an audit record before each statement or grant. */
 export const splitAtStatements = (reason: string): string[] =>
-  reason.split(/(?<=\.) (?=Statement \d)/);
+  reason.split(/(?<=\.) (?=Statement \d|Grant [\da-f]{64})/);
 
 /** Picks the warnings about policies from the answer of a daemon before 0.10.0 to a seed. */
 export const readPolicyWarnings = (warning: string): string[] =>

@@ -20,6 +20,8 @@ export const KMS_LIMITS = {
   policy_action_names_max: 512,
   /** values per condition key in `policy explain` */
   explained_values_max: 64,
+  /** the grants of one grantee that are read in order to explain a denial */
+  explained_grants_max: 200,
   kms_keys_max: 100_000,
   kms_aliases_per_key_max: 50,
   /** aliases or grants on one page, even if the request has a higher `Limit` */

@@ -93,6 +93,8 @@ export interface DenialExplanation {
   readonly fixes: readonly PolicyFix[];
   /** there are no fixes, because any statement would bypass a condition that the request fails */
   readonly failsOnCondition?: true;
+  /** with `failsOnCondition`: what a statement would bypass is the constraint of a grant */
+  readonly failsOnGrant?: true;
 }
 
 /** A decision, with all evaluated statements. */

@@ -28,6 +28,8 @@ export interface RecordedRole {
   readonly added: PolicyDocument | undefined;
   /** the permissions whose use Keyspan can see */
   readonly served?: readonly string[] | undefined;
+  /** whether Keyspan has created the role, so that no policy or grant is meant to restrict it */
+  readonly isLearner?: boolean;
 }
 
 /** A request that is still running after this many others counts as having succeeded. */
@@ -166,11 +168,19 @@ export class PermissionLog implements PermissionObserver {
     if (!this.#role.added) return { source: 'own' };
     const identity = asked.policies.identity.filter((one) => one !== this.#role.added);
     if (isAllowedWith(asked, identity)) return { source: 'own' };
-    if (identity.length === 0) return { source: 'added' };
-    const denial = explainDenial([{ request: asked.request, policies: { identity } }]);
-    if (denial.failsOnCondition) return { source: 'added', unmetCondition: discloseReason(denial) };
-    return { source: 'added', condition: denial.fixes[0]?.statement.Condition };
+    return identity.length === 0 && this.#role.isLearner ? ADDED : explainLack(asked, identity);
   }
+}
+
+/** Finds the conditions that a statement for a lacking permission must keep, or would bypass. */
+function explainLack(asked: ObservedAuthorization, identity: readonly PolicyDocument[]): Source {
+  const own = explainDenial([{ request: asked.request, policies: { identity } }]);
+  // the resource's policy or a grant may restrict the role too
+  const denial = own.failsOnCondition
+    ? own
+    : explainDenial([{ ...asked, policies: { ...asked.policies, identity } }]);
+  if (denial.failsOnCondition) return { source: 'added', unmetCondition: discloseReason(denial) };
+  return { source: 'added', condition: own.fixes[0]?.statement.Condition };
 }
 
 /** A root's permissions are noted before they are decided, so a denial undoes them. */

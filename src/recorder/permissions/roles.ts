@@ -88,7 +88,8 @@ export class Roles {
       throw new KeyspanError('KeyspanRefused', TWO_ROLES);
     }
     const caller = roleKeys.find(roleKeys.issue(principal, id).accessKeyId)?.principal;
-    const permissions = params.record ? this.#record(principal, { added, served }) : undefined;
+    const role = { added, served, isLearner: params.principal === undefined };
+    const permissions = params.record ? this.#record(principal, role) : undefined;
     const run = new RoleRun({ arn: principal.arn, caller, permissions }, () =>
       directory.of(principal).policies.filter((policy) => policy !== added),
     );
@@ -120,14 +121,11 @@ export class Roles {
     return checkUnsentPolicy(callers, request, text);
   }
 
-  #record(
-    principal: Principal,
-    { added, served }: Pick<RecordedRole, 'added' | 'served'>,
-  ): PermissionLog {
+  #record(principal: Principal, role: Omit<RecordedRole, 'arn' | 'own'>): PermissionLog {
     const { directory } = this.#parts.callers;
     const { arn } = principal;
-    const log = new PermissionLog({ arn, own: directory.of(principal).policies, added, served });
-    directory.observe(log, added && { arn, document: added });
+    const log = new PermissionLog({ ...role, arn, own: directory.of(principal).policies });
+    directory.observe(log, role.added && { arn, document: role.added });
     this.#failures.clear();
     return log;
   }

@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import { allow, ENCRYPT, LIST_KEYS, runScript, seedRole } from '../../support/aws/role-project.js';
+import {
+  allow,
+  ENCRYPT,
+  LIST_KEYS,
+  runScript,
+  seedRole,
+  toPolicy,
+} from '../../support/aws/role-project.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
 
 const COMPARE = 'permissions --as role/app';
@@ -18,6 +25,35 @@ test('everything that a role lacks is listed, and no condition is bypassed', asy
     lacking: [{ Action: ['kms:GenerateDataKey'], Condition }, { Action: ['kms:ListKeys'] }],
     unmetConditions: [expect.stringContaining('EncryptionContext:to: the request has no value')],
   });
+});
+
+test("neither a grant's constraint nor a key policy's condition is bypassed", async () => {
+  const role = 'arn:aws:iam::123456789012:role/team/app';
+  const grant = { grantee: role, operations: ['Encrypt'], encryptionContextSubset: { to: 'bob' } };
+  const Condition = { StringEquals: { 'kms:EncryptionContext:to': 'bob' } };
+  const policy = toPolicy([
+    allow('kms:*', { Principal: { AWS: 'arn:aws:iam::123456789012:root' } }),
+    allow('kms:DescribeKey', { Principal: { AWS: role }, Condition }),
+  ]);
+  const keys = [
+    { aliases: ['app'], grants: [grant] },
+    { aliases: ['guarded'], policy },
+  ];
+  const script = `${ENCRYPT} && ${curlKms('DescribeKey', '{"KeyId":"alias/guarded"}')}`;
+  const { code, stdout, stderr } = await runScript(
+    `${COMPARE} --json`,
+    { ...seedRole(), keys },
+    script,
+  );
+  expect({ code, ...JSON.parse(stdout) }).toMatchObject({
+    code: 1,
+    lacking: [],
+    unmetConditions: [
+      expect.stringContaining('Statement 2 of the key policy fails on StringEquals'),
+      expect.stringMatching(/Grant .* fails on EncryptionContextSubset "to"/),
+    ],
+  });
+  expect(stdout + stderr).not.toMatch(/"Allow"|bob/);
 });
 
 test('neither unused permissions nor a denial that the command expects fail it', async () => {

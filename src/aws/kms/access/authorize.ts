@@ -33,6 +33,7 @@ import { AccessContext, type Access, type AccessDetails } from './access-context
 import { findBackingKeyId } from '../key-stores/key-store-lookup.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
+import { describeNearestGrant } from './nearest-grant.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsContext, KmsRequest } from '../requests/request.js';
 
@@ -334,6 +335,7 @@ const toAuthorization = ({ access, resource, isNew }: KeyAuthorization): Authori
   policies: policiesOn(access),
   resourcePattern: isNew ? anyKeyArn(access) : undefined,
   unchangeable: access.key?.manager === 'AWS' ? AWS_MANAGED : undefined,
+  describeNearestGrant: () => describeNearestGrant(access),
 });
 
 export function toObserved(
@@ -343,10 +345,18 @@ export function toObserved(
 ): ObservedAuthorization {
   const { key, details } = check.access;
   // this runs for each request, and spreading objects would add 3 % to an Encrypt
-  const { request, policies, resourcePattern, unchangeable } = toAuthorization(check);
-  const [keyTags, requestTags] = [key?.tags, key ? undefined : details.requestTags];
-  const link = call.requestId;
-  return { request, policies, resourcePattern, unchangeable, keyTags, requestTags, link, allows };
+  const authorization = toAuthorization(check);
+  return {
+    request: authorization.request,
+    policies: authorization.policies,
+    resourcePattern: authorization.resourcePattern,
+    unchangeable: authorization.unchangeable,
+    describeNearestGrant: authorization.describeNearestGrant,
+    keyTags: key?.tags,
+    requestTags: key ? undefined : details.requestTags,
+    link: call.requestId,
+    allows,
+  };
 }
 
 /** Explains the denial of permissions that no grant gives. */

@@ -13,6 +13,10 @@ const WITHOUT_CONTEXT: ReadonlySet<string> = new Set<GrantOperation>([
   'RetireGrant',
 ]);
 
+/** Whether the requests of an operation can have an encryption context. */
+export const takesContext = (operation: string): boolean =>
+  /^(?:Encrypt$|Decrypt$|ReEncrypt|GenerateDataKey)/.test(operation);
+
 /** The parts of a request that constraints restrict. */
 export interface ConstrainedRequest {
   readonly operation: string;
@@ -56,6 +60,37 @@ export function meetsConstraints(constraints: Constraints, request: ComparableRe
   if (equals && joinPairs(comparable(equals)) !== request.all) return false;
   return !subset || comparable(subset).every((pair) => request.pairs.includes(pair));
 }
+
+/** Says where a request fails a grant's constraints. It gives names, but never values. Pure. */
+export function describeUnmetConstraints(
+  { equals, subset, sourceArn }: Constraints,
+  request: ConstrainedRequest,
+): string[] {
+  const failures: string[] = [];
+  if (sourceArn !== undefined && sourceArn !== request.sourceArn) {
+    const value = request.sourceArn === undefined ? 'no value' : 'another value';
+    failures.push(`SourceArn: the request has ${value}`);
+  }
+  const wanted = equals ?? subset;
+  if (!wanted || WITHOUT_CONTEXT.has(request.operation)) return failures;
+  const constraint = equals ? 'EncryptionContextEquals' : 'EncryptionContextSubset';
+  const given = [...(request.encryptionContext ?? [])];
+  const givenPairs = comparable(given);
+  for (const [name, value] of wanted) {
+    if (comparable([[name, value]]).every((pair) => givenPairs.includes(pair))) continue;
+    const found = hasName(given, name) ? 'another value' : 'no value';
+    failures.push(`${constraint} ${JSON.stringify(name)}: the request has ${found}`);
+  }
+  const extra = equals ? given.filter(([name]) => !hasName(equals, name)) : [];
+  if (extra.length > 0) {
+    const names = extra.map(([name]) => JSON.stringify(name)).join(', ');
+    failures.push(`${constraint}: the request also has ${names}`);
+  }
+  return failures;
+}
+
+const hasName = (pairs: Pairs, wanted: string): boolean =>
+  pairs.some(([name]) => name.toLowerCase() === wanted.toLowerCase());
 
 /** Whether a new grant allows no more than the grant that authorizes its creation. Pure. */
 export function isWithin(child: GrantTerms, parent: GrantTerms): boolean {

@@ -271,6 +271,17 @@ export class GrantReader {
     return [...(files?.of(byGrantee(comparablePrincipal(grantee))) ?? [])].sort();
   }
 
+  /** At most `limit` of a grantee's grants, which may have ended. */
+  ofGrantee(key: KeyLocation, grantee: string, limit: number): StoredGrant[] {
+    const files = this.#index.of(key)?.files(this.#read);
+    const paths = files?.of(byGrantee(comparablePrincipal(grantee))) ?? [];
+    const grants: StoredGrant[] = [];
+    for (const grant of this.#readGrants(paths)) {
+      if (grants.push(grant) >= limit) break;
+    }
+    return grants;
+  }
+
   /** Includes all accounts and regions. */
   pathsOfRetiring(principal: string): string[] {
     return this.#index.retirable(principal, this.#read);

@@ -1,3 +1,4 @@
+import { adviseOnCondition } from '../../../protocol/aws/condition-advice.js';
 import type {
   ExplainedPart,
   ExplainedStatement,
@@ -44,9 +45,7 @@ export function Decision({ saved, drafted, onAdd }: DecisionProps) {
           <Policies explanation={kms} />
         </>
       )}
-      {denial?.failsOnCondition && (
-        <p>To allow it, make the request meet the condition, or change the condition.</p>
-      )}
+      {denial?.failsOnCondition && <p>{adviseOnCondition(denial)}</p>}
       {denial?.fixes.map((fix) => (
         <Fix key={fix.where} fix={fix} principal={principal} onAdd={onAdd} />
       ))}
