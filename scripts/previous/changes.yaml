@@ -8,3 +8,13 @@ changes:
     failure: The file alone cannot restore KMS keys
     reason: wording
     why: The line now ends with a warning about KMS keys.
+  - file: test/verdicts/runner/failure-reasons.slow.test.ts
+    test: a failed run gives each of the last reasons once
+    failure: this is hexadecimal text
+    reason: corrected
+    why: A word such as abcd was called encoded text, although it decodes to no ciphertext.
+  - file: test/verdicts/runner/failure-reasons.slow.test.ts
+    test: a failed check gives each of the last reasons once
+    failure: this is hexadecimal text
+    reason: corrected
+    why: A word such as abcd was called encoded text, although it decodes to no ciphertext.

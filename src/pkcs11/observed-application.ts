@@ -57,6 +57,8 @@ export interface ObservedApplication {
   readonly softHsm: SoftHsmView | undefined;
   /** The id of a session's cluster. */
   findCluster?(session: number): string | undefined;
+  /** Whether a session on a cluster has a login. */
+  isLoggedIn?(session: number): boolean;
 }
 
 let count = 0;

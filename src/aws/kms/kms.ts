@@ -23,6 +23,7 @@ import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { KeyInventory, type AffectedKey } from './keys/key-inventory.js';
 import { findNamedKeys } from './keys/named-keys.js';
+import { diagnoseRegion } from './keys/region-diagnosis.js';
 import { takeMaterialTag } from './formats/custom-tags.js';
 import { RecordCache } from './cache/record-cache.js';
 import { GrantTokens } from './tokens/grant-tokens.js';
@@ -144,7 +145,8 @@ export class Kms implements AsyncDisposable {
       publicError: (error: unknown, arrival: KmsArrival) =>
         explainer.explain(publicError(error, arrival), arrival.request),
       reason: (error: KeyspanError, request: KmsRequest) =>
-        ciphertextFault(error.code, request, parts.records),
+        ciphertextFault(error.code, request, parts.records) ??
+        (error.code === 'NotFoundException' ? diagnoseRegion(parts.records, request) : undefined),
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
         this.#noteUse(request, record);
         if (request.related) this.#recordRelated(request.related, arrival);

@@ -75,6 +75,8 @@ export const PKCS11_LIMITS = {
   /** objects that are read at the same time to explain refusals */
   p11_trace_lookups_max: 64,
   p11_last_refusals_max: 10,
+  /** the searches in progress that are remembered, in case they find nothing */
+  p11_trace_searches_max: 256,
   /** findings of a check, and the keys of one application that it remembers */
   p11_check_findings_max: 500,
   p11_check_keys_max: 10_000,

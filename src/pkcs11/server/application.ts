@@ -213,6 +213,10 @@ export class Application implements ObservedApplication {
     return this.sessions.get(session)?.view.cluster.id;
   }
 
+  isLoggedIn(session: number): boolean {
+    return this.sessions.get(session)?.view.user !== undefined;
+  }
+
   /** @throws P11Failure SESSION_COUNT */
   open(slot: Slot, isReadWrite: boolean): P11Session {
     if (this.sessions.size >= LIMITS.p11_sessions_max) throw fail('SESSION_COUNT');

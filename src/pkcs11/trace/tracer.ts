@@ -16,6 +16,7 @@ import {
   findReturnValue,
   nameFunction,
 } from './describe-call.js';
+import { EmptySearches } from './empty-searches.js';
 import { explainReturnValue, findGivenReason } from './general-reasons.js';
 import { readLocalAnswer } from './local-answers.js';
 import { continuesListing, isAttributeProbe, mayBeValueProbe, SlotSearches } from './probes.js';
@@ -77,6 +78,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
   /** each application's last call, if it may have been a probe for a sensitive value */
   readonly #undecided = new WeakMap<Application, PendingCall>();
   readonly #slotSearches = new SlotSearches();
+  readonly #emptySearches = new EmptySearches();
   #total = 0;
   #unseen = 0;
   /** by path */
@@ -162,9 +164,12 @@ export class Tracer implements CallObserver, AsyncDisposable {
     return () => void this.#listeners.delete(listener);
   }
 
+  /** Oldest first. The searches that found nothing are among them, with CKR_OK. */
   async lastRefusals(): Promise<TracedCall[]> {
     await this.settle();
-    return await Promise.all(this.#lastRefusals.map(async (call) => await call));
+    const refusals = await Promise.all(this.#lastRefusals.map(async (call) => await call));
+    const calls = [...this.#emptySearches.calls, ...refusals];
+    return calls.sort((left, right) => Date.parse(left.time) - Date.parse(right.time));
   }
 
   observe(application: Application, request: ObservedRequest, result: CallResult): void {
@@ -195,6 +200,9 @@ export class Tracer implements CallObserver, AsyncDisposable {
     this.#total += 1;
     this.#decideProbe(application, request);
     this.#slotSearches.note(application, request, rv);
+    // a watched program may report only a part of a search
+    const seesEveryCall = application.life === undefined || this.needsEveryRecord;
+    if (isOk && seesEveryCall) this.#emptySearches.note(application, request, result);
     const isError = !isOk && !isAttributeProbe(request, rv);
     const isKept =
       isError && !isRoutine(request, rv) && !this.#slotSearches.isProbe(application, request, rv);

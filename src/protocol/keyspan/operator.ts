@@ -415,7 +415,8 @@ export const OPERATOR_ACTIONS = {
   ),
   Pkcs11Refusals: action(
     empty,
-    // the last refusals that are not routine, oldest first, and the number of all calls
+    // the last refusals that are not routine and the last searches that found nothing, oldest
+    // first, and the number of all calls
     returns<{
       readonly calls: readonly TracedCall[];
       readonly total: number;

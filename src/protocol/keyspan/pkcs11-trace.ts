@@ -42,7 +42,7 @@ export interface TracedCall {
   readonly results: TraceFields;
   /** the name of the return value */
   readonly rv: string;
-  /** present unless `rv` is CKR_OK */
+  /** present if `rv` is not CKR_OK, and for an empty search among the last refusals */
   readonly reason?: string;
   /** the HSM that handled the call; absent if the daemon handled it without an HSM */
   readonly hsm?: string;

@@ -2,7 +2,7 @@
 import type { ExitStatus } from '../../installation/child.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, print } from '../../terminal/output.js';
-import { describeAwsFailures } from '../runner/aws-refusals.js';
+import { describeAwsFailures } from '../../installation/aws-refusals.js';
 import type { Installation } from '../runner/launch.js';
 import { listRunInputs, refuse, validatePlan, type RunPlan } from '../runner/plan.js';
 import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';

@@ -10,7 +10,7 @@ import {
 } from '../../run-analysis/evidence.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
-import { describeAwsRefusals } from '../runner/aws-refusals.js';
+import { describeAwsRefusals } from '../../installation/aws-refusals.js';
 import { describeFatalGaps, formatRemark, listRemarks } from '../../run-analysis/record-text.js';
 import { addTextToJobSummary } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';

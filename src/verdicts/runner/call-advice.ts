@@ -6,11 +6,10 @@ import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import { findEvidence } from '../../run-analysis/evidence.js';
-import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { CAN_WATCH } from '../../native-files/watch-support.js';
-import { formatCall, formatCaller, formatOutcome } from '../../terminal/trace-text.js';
+import { formatRefusedCalls } from '../../terminal/refused-calls.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
 import { UNANSWERED } from '../../run-analysis/record-text.js';
@@ -112,7 +111,8 @@ export async function adviseOnCalls(
   if (ended.code === 0 && !expectsCalls) return;
   // the command may have stopped the daemon
   const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
-  if (seen && ended.code !== 0) printRefusals(seen.calls);
+  const refusals = seen && ended.code !== 0 && formatRefusedCalls(seen.calls);
+  if (refusals) note(refusals);
   const hasFailed = isRedirecting && ended.code !== 0;
   const problems = hasFailed ? findDirectoryProblems(seen, library) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
@@ -147,12 +147,4 @@ function findDirectoryProblems(
   const own = isSuspected ? explainDirectory(examineTokenDirectory()) : undefined;
   const problems = new Set([...(seen?.directories ?? []), ...(own === undefined ? [] : [own])]);
   return [...problems].filter((one) => !seen?.calls.some(({ reason }) => reason === one));
-}
-
-function printRefusals(calls: readonly TracedCall[]): void {
-  if (calls.length === 0) return;
-  const lines = new Set(
-    calls.map((call) => `  ${formatCaller(call)} ${formatCall(call)}\n    ${formatOutcome(call)}`),
-  );
-  note(['The command failed. The last PKCS #11 calls that were refused:', ...lines].join('\n'));
 }

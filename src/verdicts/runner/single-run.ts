@@ -1,8 +1,8 @@
 // `keyspan run`, and what `keyspan check` has in common with it.
+import { describeAwsFailures } from '../../installation/aws-refusals.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { EXIT, note } from '../../terminal/output.js';
-import { describeAwsFailures } from './aws-refusals.js';
 import { adviseOnCalls } from './call-advice.js';
 import { toExitStatus } from './exit-status.js';
 import { validatePlan, type RunPlan } from './plan.js';

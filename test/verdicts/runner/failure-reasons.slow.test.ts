@@ -3,9 +3,9 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
+import { describeAwsFailures } from '../../../src/installation/aws-refusals.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
-import { describeAwsFailures } from '../../../src/verdicts/runner/aws-refusals.js';
 import { query } from '../../support/aws/query-client.js';
 import { allow, encryptWith, runScript, toPolicy } from '../../support/aws/role-project.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
@@ -178,10 +178,13 @@ test('a key that was looked up and then created is left out of a run', async () 
 test.each(['run', 'check'])('a failed %s gives each of the last reasons once', async (command) => {
   const decrypt = (text: string) => curlKms('Decrypt', `{"CiphertextBlob":"${btoa(text)}"}`);
   const random = (bytes: number) => curlKms('GenerateRandom', `{"NumberOfBytes":${bytes}}`);
+  const { CiphertextBlob = [] } = await kms.encrypt(ENCRYPTION);
+  const hex = Buffer.from(CiphertextBlob).toString('hex');
+  const base64 = Buffer.from(CiphertextBlob).toString('base64');
   const requests = [
     encryptWith('alias/none'),
     ...[2001, 2002, 2003, 2004].map(random),
-    ...['abcd', 'abcd', 'wxyz'].map(decrypt),
+    ...[hex, hex, base64].map(decrypt),
   ];
   const { stderr } = await runScript(command, {}, requests.join(' || '));
   expect(stderr.match(/this is \w+ text/g)).toEqual([

@@ -14,6 +14,7 @@ import {
   type FoundKey,
   type LookupContext,
 } from '../keys/key-lookup.js';
+import { describeAbsentKey } from '../keys/region-diagnosis.js';
 import { invalid, isSymmetric } from '../formats/key-spec.js';
 import {
   reencryptData,
@@ -244,7 +245,7 @@ function findSource(
   if (!blob || !ciphertext) throw invalidCiphertext();
   const key = findCiphertextKey(kms.records, lookup, ciphertext);
   if (key) return { key, ...common, isOfCiphertext: true };
-  throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(lookup);
+  throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(kms, lookup, ciphertext);
 }
 
 /** A bare key id refers to the caller's account, unless the ciphertext names the same key. */
@@ -257,11 +258,16 @@ function otherAccountsKey(
   return key?.account === lookup.caller.principal.account ? undefined : key;
 }
 
-/** Does not reveal whether the key was deleted, is elsewhere or never existed. */
-function unknownSource({ caller, action }: LookupContext): KeyspanError {
+/** Its message does not reveal whether the key was deleted, is elsewhere or never existed. */
+function unknownSource(
+  { records }: KmsContext,
+  { caller, action }: LookupContext,
+  { keyId }: ParsedCiphertext,
+): KeyspanError {
   const refused = { principal: caller.principal, action: `kms:${action}` };
   const message = formatUndisclosedDenial(refused, OF_CIPHERTEXT);
-  const reason = `The key of the ciphertext does not exist in ${caller.region}.`;
+  const absent = `The key of the ciphertext does not exist in ${caller.region}.`;
+  const reason = `${absent} ${describeAbsentKey(records, keyId)}`;
   return new DeniedError('AccessDeniedException', message, reason);
 }
 

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { HashName } from '../../../core/cryptography/hashes.js';
 import { canMac, type MacInput, type MacVault } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
@@ -7,6 +8,7 @@ import type { StoredKey } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
+import { diagnoseMac } from '../keys/mac-diagnosis.js';
 import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
@@ -37,9 +39,12 @@ async function generateMac(
 async function verifyMac(kms: KmsContext, request: KmsRequest<'VerifyMac'>): Promise<KmsResponse> {
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
-  const isValid = await vault.verifyMac(material.hsmKey, { ...input, mac: params.Mac }, call);
-  // AWS returns no message here
-  if (!isValid) throw new KeyspanError('KMSInvalidMacException', '');
+  const check = { ...input, mac: params.Mac };
+  if (!(await vault.verifyMac(material.hsmKey, check, call))) {
+    const reason = await diagnoseMac(check, vault.verifyMac.bind(vault, material.hsmKey), call);
+    // AWS returns no message here
+    throw new ExplainedError('KMSInvalidMacException', reason);
+  }
   if (params.DryRun) throw dryRun();
   request.used = key;
   return { KeyId: key.arn, MacValid: true, MacAlgorithm: params.MacAlgorithm };

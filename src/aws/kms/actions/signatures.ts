@@ -1,13 +1,12 @@
-import { CURVES } from '../../../core/cryptography/curves.js';
-import { ecdsaFromDer, ecdsaToDer } from '../../../core/cryptography/der.js';
-import { KeyspanError } from '../../../core/errors.js';
-import { EC_CURVES } from '../../../core/cryptography/spki.js';
-import type { EcSpec, SignInput } from '../../../core/vault.js';
+import { ecdsaToDer } from '../../../core/cryptography/der.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
+import type { SignInput } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
-import { signInput } from '../keys/signing.js';
+import { diagnoseSignature } from '../keys/signature-diagnosis.js';
+import { signInput, toRawSignature } from '../keys/signing.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
@@ -35,11 +34,15 @@ async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<KmsRe
 async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<KmsResponse> {
   const { key, material, input } = signingKey(kms, request);
   const { params, call } = request;
-  const signature = rawSignature(key, input, params.Signature);
+  const signature = toRawSignature(key, input, params.Signature);
   const vault = requirePairVault(getVault(kms, material));
   const isValid = signature && (await vault.verify(material.hsmKey, { ...input, signature }, call));
-  // AWS returns no message here
-  if (!isValid) throw new KeyspanError('KMSInvalidSignatureException', '');
+  if (!isValid) {
+    const failed = { key, input, signature: params.Signature };
+    const reason = await diagnoseSignature(failed, vault.verify.bind(vault, material.hsmKey), call);
+    // AWS returns no message here
+    throw new ExplainedError('KMSInvalidSignatureException', reason);
+  }
   if (params.DryRun) throw dryRun();
   request.used = key;
   return { KeyId: key.arn, SignatureValid: true, SigningAlgorithm: params.SigningAlgorithm };
@@ -63,16 +66,3 @@ const conditionKeys = (params: KmsParams<'Sign'>): [string, string[]][] => [
   ['kms:SigningAlgorithm', [params.SigningAlgorithm]],
   ['kms:MessageType', [params.MessageType ?? 'RAW']],
 ];
-
-/**
- * Converts a signature to the format that vaults expect. Returns undefined for a malformed
- * signature, which is therefore invalid.
- */
-function rawSignature(
-  { spec }: StoredKey,
-  { scheme }: SignInput,
-  signature: Uint8Array,
-): Uint8Array | undefined {
-  if (scheme.name !== 'ecdsa') return signature;
-  return ecdsaFromDer(signature, CURVES[EC_CURVES[spec as EcSpec]].bytes);
-}

@@ -246,6 +246,11 @@ export class RecordCache implements AsyncDisposable {
     return this.#index.findAccount(id);
   }
 
+  /** The regions in which an account has or had keys. It is too slow for successful requests. */
+  listRegions(account: string): string[] {
+    return this.#index.listRegions(account);
+  }
+
   /**
    * Whether a key with this id exists or existed somewhere that rules out this one: in another
    * account or, unless it is a multi-Region key, in another region.

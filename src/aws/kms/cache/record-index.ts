@@ -107,6 +107,13 @@ export class RecordIndex {
     return this.#keysByRegion.get(`${account}/${region}`)?.size ?? 0;
   }
 
+  /** The regions in which an account has or had keys. */
+  listRegions(account: string): string[] {
+    const prefix = `${account}/`;
+    const places = [...this.#keysByRegion.keys()].filter((place) => place.startsWith(prefix));
+    return places.map((place) => place.slice(prefix.length)).sort();
+  }
+
   hasKey(path: string): boolean {
     return this.#entries.has(path);
   }

@@ -4,8 +4,10 @@ import type { ErrorCode } from '../../../core/errors.js';
 import { MODULUS_BYTES } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
+import { decodeText } from '../formats/encoded-text.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { KmsRequest } from '../requests/request.js';
+import { locateOwnKey } from './region-diagnosis.js';
 
 /**
  * Whether a blob was converted to text and back. An intact blob contains 60 random bytes, which in
@@ -13,8 +15,6 @@ import type { KmsRequest } from '../requests/request.js';
  */
 export const wasConvertedToText = (blob: Uint8Array): boolean => isUtf8(blob);
 
-const BASE64 = /^[A-Za-z0-9+/_-]+={0,2}\s*$/;
-const HEX = /^(?:[0-9a-f]{2})+\s*$/i;
 /** the first bytes of files from `keyspan encrypt` */
 const FILE = 'KEYSPANENV';
 const UNKNOWN_FORMAT =
@@ -28,7 +28,7 @@ const UNKNOWN_FORMAT =
 export function ciphertextFault(
   code: ErrorCode,
   request: KmsRequest,
-  records: Pick<RecordCache, 'findFreeId' | 'findKeyAccount' | 'key' | 'material'>,
+  records: RecordCache,
 ): string | undefined {
   const { blob, context, keyId: givenKey, algorithm } = getDecryptionInput(request);
   if (!blob) return undefined;
@@ -37,10 +37,9 @@ export function ciphertextFault(
   const key = account && records.key(account, request.caller.region, ciphertext.keyId);
   if (code === 'InvalidCiphertextException') {
     if (!ciphertext) {
-      const isRsa = algorithm?.startsWith('RSA');
-      return (
-        diagnoseEncoding(asBuffer(blob)) ?? (isRsa ? diagnoseRsa(blob, givenKey) : UNKNOWN_FORMAT)
-      );
+      const isRsa = algorithm?.startsWith('RSA') === true;
+      const encoding = diagnoseEncoding(blob, isRsa ? hasModulusLength : isCiphertext);
+      return encoding ?? (isRsa ? diagnoseRsa(blob, givenKey) : UNKNOWN_FORMAT);
     }
     if (wasConvertedToText(blob))
       return 'the ciphertext is damaged: its bytes were converted to text';
@@ -50,10 +49,13 @@ export function ciphertextFault(
     return `wrong encryption context (given: ${names}), or a damaged ciphertext`;
   }
   if (!ciphertext) return undefined;
-  if (code === 'IncorrectKeyException')
-    return `the ciphertext belongs to the key ${ciphertext.keyId}`;
-  if (code !== 'AccessDeniedException') return undefined;
-  return key ? undefined : `the ciphertext refers to an unknown key: ${ciphertext.keyId}`;
+  const belongs = `the ciphertext belongs to the key ${ciphertext.keyId}`;
+  // only the denial says where that key is, because it may be another account's
+  if (code === 'AccessDeniedException') return key ? undefined : belongs;
+  if (code !== 'IncorrectKeyException' && code !== 'NotFoundException') return undefined;
+  const place = locateOwnKey(records, request.caller, ciphertext.keyId);
+  if (place !== undefined) return `${belongs}, which is in ${place}`;
+  return code === 'IncorrectKeyException' ? belongs : undefined;
 }
 
 interface DecryptionInput {
@@ -84,19 +86,28 @@ function getDecryptionInput({ action, params }: KmsRequest): DecryptionInput {
   };
 }
 
-function diagnoseEncoding(blob: Buffer): string | undefined {
-  const text = blob.toString('latin1');
-  if (text.startsWith(FILE)) {
+const isCiphertext = (bytes: Uint8Array): boolean => parseCiphertext(bytes) !== undefined;
+
+const hasModulusLength = ({ length }: Uint8Array): boolean =>
+  Object.values<number>(MODULUS_BYTES).includes(length);
+
+/** @param isPlausible whether decoded bytes have the form of a ciphertext */
+function diagnoseEncoding(
+  blob: Uint8Array,
+  isPlausible: (bytes: Uint8Array) => boolean,
+): string | undefined {
+  if (asBuffer(blob).toString('latin1', 0, FILE.length) === FILE) {
     return 'this is a file from `keyspan encrypt`: use `keyspan decrypt`';
   }
-  if (HEX.test(text)) return 'this is hexadecimal text: decode it first';
-  return BASE64.test(text) ? 'this is base64 text: decode it first' : undefined;
+  const decoded = decodeText(blob).find(({ bytes }) => isPlausible(bytes));
+  return decoded && `this is ${decoded.encoding} text: decode it first`;
 }
 
 /** An RSA ciphertext is plain OAEP, so only its length can be checked. */
-function diagnoseRsa({ length }: Uint8Array, keyId: string | undefined): string {
+function diagnoseRsa(blob: Uint8Array, keyId: string | undefined): string {
   if (keyId === undefined) return 'an RSA ciphertext does not name its key, so the request must';
-  if (!Object.values<number>(MODULUS_BYTES).includes(length)) {
+  if (!hasModulusLength(blob)) {
+    const { length } = blob;
     return `an RSA ciphertext is as long as the key's modulus, but this one has ${length} bytes`;
   }
   return (

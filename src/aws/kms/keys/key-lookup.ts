@@ -115,7 +115,8 @@ function splitArn(caller: KmsCaller, given: string): { account: string; resource
     arn?.partition === getAwsPartition() && arn.service === 'kms' && isAccount(arn.account);
   if (!isOurs || !/^(key|alias)\//.test(arn.resource)) throw invalidKeyId(given);
   if (arn.region !== caller.region) {
-    throw new KeyspanError('NotFoundException', `Invalid arn ${arn.region}`);
+    const reason = `the ARN names another region, but the request was sent to ${caller.region}`;
+    throw new ExplainedError('NotFoundException', reason, `Invalid arn ${arn.region}`);
   }
   return { account: arn.account, resource: arn.resource };
 }

@@ -1,5 +1,13 @@
+import { CURVES } from '../../../core/cryptography/curves.js';
+import { ecdsaFromDer } from '../../../core/cryptography/der.js';
 import { HASHES, type HashName } from '../../../core/cryptography/hashes.js';
-import type { SignatureScheme, SignInput } from '../../../core/vault.js';
+import { EC_CURVES } from '../../../core/cryptography/spki.js';
+import {
+  MODULUS_BYTES,
+  type EcSpec,
+  type SignatureScheme,
+  type SignInput,
+} from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { invalid, isInChina, unsupported } from '../formats/key-spec.js';
 import type { StoredKey } from '../records/records.js';
@@ -56,6 +64,37 @@ export function signInput(
   const isHashedAgain = name === 'ed25519ph' && type === 'DIGEST';
   return { scheme: found, data, digested: !isHashedAgain };
 }
+
+/**
+ * Converts a signature to the format that vaults expect. Returns undefined for a malformed
+ * signature, which is therefore invalid.
+ */
+export function toRawSignature(
+  { spec }: Pick<StoredKey, 'spec'>,
+  input: SignInput,
+  signature: Uint8Array,
+): Uint8Array | undefined {
+  if (input.scheme.name !== 'ecdsa') return signature;
+  return ecdsaFromDer(signature, CURVES[EC_CURVES[spec as EcSpec]].bytes);
+}
+
+/** The lengths for RSA, and those for ML-DSA from FIPS 204, table 2. */
+const SIGNATURE_BYTES: Readonly<Partial<Record<StoredKey['spec'], number>>> = {
+  ...MODULUS_BYTES,
+  ML_DSA_44: 2_420,
+  ML_DSA_65: 3_309,
+  ML_DSA_87: 4_627,
+};
+
+/** The length of a signing key's signatures, in the format that vaults expect. */
+export const findSignatureLength = ({ spec }: Pick<StoredKey, 'spec'>): number =>
+  SIGNATURE_BYTES[spec] ?? 2 * CURVES[EC_CURVES[spec as EcSpec]].bytes;
+
+const isRsa = ({ name }: SignatureScheme): boolean => name.startsWith('rsa');
+
+/** The other algorithms of a key that has this scheme, if it is an RSA key. */
+export const listOtherRsaSchemes = (given: SignatureScheme): [string, SignatureScheme][] =>
+  Object.entries(SCHEMES).filter(([, other]) => isRsa(given) && isRsa(other) && other !== given);
 
 /** KMS API, Sign, MessageType. */
 function listMessageTypes(

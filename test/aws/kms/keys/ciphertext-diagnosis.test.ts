@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import {
   allow,
+  inRegion,
   KmsFixture,
   OTHER_ROOT,
   makePolicy,
@@ -29,6 +30,12 @@ test('the audit record says why a decryption failed, without values', async () =
   const cases: [object, string, string][] = [
     [{ CiphertextBlob: bytes(blob.toString('base64')) }, INVALID, 'this is base64 text'],
     [{ CiphertextBlob: bytes(blob.toString('hex')) }, INVALID, 'this is hexadecimal text'],
+    [
+      { CiphertextBlob: bytes(blob.toString('base64').replaceAll(/.{76}/g, '$&\n')) },
+      INVALID,
+      'this is base64 text',
+    ],
+    [{ CiphertextBlob: bytes('abcd') }, INVALID, 'this is not a complete Keyspan ciphertext'],
     [{ CiphertextBlob: converted }, INVALID, 'the ciphertext is damaged: its bytes were converted'],
     [{ CiphertextBlob: converted, KeyId }, INVALID, 'the ciphertext is damaged: its bytes'],
     [{ CiphertextBlob: bytes('KEYSPANENV\x01') }, INVALID, 'this is a file from `keyspan encrypt`'],
@@ -64,6 +71,27 @@ test('the audit record says why a decryption failed, without values', async () =
   expect(reasons).toHaveLength(cases.length + 1);
   for (const [index, [, , reason]] of cases.entries()) expect(reasons[index]).toContain(reason);
   expect(JSON.stringify(reasons)).not.toContain('secret-value');
+});
+
+test('only the denial says where the key of a ciphertext is', async () => {
+  await using at = await KmsFixture.open();
+  const { KeyId } = await at.createKey();
+  const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: bytes('letter') });
+  await at.refused('Decrypt', { CiphertextBlob }, inRegion(OTHER_ROOT, 'us-west-2'));
+  await using another = await KmsFixture.open();
+  await another.refused('Decrypt', { CiphertextBlob });
+  await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  at.time.simulated += 8 * 86_400_000;
+  await at.refused('Decrypt', { CiphertextBlob });
+  const records = [...(await at.auditLines()), ...(await another.auditLines())];
+  const failures = records.filter((record) => record['errorCode']);
+  const places = [`It is in the region ${ROOT.region}.`, 'been deleted', 'another installation'];
+  expect(failures.map((record) => record['additionalEventData'])).toMatchObject(
+    places.map((place) => ({
+      reason: `the ciphertext belongs to the key ${KeyId}`,
+      denial: { reason: expect.stringContaining(place) as string },
+    })),
+  );
 });
 
 test('a bare key id refers to another account if the ciphertext names it', async () => {

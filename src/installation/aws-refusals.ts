@@ -1,18 +1,18 @@
 // What `keyspan run` says about its command's AWS requests if the command fails.
-import { parseArn, type Arn } from '../../core/arn.js';
-import { readMissingKey } from '../../core/errors/released-wording.js';
-import { isCustomerAlias, isKmsKeyId } from '../../core/ids.js';
-import type { Home } from '../../core/home-paths.js';
-import { line } from '../../core/text/printable-text.js';
-import { callOperator } from '../../installation/operator-client.js';
-import { findSpecAndUsage } from '../../protocol/aws/kms-algorithms.js';
-import { isDenied, type DeniedEntry } from '../../terminal/denials.js';
+import { parseArn, type Arn } from '../core/arn.js';
+import { readMissingKey } from '../core/errors/released-wording.js';
+import { isCustomerAlias, isKmsKeyId } from '../core/ids.js';
+import type { Home } from '../core/home-paths.js';
+import { line } from '../core/text/printable-text.js';
+import { callOperator } from './operator-client.js';
+import { findSpecAndUsage } from '../protocol/aws/kms-algorithms.js';
+import { isDenied, type DeniedEntry } from '../terminal/denials.js';
 import {
   explainFailure,
   formatFailure,
   formatReason,
   type FailedRequest,
-} from '../../terminal/failed-request.js';
+} from '../terminal/failed-request.js';
 
 const SHOWN_MAX = 5;
 const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;
@@ -84,8 +84,7 @@ const isSetUpMistake = (entry: RefusedEntry): boolean =>
 async function explainRequest(home: Home, entry: RefusedEntry): Promise<string[] | undefined> {
   const missing = findMissingKey(entry);
   if (!missing) return explainFailure(entry);
-  const lines = await explainMissingKey(home, missing, entry);
-  return lines && [...lines, ...formatReason(entry)];
+  return await explainMissingKey(home, missing, entry);
 }
 
 /** For a key in another account, only the denial's reason says that it does not exist. */
@@ -107,32 +106,38 @@ function suggestKeyType({ eventName, requestParameters }: RefusedEntry): string[
 
 async function explainMissingKey(
   home: Home,
-  { account, region, resource }: Arn,
+  arn: Arn,
   call: RefusedEntry,
 ): Promise<string[] | undefined> {
+  const { account, region, resource } = arn;
   const missing = line`There is no ${resource} in the account ${account} in ${region}.`;
   const { keys } = await callOperator(home, 'KeyList', { search: resource });
   const named = keys.filter(({ id, aliases }) => [`key/${id}`, ...aliases].includes(resource));
-  if (named.some((key) => key.account === account && key.region === region)) {
+  const own = named.filter((key) => key.account === account);
+  if (own.some((key) => key.region === region)) {
     // a key that Keyspan has hidden, to simulate AWS's delays, has a reason
     if (call.eventName === 'DescribeKey' && !call.additionalEventData?.reason) return undefined;
-    return [line`${resource} did not exist yet. It was created later.`];
+    return [line`${resource} did not exist yet. It was created later.`, ...formatReason(call)];
   }
-  const [found] = named;
-  if (found?.account === account) return [missing, line`It is in the region ${found.region}.`];
-  if (found) {
-    return [missing, line`It is in another account. Name it by its ARN, ${found.arn}`];
-  }
-  if (resource.startsWith('alias/aws/'))
-    return [missing, 'Only its service can create and use it.'];
+  // the request's own reason would only repeat this
+  if (own[0]) return [missing, line`It is in the region ${own[0].region}.`];
+  const advice = named[0]
+    ? [line`It is in another account. Name it by its ARN, ${named[0].arn}`]
+    : await adviseOnCreation(home, arn, call);
+  return [missing, ...advice, ...formatReason(call)];
+}
+
+async function adviseOnCreation(
+  home: Home,
+  { account, region, resource }: Arn,
+  call: RefusedEntry,
+): Promise<string[]> {
+  if (resource.startsWith('alias/aws/')) return ['Only its service can create and use it.'];
   const id = resource.startsWith('key/') ? resource.slice('key/'.length) : undefined;
   if (id === undefined && !isCustomerAlias(resource))
-    return [missing, 'No alias can have this name. Use 1 to 250 letters, digits, /, _, - or :.'];
+    return ['No alias can have this name. Use 1 to 250 letters, digits, /, _, - or :.'];
   if (id !== undefined && !isKmsKeyId(id))
-    return [
-      missing,
-      'No key can have this id. Use a UUID in lower case, or mrk- and 32 hex digits.',
-    ];
+    return ['No key can have this id. Use a UUID in lower case, or mrk- and 32 hex digits.'];
   const own = await callOperator(home, 'Status');
   const fields = [
     id === undefined ? `aliases: [${JSON.stringify(resource)}]` : `id: ${id}`,
@@ -141,5 +146,5 @@ async function explainMissingKey(
     ...(region === own.region ? [] : [`region: ${region}`]),
   ];
   const entry = line`    - { ${fields.join(', ')} }`;
-  return [missing, 'To create it, add this to the file of --seed:', '  keys:', entry];
+  return ['To create it, add this to the file of --seed:', '  keys:', entry];
 }
