@@ -48,6 +48,8 @@ export interface Home {
   readonly restartLock: string;
   /** says which of an installation's machines this is; only with etcd */
   readonly machine: string;
+  /** what the installations of a run's test suites have refused, for the run to print */
+  readonly innerRefusals: string;
   /**
    * the socket directory (0700); it is outside the home and short, because socket paths are limited
    * to 107 bytes, and to 103 on macOS. A daemon may move it (src/core/files/runtime-folder.ts)
@@ -174,6 +176,7 @@ function layOut(root: string, runtime: string): Home {
     lastStart: join(root, 'last-start.json'),
     restartLock: join(root, 'restart.lock'),
     machine: join(root, 'machine.json'),
+    innerRefusals: join(root, 'inner-refusals.txt'),
     runtime,
     operatorSocket: join(runtime, 'admin.sock'),
     pkcs11Socket: join(runtime, 'pkcs11.sock'),

@@ -46,6 +46,7 @@ const OWN_FILES =
   /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
 const RESTART_FILES = /^(last-start\.json|restart\.lock(\.[0-9a-f]{12})?)$/;
 const MACHINE_FILE = /^machine\.json(\.new)?$/;
+const RUN_FILE = /^inner-refusals\.txt$/;
 
 /**
  * Files that do not make a folder count as in use, because an empty disk, version control or a file
@@ -122,7 +123,7 @@ function unlinkShared(home: Home): void {
 }
 
 const isOwnFile = (home: Home, name: string): boolean =>
-  [OWN_FILES, RESTART_FILES, MACHINE_FILE].some((names) => names.test(name)) &&
+  [OWN_FILES, RESTART_FILES, MACHINE_FILE, RUN_FILE].some((names) => names.test(name)) &&
   !isFolder(join(home.root, name));
 
 function clear(folder: string, names: Names): void {

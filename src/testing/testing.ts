@@ -1,6 +1,7 @@
 import { environmentWith } from '../installation/child.js';
 import { Keyspan } from './keyspan.js';
 import { startKeyspan, type KeyspanOptions } from './start.js';
+import { startForSuite, type SuiteInstallation } from './suite-installation.js';
 import { findHome } from '../home/find-home.js';
 
 export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
@@ -20,7 +21,7 @@ export async function connectKeyspan(): Promise<Keyspan> {
 }
 
 interface Shared {
-  readonly starting: Promise<Keyspan>;
+  readonly starting: Promise<SuiteInstallation>;
   users: number;
   /** restores the previous environment variables */
   restore?: () => void;
@@ -29,11 +30,13 @@ let shared: Shared | undefined;
 
 /**
  * For the global setup of a test runner: starts one installation for all workers, and adds its
- * variables to the environment that they inherit. Repeated calls share the installation.
+ * variables to the environment that they inherit. Repeated calls share the installation. Inside
+ * `keyspan run`, it takes `fips` and `enforce` from that command unless they are given here, and
+ * warns of the command's other options, which it does not take.
  * @returns a function that releases it; the last release stops it
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
-  const mine = (shared ??= { starting: startKeyspan(options), users: 0 });
+  const mine = (shared ??= { starting: startForSuite(options), users: 0 });
   mine.users += 1;
   const leave = async (): Promise<void> => {
     mine.users -= 1;

@@ -2,6 +2,7 @@
 import { describeAwsFailures } from '../../installation/aws-refusals.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { printClosingLine } from '../../installation/closing-line.js';
+import { readInnerRefusals } from '../../nested-runs/inner-refusals.js';
 import { EXIT, note } from '../../terminal/output.js';
 import { adviseOnCalls } from './call-advice.js';
 import { toExitStatus } from './exit-status.js';
@@ -52,6 +53,8 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   const refusals =
     run.ended.code !== 0 && (await describeAwsFailures(installation.home).catch(() => undefined));
   if (refusals) note(refusals);
+  const innerRefusals = run.ended.code !== 0 && readInnerRefusals(installation.home);
+  if (innerRefusals) note(innerRefusals);
   const expectsCalls =
     plan.isForSoftHsm || isForPkcs11(plan, run.record) || judge?.expectsCalls === true;
   const { home, library, clientPrefix } = installation;
