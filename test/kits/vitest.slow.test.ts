@@ -86,11 +86,14 @@ async function provide(wanted: typeof OLDEST | typeof NEWEST | undefined, { skip
   return { node, project: tarball.createProject(join(program, '../../vitest')) };
 }
 
+/** Without --minWorkers, this vitest terminates such threads in the middle of their tests. */
+const LASTING_THREADS = ['--pool=threads', '--no-isolate', '--minWorkers=3'];
+
 const containing = (pattern: RegExp): unknown[] => [expect.stringMatching(pattern)];
 
 test.for([
   ['the oldest vitest', ['--pool=forks'], OLDEST],
-  ['the oldest vitest, in threads that stay', ['--pool=threads', '--no-isolate'], OLDEST],
+  ['the oldest vitest, in threads that stay', LASTING_THREADS, OLDEST],
   ["the checkout's vitest, in threads", ['--pool=threads'], undefined],
   ['the newest vitest', ['--pool=forks'], NEWEST],
 ] as const)('fixtures and reasons work with %s', MANY_STEPS, async ([, pool, wanted], context) => {
