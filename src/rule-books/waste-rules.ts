@@ -8,6 +8,10 @@ interface WasteRule extends Pick<Rule, 'problem' | 'reason' | 'advice'> {
   readonly javaAdvice?: string;
 }
 
+const SLOW_LOGINS =
+  'If your hsm2m.medium HSMs date from before 20 December 2025, ' +
+  "reset the user's password to get AWS's faster logins.";
+
 const RULES = {
   'repeated-search': {
     habit: 'repeats a search',
@@ -24,11 +28,14 @@ const RULES = {
   'repeated-login': {
     habit: 'repeats its login',
     problem: 'The program logs in again for its operations',
-    reason: 'logins are slow on hsm2m.medium, and one login serves all sessions of an application',
+    reason: 'each login adds latency, and one login serves all sessions of an application',
     advice:
       'Log in once at the start, and again only if the login is lost. ' +
-      'Keep one session open, because closing the last one logs you out.',
-    javaAdvice: 'Create the provider and log in once at the start, and share it between threads.',
+      'Keep one session open, because closing the last one logs you out. ' +
+      SLOW_LOGINS,
+    javaAdvice:
+      'Create the provider and log in once at the start, and share it between threads. ' +
+      SLOW_LOGINS,
   },
   'repeated-initialize': {
     habit: 'repeats C_Initialize',
@@ -53,15 +60,19 @@ const RULES = {
     advice: 'Call C_DestroyObject for each temporary key after its use, also after an error.',
     javaAdvice:
       "With CloudHSM's provider, call destroy() on each temporary key after its use. " +
-      'SunPKCS11 releases keys only after a garbage collection, so reuse them where you can.',
+      'SunPKCS11 releases keys only after a garbage collection, so reuse them where you can. ' +
+      'A session key lives on only one HSM, so use a token key for heavy load.',
   },
   'repeated-decrypt': {
     habit: 'repeats Decrypt',
     problem: 'The program asks KMS to decrypt the same ciphertext again and again',
-    reason: "each request is billed, and counts towards the account's request quota",
+    reason:
+      "each request is billed, and counts towards the account's request quota. " +
+      'A CloudHSM key store also has a fixed quota of 1,800 requests a second',
     advice:
       'Keep the plaintext in a cache with a time limit. ' +
       'If you have a cache, it misses: create it once, and not for each request. ' +
+      'Let callers that miss it at the same time share one request. ' +
       'With a cache, a revoked permission takes effect only when the entry expires.',
   },
   'repeated-key-lookup': {

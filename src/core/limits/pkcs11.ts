@@ -97,6 +97,12 @@ export const PKCS11_LIMITS = {
   waste_sessions_min: 900,
   /** the operations that wasteful set-up serves, and the sessions or keys that count as new */
   waste_distance_max: 10,
+  /** the requests of a cold cache that may have waited for each connection of a client's pool */
+  waste_queued_requests_max: 10,
+  /** after this pause, equal requests may come from a cache whose entry has expired */
+  waste_pause_min_ms: 500,
+  /** the concurrent senders of equal requests that are followed. More begin a new burst */
+  waste_senders_max: 1_000,
   /** the processes whose habits are counted at the same time */
   waste_processes_max: 128,
   /** the searches, ciphertexts and KMS keys that are remembered for each, and a search's results */
@@ -105,7 +111,7 @@ export const PKCS11_LIMITS = {
   waste_pending_searches_max: 16,
   /** the sessions, and the session keys, that are followed for one application */
   waste_resources_max: 20_000,
-  /** the counts that are kept for one note */
+  /** the counts that are kept for one note, and the other processes that it lists */
   waste_tallies_max: 16,
   /** tokens of the `softhsm` profile in one cluster */
   partitions_max: 1_000,

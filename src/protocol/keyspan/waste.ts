@@ -1,4 +1,5 @@
 // What a check says about habits that pass tests and hurt in production (docs/guides/waste.md).
+import { LIMITS } from '../../core/limits.js';
 import type { WasteRuleId } from '../../rule-books/waste-rules.js';
 
 /** One habit of one program, in one test if that is known. */
@@ -8,6 +9,8 @@ export interface WasteNote {
   readonly subject: string;
   readonly program?: string | undefined;
   readonly pid?: number | undefined;
+  /** some of the other processes that have this habit, and no higher count */
+  readonly otherPids?: readonly number[] | undefined;
   readonly test?: string | undefined;
   /** the repetitions, or the peak of sessions or keys */
   readonly count: number;
@@ -23,11 +26,29 @@ export interface WasteReport {
   readonly isIncomplete: boolean;
 }
 
+const listPids = ({ pid, otherPids = [] }: WasteNote): readonly number[] =>
+  pid === undefined ? otherPids : [pid, ...otherPids];
+
+function mergeNotes(first: WasteNote, second: WasteNote): WasteNote {
+  const worst = second.count > first.count ? second : first;
+  const pids = new Set([...listPids(first), ...listPids(second)]);
+  const otherPids = [...pids].filter((pid) => pid !== worst.pid).slice(0, LIMITS.waste_tallies_max);
+  return otherPids.length === 0 ? worst : { ...worst, otherPids };
+}
+
 /** Keeps the highest count for each subject. Different processes are never added up. */
 export function keepWorst(notes: readonly WasteNote[]): WasteNote[] {
   const worst = new Map<string, WasteNote>();
   for (const note of notes) {
-    if (note.count > (worst.get(note.subject)?.count ?? 0)) worst.set(note.subject, note);
+    const known = worst.get(note.subject);
+    worst.set(note.subject, known ? mergeNotes(known, note) : note);
   }
   return [...worst.values()];
+}
+
+/** What the worst process did, and whether it was the only one. */
+export function describeSighting({ seen, otherPids = [] }: WasteNote): string {
+  if (otherPids.length === 0) return seen;
+  const others = otherPids.length === 1 ? 'other process has' : 'other processes have';
+  return `${seen} At least ${otherPids.length} ${others} this habit too.`;
 }

@@ -28,6 +28,8 @@ interface Arrival extends Pick<KeyRequest, 'began'> {
 
 interface Connection {
   readonly number: number;
+  /** the counters outlive a connection, and must not keep its socket in memory */
+  readonly socket: WeakRef<ClientSocket>;
   /** whether its process has been looked up */
   isIdentified: boolean;
   /** its last requests until then, and the test that was running */
@@ -79,7 +81,9 @@ export class RequestWaste implements CallWatcher {
     const meaning = classify(event);
     if (!meaning) return;
     const { socket, began } = arrival;
-    this.#count({ ...meaning, action, key, began, ended: ++this.#events }, socket);
+    const times = { began, ended: ++this.#events, endedAtMs: performance.now() };
+    const connection = this.#findConnection(socket);
+    this.#count({ ...meaning, ...times, action, key, socket: connection.socket }, socket);
   }
 
   #count(request: KeyRequest, socket: ClientSocket): void {
@@ -108,7 +112,12 @@ export class RequestWaste implements CallWatcher {
   #findConnection(socket: ClientSocket): Connection {
     const known = this.#connections.get(socket);
     if (known) return known;
-    const connection = { number: this.#events, isIdentified: false, waiting: [] };
+    const connection = {
+      number: this.#events,
+      socket: new WeakRef(socket),
+      isIdentified: false,
+      waiting: [],
+    };
     this.#connections.set(socket, connection);
     return connection;
   }

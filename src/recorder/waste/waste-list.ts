@@ -63,10 +63,19 @@ function toNote(tally: Tally, group: readonly Tally[]): WasteNote {
   };
 }
 
+/** Picks the lowest tally, but keeps the highest one of each process for as long as possible. */
+function findLeastUseful(group: readonly Tally[]): Tally | undefined {
+  const ranked = group.toSorted((a, b) => b.count - a.count);
+  const isOutdone = (tally: Tally): boolean =>
+    ranked.find(({ scope }) => scope.pid === tally.scope.pid) !== tally;
+  return ranked.findLast(isOutdone) ?? ranked.at(-1);
+}
+
 /** The tallies of a check that have reached the threshold. */
 export class WasteList {
   /** by subject. A subject has several, because the highest one may fall again */
   readonly #tallies = new Map<string, Tally[]>();
+  /** a tally that is evicted leaves this set, so that it returns when it grows again */
   readonly #offered = new WeakSet<Tally>();
   #isIncomplete = false;
 
@@ -92,7 +101,9 @@ export class WasteList {
       this.#isIncomplete = true;
       return;
     }
-    others.sort((a, b) => b.count - a.count);
-    this.#tallies.set(subject, [...others.slice(0, LIMITS.waste_tallies_max - 1), tally]);
+    const isFull = others.length >= LIMITS.waste_tallies_max;
+    const evicted = isFull ? findLeastUseful(others) : undefined;
+    if (evicted) this.#offered.delete(evicted);
+    this.#tallies.set(subject, [...others.filter((other) => other !== evicted), tally]);
   }
 }

@@ -17,9 +17,14 @@ export interface Section extends Remark {
   readonly isDetailed?: boolean;
 }
 
-const UNKNOWN_TESTS =
-  'If these repetitions come from separate tests, use a test kit to count each test alone, ' +
-  'or accept them with --baseline.';
+const UNKNOWN_TESTS = [
+  'If these repetitions come from separate tests, name the tests so that each counts alone, ' +
+    'or accept them with --baseline.',
+  'A test kit names them: add keyspan/vitest to vitest.config.ts, ' +
+    "or give each test pytest's fixture keyspan,",
+  "JUnit's @KeyspanTest or Go's keyspan.Start. " +
+    'With Jest or node:test, call beginTest of keyspan/testing in a hook.',
+];
 const SUGGESTION = "Only if a name is random, add this to the baseline's similar finding";
 
 /** Lists what a reader must know, although it changes no exit code. */
@@ -34,7 +39,7 @@ export function listSections(verdict: Verdict): Section[] {
 }
 
 function listWasteSections({ freshWaste, acceptedWaste, failOnWaste }: Verdict): Section[] {
-  const hints = freshWaste.some(({ test }) => test === undefined) ? [UNKNOWN_TESTS] : [];
+  const hints = freshWaste.some(({ test }) => test === undefined) ? UNKNOWN_TESTS : [];
   const accepted = acceptedWaste.map(({ subject }) => subject);
   return [
     {

@@ -1,13 +1,15 @@
 // The words for the notes about wasteful habits.
 import { capitalize } from '../../core/text/capitalize.js';
-import type { WasteNote } from '../../protocol/keyspan/waste.js';
+import { describeSighting, type WasteNote } from '../../protocol/keyspan/waste.js';
 import { WASTE_RULES } from '../../rule-books/waste-rules.js';
 import type { FindingText } from '../finding-text.js';
 import { splitAdvice } from './group-text.js';
 
 const distinct = <T>(items: readonly T[]): T[] => [...new Set(items)];
 
-function formatSighting({ program, pid, test, seen }: WasteNote): string {
+function formatSighting(note: WasteNote): string {
+  const { program, pid, test } = note;
+  const seen = describeSighting(note);
   const process = program === undefined ? 'An unknown program' : `${program}[${pid}]`;
   return test === undefined ? `${process}: ${seen}` : `${process}, in the test ${test}: ${seen}`;
 }

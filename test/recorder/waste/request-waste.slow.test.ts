@@ -8,6 +8,7 @@ const HABITS = {
   'new-clients': ['repeated-decrypt'],
   describes: ['repeated-key-lookup'],
   'gets-public-key': ['repeated-key-lookup'],
+  threads: ['repeated-decrypt'],
   'decrypts-less': [],
   'new-data-keys': [],
   'cold-cache': [],
@@ -26,6 +27,7 @@ test('only the habits get a note, and processes are never added up', async () =>
     'new-clients repeats Decrypt: 52',
     'describes repeats DescribeKey: 52',
     'gets-public-key repeats GetPublicKey: 52',
+    'threads repeats Decrypt: 400',
   ]);
 });
 

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
+import { describeSighting, keepWorst } from '../../../src/protocol/keyspan/waste.js';
 import { OpenResources } from '../../../src/recorder/waste/open-resources.js';
 import { identifyProcess } from '../../../src/recorder/waste/process-ids.js';
-import { WasteList } from '../../../src/recorder/waste/waste-list.js';
+import { WasteList, type Tally } from '../../../src/recorder/waste/waste-list.js';
 
 test('any number of processes share one note, but a full list says so', () => {
   const list = new WasteList();
@@ -24,6 +25,50 @@ test.for(['python', 'python3', 'python3.11'])('%s has one note for similar habit
   expect(list.report.notes).toMatchObject([
     { subject: 'python repeats a search', seen: '70 It did the same for at least 1 more.' },
   ]);
+});
+
+function offerLogins(list: WasteList, { pid, count }: { pid?: number; count: number }): Tally {
+  const scope = { program: 'python3', pid };
+  const tally: Tally = { rule: 'repeated-login', scope, count, describe: (text) => `${text}.` };
+  list.offer(tally);
+  return tally;
+}
+
+test.for([
+  { pids: [1, 1], seen: '61.' },
+  { pids: [undefined, undefined], seen: '61.' },
+  { pids: [1, 2], seen: '61. At least 1 other process has this habit too.' },
+  { pids: [1, 2, 2, 3], seen: '63. At least 2 other processes have this habit too.' },
+  {
+    pids: [1, ...Array.from({ length: 30 }, () => 2)],
+    seen: '90. At least 1 other process has this habit too.',
+  },
+])('a note says how many processes have its habit: $seen', ({ pids, seen }) => {
+  const list = new WasteList();
+  for (const [index, pid] of pids.entries()) offerLogins(list, { pid, count: 60 + index });
+  expect(list.report.notes.map(describeSighting)).toEqual([seen]);
+  expect(list.report.notes).toMatchObject([{ subject: 'python repeats its login' }]);
+});
+
+test('a process that has used several installations is listed once', () => {
+  const listNotes = (pids: number[]) => {
+    const list = new WasteList();
+    for (const pid of pids) offerLogins(list, { pid, count: 60 + pid });
+    return list.report.notes;
+  };
+  const merged = keepWorst([...listNotes([1, 2]), ...listNotes([2, 3])]);
+  expect(merged).toMatchObject([{ pid: 3, count: 63, otherPids: [2, 1] }]);
+});
+
+test('a count that was evicted returns when it grows', () => {
+  const list = new WasteList();
+  const slow = offerLogins(list, { pid: 1, count: 50 });
+  for (let pid = 2; pid < 2 * LIMITS.waste_tallies_max; pid += 1) {
+    offerLogins(list, { pid, count: 60 });
+  }
+  slow.count = 900;
+  list.offer(slow);
+  expect(list.report.notes).toMatchObject([{ pid: 1, count: 900 }]);
 });
 
 test.for([

@@ -27,6 +27,7 @@ async function main() {
     'new-clients': () => repeat(() => new KMS().decrypt({ CiphertextBlob })),
     'new-data-keys': () => repeat(async () => kms.decrypt({ CiphertextBlob: await encrypt() })),
     'cold-cache': () => Promise.all(Array.from({ length: times }, decrypt)),
+    threads: () => Promise.all(Array.from({ length: 4 }, () => repeat(decrypt, 100))),
     'is-refused': () =>
       repeat(() => kms.decrypt({ CiphertextBlob, EncryptionContext: { a: 'b' } }).catch(String)),
     describes: () => repeat(() => describe().then(encrypt)),

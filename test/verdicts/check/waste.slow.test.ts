@@ -26,6 +26,7 @@ test('waste fails only with --fail-on-waste, and a baseline accepts it', async (
   expect(plain.stderr).toMatch(/Wasteful \[open-sessions]: .*\n +Seen: keeps-sessions\[\d+]: /);
   expect(plain.stderr).toContain('52 signatures left 53 sessions open. CloudHSM allows 1,024.');
   expect(plain.stderr).toContain('If these repetitions come from separate tests');
+  expect(plain.stderr).toContain('A test kit names them');
   expect(readFileSync(junit, 'utf8')).toMatch(/failures="0"[^]*open-sessions \(not failing\)/);
 
   const summary = join(temporaryDirectory(), 'summary.md');
@@ -51,6 +52,12 @@ test('--program leaves out the habits of other programs', async () => {
   const commands = [SESSIONS, requestWith('decrypts'), callWith('searches')];
   const { report } = await checkHabits(commands, ['--program', 'searches']);
   expect(report.waste).toMatchObject([{ program: 'searches' }]);
+});
+
+test('a report says that another process has the same habit', async () => {
+  const { report, stderr } = await checkHabits([SESSIONS, SESSIONS]);
+  expect(report.waste).toMatchObject([{ otherPids: [expect.any(Number)] }]);
+  expect(stderr).toContain('At least 1 other process has this habit too.');
 });
 
 test('a report judges waste only if every installation has counted it', async () => {

@@ -1,6 +1,6 @@
 import { shortenArn } from '../../../core/arn.js';
 import type { Denial, RecordSummary } from '../../../protocol/keyspan/record.js';
-import type { WasteNote } from '../../../protocol/keyspan/waste.js';
+import { describeSighting, type WasteNote } from '../../../protocol/keyspan/waste.js';
 import { ActionButton } from '../components/action-button.js';
 import { CheckFindings } from '../components/check-findings.js';
 import { CopyButton } from '../components/command.js';
@@ -21,7 +21,7 @@ const DENIALS: readonly Column<Denial>[] = [
 
 const WASTE: readonly Column<WasteNote>[] = [
   { title: 'Habit', class: 'wrap', cell: ({ subject }) => subject },
-  { title: 'Seen', class: 'wide wrap', cell: ({ seen }) => seen },
+  { title: 'Seen', class: 'wide wrap', cell: describeSighting },
   { title: 'Fix', class: 'wrap', cell: ({ advice }) => advice },
 ];
 
