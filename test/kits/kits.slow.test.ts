@@ -139,7 +139,12 @@ describe('the Python kit', () => {
   test("shares only botocore's own data between tests", MANY_STEPS, async () => {
     const pytest = [bin('python'), '-m', 'pytest', '--keyspan-options=--hsms=1'];
     const env = { PATH, AWS_EC2_METADATA_DISABLED: 'true' };
-    expect(await outputIn(folder, [...pytest, 'test_sessions.py'], env)).toContain('12 passed');
+    expect(await outputIn(folder, [...pytest, 'test_sessions.py'], env)).toContain('14 passed');
+  });
+
+  test('copes with long lines, and with a command that hangs or ends', MANY_STEPS, async () => {
+    const pytest = [bin('python'), '-m', 'pytest', 'test_engine.py'];
+    expect(await outputIn(folder, pytest, { PATH })).toContain('4 passed');
   });
 
   test('satisfies ruff and mypy', MANY_STEPS, async () => {

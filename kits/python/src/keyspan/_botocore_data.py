@@ -1,19 +1,21 @@
-"""Lets botocore's sessions share the data files that they have parsed.
+"""Saves botocore's sessions from parsing the same data files again.
 
 Each test needs a new session, and parsing the services' models again takes longer than a small
-test does. A session keeps everything else to itself, including its loader and its search paths.
+test does. A session gets its own copy of each model, because a test may change it. It also keeps
+its own loader and search paths.
 """
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
+import pickle
 import sys
 from collections.abc import Callable, Hashable, Iterator
 from typing import Any
 
-_SHARED_METHODS = ("load_service_model", "load_data_with_path")
-_loaded: dict[Hashable, Any] = {}
+_loaded: dict[Hashable, Callable[[], Any]] = {}
 
 
 @contextlib.contextmanager
@@ -42,9 +44,12 @@ def _prepare_session(session: Any) -> None:
 
 
 def _prepare_loader(loader: Any) -> Any:
-    for name in _SHARED_METHODS:
-        with contextlib.suppress(AttributeError):
-            setattr(loader, name, _share_results(loader, getattr(loader, name)))
+    # The loader caches these results, so all clients of a session have the same copy.
+    with contextlib.suppress(AttributeError):
+        loader.file_loader.load_file = _share_results(loader, loader.file_loader.load_file)
+    # This searches the folders of all services.
+    with contextlib.suppress(AttributeError):
+        loader.list_available_services = _share_results(loader, loader.list_available_services)
     return loader
 
 
@@ -58,10 +63,22 @@ def _share_results(loader: Any, load: Any) -> Callable[..., Any]:
             return load(*args, **kwargs)
         key = (function, sources, args, tuple(kwargs.items()))
         if key not in _loaded:
-            _loaded[key] = load(*args, **kwargs)
-        return _loaded[key]
+            _loaded[key] = _preserve(load(*args, **kwargs))
+        return _loaded[key]()
 
     return load_once
+
+
+def _preserve(data: Any) -> Callable[[], Any]:
+    """Returns a function that copies the data. Unpickling is the quickest way to do that."""
+    # The list of all services' endpoints is no model, and is too large to copy for each test.
+    if isinstance(data, dict) and _is_endpoint_list(data):
+        return lambda: data
+    return functools.partial(pickle.loads, pickle.dumps(data, pickle.HIGHEST_PROTOCOL))
+
+
+def _is_endpoint_list(data: dict[str, Any]) -> bool:
+    return any("services" in partition for partition in data.get("partitions", ()))
 
 
 def _identify_sources(loader: Any) -> Hashable | None:

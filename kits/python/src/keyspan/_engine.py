@@ -13,6 +13,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from keyspan._pipes import NoProgress, Pipes
+
 BUNDLED_COMMAND = Path(__file__).parent / "archive" / "bin" / "keyspan"
 _DEFAULT_TIMEOUT_SECONDS = 1800
 
@@ -44,7 +46,6 @@ class Engine:
 
     def __init__(self, options: Sequence[str]) -> None:
         self._timeout = _read_timeout()
-        self._has_timed_out = False
         command = [_find_command(), "kit", "--protocol", "1", *options]
         try:
             self._process = subprocess.Popen(
@@ -52,8 +53,6 @@ class Engine:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
-                encoding="utf-8",
-                errors="replace",
                 # it must outlive a killed process group, to clean up
                 start_new_session=True,
             )
@@ -61,7 +60,9 @@ class Engine:
             message = f"Cannot run {command[0]}: {error.strerror}."
             raise KeyspanError(message, "KeyspanConfig") from None
         assert self._process.stdin and self._process.stdout
-        self._input, self._output = self._process.stdin, self._process.stdout
+        self._pipes = Pipes(
+            to_process=self._process.stdin, from_process=self._process.stdout, timeout=self._timeout
+        )
         self._lock = threading.Lock()
         self._id = 0
         try:
@@ -75,17 +76,17 @@ class Engine:
         __tracebackhide__ = True
         given = {name: value for name, value in params.items() if value is not None}
         with self._lock, self._deadline():
-            if self._input.closed:
+            if self._pipes.is_closed:
                 raise KeyspanError("Keyspan has been closed.", "KeyspanNotRunning")
             self._id += 1
             # if the process has gone, its last words say why
             with contextlib.suppress(BrokenPipeError):
                 request = json.dumps({"id": self._id, "method": method, "params": given})
-                print(request, file=self._input, flush=True)
+                self._pipes.write_line(request)
             return self._receive()
 
     def close(self) -> None:
-        if self._input.closed:
+        if self._pipes.is_closed:
             return
         try:
             self.call("close")
@@ -94,29 +95,21 @@ class Engine:
 
     @contextlib.contextmanager
     def _deadline(self) -> Iterator[None]:
-        """Kills a process that does not answer, which ends the exchange with it."""
-        watchdog = threading.Timer(self._timeout, self._give_up)
-        watchdog.daemon = True
-        # an atexit handler may still close Keyspan, although it cannot start a thread
-        with contextlib.suppress(RuntimeError):
-            watchdog.start()
+        """Kills a process that does not answer."""
+        __tracebackhide__ = True
         try:
             yield
-        finally:
-            watchdog.cancel()
-            # the test must not find a thread of ours, for example when it forks
-            if watchdog.is_alive():
-                watchdog.join()
-
-    def _give_up(self) -> None:
-        self._has_timed_out = True
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGKILL)
+        except NoProgress:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)
+            message = f"Keyspan did not answer within {self._timeout} s."
+            advice = "To wait longer, set KEYSPAN_TIMEOUT_FACTOR."
+            raise KeyspanError(f"{message} {advice}", "KeyspanDeadlineExceeded") from None
 
     def _receive(self) -> Any:
         __tracebackhide__ = True
         notes = ""
-        for line in self._output:
+        while line := self._pipes.read_line():
             if not line.startswith('{"id"'):
                 notes += line
                 continue
@@ -128,15 +121,9 @@ class Engine:
             if "error" in reply:
                 raise KeyspanError(reply["error"]["message"], reply["error"]["code"])
             return reply["result"]
-        if self._has_timed_out:
-            message = f"Keyspan did not answer within {self._timeout} s."
-            advice = "To wait longer, set KEYSPAN_TIMEOUT_FACTOR."
-            raise KeyspanError(f"{message} {advice}", "KeyspanDeadlineExceeded")
         raise KeyspanError(notes.strip() or "Keyspan's process has ended.")
 
     def _disconnect(self) -> None:
-        with contextlib.suppress(BrokenPipeError):
-            self._input.close()
-        self._output.close()
+        self._pipes.close()
         # it stays for as long as other workers use its installation
         threading.Thread(target=self._process.wait, daemon=True).start()

@@ -59,6 +59,27 @@ def test_files_are_loaded_once(environment, loaded_files):
     assert loaded_files == []
 
 
+def find_required_fields():
+    model = boto3.client("kms").meta.service_model
+    return model.operation_model("DescribeKey").input_shape.required_members
+
+
+def test_a_changed_model_ends_with_its_session(environment):
+    for _ in range(2):
+        with environment():
+            assert find_required_fields() == ["KeyId"]
+            find_required_fields().remove("KeyId")
+            assert find_required_fields() == []
+
+
+def test_a_session_has_one_copy_of_a_model(environment):
+    for _ in range(2):
+        with environment():
+            model = boto3._get_default_session()._session.get_service_data("kms")
+            model["shapes"]["DescribeKeyRequest"]["required"].append("GrantTokens")
+            assert find_required_fields() == ["KeyId", "GrantTokens"]
+
+
 def test_a_test_without_keyspan_shares_nothing(loaded_files):
     boto3.setup_default_session()
     read_service_name()
