@@ -25,6 +25,14 @@ def test_moto(number):
 
 
 @many
+def test_moto_with_one_session(number):
+    from moto import mock_aws
+
+    with mock_aws(config={"core": {"reset_boto3_session": False}}):
+        use_new_key(boto3.client("kms", region_name="us-east-1"), number)
+
+
+@many
 def test_own_client(keyspan_account, number):
     use_new_key(boto3.client("kms", endpoint_url=os.environ["AWS_ENDPOINT_URL"]), number)
 
