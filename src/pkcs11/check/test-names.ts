@@ -6,7 +6,7 @@ import { Application } from '../server/application.js';
 
 /** The tests that the kits have reported. */
 export interface KitTests {
-  findName(pid?: number): string | undefined;
+  findName(pid?: number, thread?: number): string | undefined;
 }
 
 const VARIABLE = 'PYTEST_CURRENT_TEST=';

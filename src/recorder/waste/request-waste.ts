@@ -3,6 +3,7 @@ import type { CallWatcher } from '../../audit/events.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import { readWorkerTag } from '../../protocol/keyspan/test-actions.js';
 import type { KitTests } from '../../pkcs11/check/test-names.js';
 import { INTERNAL, isSetUp, joinSessions } from '../caller-counts.js';
 import { openSocketLookup } from '../socket-inode.js';
@@ -30,6 +31,8 @@ interface Connection {
   readonly number: number;
   /** the counters outlive a connection, and must not keep its socket in memory */
   readonly socket: WeakRef<ClientSocket>;
+  /** if its client runs in a thread that is a test runner's worker */
+  readonly thread: number | undefined;
   /** whether its process has been looked up */
   isIdentified: boolean;
   /** its last requests until then, and the test that was running */
@@ -82,12 +85,15 @@ export class RequestWaste implements CallWatcher {
     if (!meaning) return;
     const { socket, began } = arrival;
     const times = { began, ended: ++this.#events, endedAtMs: performance.now() };
-    const connection = this.#findConnection(socket);
-    this.#count({ ...meaning, ...times, action, key, socket: connection.socket }, socket);
+    const connection = this.#findConnection(socket, event);
+    this.#count(
+      { ...meaning, ...times, action, key, socket: connection.socket },
+      socket,
+      connection,
+    );
   }
 
-  #count(request: KeyRequest, socket: ClientSocket): void {
-    const connection = this.#findConnection(socket);
+  #count(request: KeyRequest, socket: ClientSocket, connection: Connection): void {
     const test = this.#options.tests.findName();
     if (this.#mayBeHabit(request)) connection.isIdentified = true;
     connection.waiting.push({ request, test });
@@ -109,12 +115,13 @@ export class RequestWaste implements CallWatcher {
     return isRepeated || remaining > 0;
   }
 
-  #findConnection(socket: ClientSocket): Connection {
+  #findConnection(socket: ClientSocket, { caller }: ApiCallEvent): Connection {
     const known = this.#connections.get(socket);
     if (known) return known;
     const connection = {
       number: this.#events,
       socket: new WeakRef(socket),
+      thread: readWorkerTag(caller.origin?.userAgent)?.thread,
       isIdentified: false,
       waiting: [],
     };
@@ -126,8 +133,11 @@ export class RequestWaste implements CallWatcher {
     // a slower method serves until this one is ready
     void openSocketLookup();
     const { program: pid, programName: program } = findSocketOwner(socket) ?? {};
-    const processId = pid === undefined ? `#${connection.number}` : String(pid);
-    const test = this.#options.tests.findName(pid)?.slice(0, LIMITS.p11_check_test_name_max_chars);
+    const { number, thread } = connection;
+    const processId = pid === undefined ? `#${number}` : `${pid} ${thread}`;
+    const test = this.#options.tests
+      .findName(pid, thread)
+      ?.slice(0, LIMITS.p11_check_test_name_max_chars);
     const known = this.#processes.get(processId);
     if (known && known.scope.test === test) return known;
     const counter = new RepeatedRequests({ program, pid, test }, this.#options.list);

@@ -20,7 +20,7 @@ export interface Section extends Remark {
 const UNKNOWN_TESTS = [
   'If these repetitions come from separate tests, name the tests so that each counts alone, ' +
     'or accept them with --baseline.',
-  'A test kit names them: add keyspan/vitest to vitest.config.ts, ' +
+  'A test kit names them: add the plugin of keyspan/vitest/config, ' +
     "or give each test pytest's fixture keyspan,",
   "JUnit's @KeyspanTest or Go's keyspan.Start. " +
     'With Jest or node:test, call beginTest of keyspan/testing in a hook.',
