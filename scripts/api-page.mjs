@@ -10,7 +10,6 @@ import { ExportReader } from './api-page/read-exports.mjs';
 const locate = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 
 const MODULES = [
-  { name: 'keyspan/vitest', source: 'src/testing/vitest/fixtures.ts' },
   { name: 'keyspan/vitest/config', source: 'src/testing/vitest/config.ts' },
   { name: 'keyspan/testing', source: 'src/testing/testing.ts' },
   { name: 'keyspan/testing/setup', source: 'src/testing/global-setup.ts' },
@@ -19,7 +18,8 @@ const MODULES = [
 
 const HEAD = `# JavaScript API
 
-This page lists everything that the package exports, for both \`import\` and \`require\`. For
+This page lists the package's exports, for both \`import\` and \`require\`, except the
+[fixtures of \`keyspan/vitest\`](../guides/test-kits.md#javascript). For
 examples, see [Testing and CI](../guides/ci.md#javascript) and
 [the client library](../guides/client-library.md).
 
