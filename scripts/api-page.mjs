@@ -10,9 +10,9 @@ import { ExportReader } from './api-page/read-exports.mjs';
 const locate = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 
 const MODULES = [
-  { name: 'keyspan/vitest/config', source: 'src/testing/vitest/config.ts' },
   { name: 'keyspan/testing', source: 'src/testing/testing.ts' },
   { name: 'keyspan/testing/setup', source: 'src/testing/global-setup.ts' },
+  { name: 'keyspan/vitest/config', source: 'src/testing/vitest/config.ts' },
   { name: 'keyspan', source: 'src/client/client.ts' },
 ];
 

@@ -167,6 +167,7 @@ const PROCESSES: ImportRulesByProcess = {
     verdicts: rule(`core protocol run-analysis xks-api terminal ${INSTALLATION} verdicts/runner`),
     testing: rule(
       `core protocol settings client terminal ${INSTALLATION} ${NESTED_RUNS} cloudhsm-client`,
+      'vitest vitest/node',
     ),
     cli: rule(
       'core protocol settings cluster-setup xks-api cluster-review client terminal ' +
@@ -293,7 +294,11 @@ describe('the project', () => {
   });
 
   test('has nothing in its source that only tests use', () => {
-    const entryPoints = ['src/client/kms-actions.ts', 'src/testing/testing.ts'];
+    const entryPoints = [
+      'src/client/kms-actions.ts',
+      'src/testing/testing.ts',
+      'src/testing/vitest/fixtures.ts',
+    ];
     expect(unusedExports([...source, ...scripts], entryPoints)).toEqual([]);
   });
 

@@ -4,7 +4,9 @@ const KINDS = { function: 'Functions', class: 'Classes', type: 'Types' };
 
 const ERROR_NAME = /\b(?:(?:Keyspan|Hsm|Service)[A-Z]\w+|\w+Exception)/g;
 
-const link = (name) => `[\`${name}\`](#${name.toLowerCase()})`;
+/** Anchors ignore case, and the class `Keyspan` comes before the function `keyspan`. */
+const findAnchor = (name) => (name === 'keyspan' ? 'keyspan-1' : name.toLowerCase());
+const link = (name) => `[\`${name}\`](#${findAnchor(name)})`;
 const flatten = (text) => text.replaceAll(/\s+/g, ' ').trim();
 
 /** Breaks a paragraph into lines. A line never starts with `|`, which could begin a table. */

@@ -70,7 +70,7 @@ async function warnOfDroppedOptions(
   if (dropped.length === 0) return;
   note(
     'Warning: the tests get an installation of their own, without these options of the ' +
-      `surrounding keyspan run: ${dropped.join(', ')}. Give them to shareKeyspan instead.`,
+      `surrounding command: ${dropped.join(', ')}. Give them to shareKeyspan instead.`,
   );
 }
 

@@ -38,7 +38,7 @@ test('a suite keeps its own HSMs, but is as strict as the run, which shows its r
   const ending = 'await release(); process.exit(1);';
   const { code, stderr, installation } = await runSuite(flags, '', ending);
   expect(installation).toEqual({ hsms: 3, fips: true, enforce: true });
-  expect(stderr).toContain('of the surrounding keyspan run: --hsms, --region. Give them');
+  expect(stderr).toContain('of the surrounding command: --hsms, --region. Give them');
   expect([code, stderr.split(REASON).length - 1]).toEqual([1, 1]);
 });
 

@@ -7,9 +7,22 @@ import { FLAGS, formatFlag } from '../../settings/flags.js';
 import type { KeyspanOptions } from '../start.js';
 import { ARGUMENTS } from './handover.js';
 
+/** These need an installation that outlasts the tests. */
+type PersistentOption =
+  | 'adoptStore'
+  | 'advertise'
+  | 'join'
+  | 'machine'
+  | 'recover'
+  | 'shared'
+  | 'store'
+  | 'zone';
+
 /** The options of `keyspan run`, in camel case. Paths are relative to the project's root. */
 export interface VitestOptions
-  extends Omit<KeyspanOptions, 'seed' | 'clock' | 'faults' | 'cloudhsmClient'>, RoutingOptions {
+  extends
+    Omit<KeyspanOptions, 'seed' | 'clock' | 'faults' | 'cloudhsmClient' | PersistentOption>,
+    RoutingOptions {
   /** the path of a seed file */
   readonly seed?: string;
   /** starts an installation even if there is one to join or share */

@@ -47,7 +47,7 @@ describe.concurrent('concurrently', () => {
 
   test('cannot kill an HSM', ({ keyspan }) => keyspan.hsm('a').kill());
   test('cannot move the clock', ({ keyspan }) => keyspan.clock.advance('1d'));
-  test('cannot have its account in the variables', ({ keyspanAccount: _ }) => {});
+  test('cannot have its account in the variables', ({ keyspanAccount }) => keyspanAccount.id);
   test('waits', () => failed);
   test('fails beside another test', () =>
     new KMS().describeKey({ KeyId: 'alias/concurrent' }).finally(fail));
