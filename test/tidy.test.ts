@@ -294,12 +294,9 @@ describe('the project', () => {
   });
 
   test('has nothing in its source that only tests use', () => {
-    const entryPoints = [
-      'src/client/kms-actions.ts',
-      'src/testing/testing.ts',
-      'src/testing/vitest/fixtures.ts',
-    ];
-    expect(unusedExports([...source, ...scripts], entryPoints)).toEqual([]);
+    const entryPoints = ['client/kms-actions', 'testing/testing', 'testing/vitest/fixtures'];
+    const paths = entryPoints.map((name) => `src/${name}.ts`);
+    expect(unusedExports([...source, ...scripts], paths)).toEqual([]);
   });
 
   test('documents each error code', () => {

@@ -146,7 +146,7 @@ export interface ActivationEvent {
 /** Sees every AWS request. It must be quick and not throw. */
 export interface CallWatcher {
   noteArrival?(requestId: string, socket: ClientSocket): void;
-  noteRequest?(event: ApiCallEvent): void;
+  noteRequest(event: ApiCallEvent): void;
   noteBreach?(event: BreachEvent): void;
   noteActivation?(event: ActivationEvent): void;
   noteUnserved?(requestId: string, name: string): void;
@@ -249,7 +249,7 @@ export class Events {
     const record = this.#records.format(event, { time: toSecond(time), eventId });
     this.#log.writeLine(record, time);
     if (event.code !== undefined) this.#noteFailure(`${record}}`, event);
-    for (const watcher of this.#callWatchers) watcher.noteRequest?.(event);
+    for (const watcher of this.#callWatchers) watcher.noteRequest(event);
     return this.#calls;
   }
 

@@ -313,7 +313,9 @@ export class KeyspanClient {
   async #connect(deadline: Deadline | undefined): Promise<void> {
     let refusal: ServiceError | undefined;
     while (!this.#closing.signal.aborted) {
-      await pause(this.#failover.delayMs(), this.#closing.signal);
+      const delayMs = this.#failover.delayMs();
+      // the first attempts need no timer, which a test may have faked
+      await (delayMs > 0 ? pause(delayMs, this.#closing.signal) : Promise.resolve());
       try {
         this.#adopt(await this.#open());
         return;

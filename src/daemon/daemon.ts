@@ -49,7 +49,12 @@ function countLeniencies(events: Events): Leniencies {
 
 function watchTests(events: Events): RunningTests {
   const tests = new RunningTests();
-  events.watchCalls({ noteArrival: (requestId, socket) => tests.noteArrival(requestId, socket) });
+  events.watchCalls({
+    noteArrival: (requestId, socket) => tests.noteArrival(requestId, socket),
+    noteRequest: ({ caller, door }) => {
+      if (door !== 'seed') tests.noteAccount(caller.principal.account);
+    },
+  });
   events.watchFailures((record, event) => {
     if (!event || !isHarmlessProbe(event)) tests.noteRefusal(record);
   });

@@ -58,6 +58,10 @@ export class RunningTests {
   readonly #tests = new Map<number, RunningTest>();
   /** the connections of recent requests. Only a failure or a finding looks up their process */
   readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
+  /** the accounts of running tests that have sent no request so far */
+  readonly #idleAccounts = new Set<string>();
+  /** the last test whose worker died while it had the installation to itself */
+  #abandoned: string | undefined;
   #lastId = 0;
 
   /** The test that a process or one of its threads is running, or else the only running test. */
@@ -68,11 +72,15 @@ export class RunningTests {
 
   /** The test that has sent a request, if that is certain. */
   findSender(request: SentRequest): string | undefined {
-    return nameNewest(this.#listSenders(request));
+    return this.#findOwner(request)?.name ?? nameNewest(this.#listSenders(request));
   }
 
   noteArrival(requestId: string, socket: ClientSocket): void {
     if (this.#tests.size > 1) this.#sockets.set(requestId, socket);
+  }
+
+  noteAccount(account: string): void {
+    if (this.#idleAccounts.size > 0) this.#idleAccounts.delete(account);
   }
 
   /** @param record the audit record of a failed request, as JSON */
@@ -93,24 +101,34 @@ export class RunningTests {
       TestClaim: async ({ id }) => this.#claim(this.#require(id)),
       TestAccount: async ({ id, account }) => {
         const { accounts } = this.#require(id);
-        if (accounts.size < LIMITS.test_accounts_max) accounts.add(account);
+        if (accounts.size >= LIMITS.test_accounts_max) return {};
+        accounts.add(account);
+        this.#idleAccounts.add(account);
         return {};
       },
       TestRefusals: async ({ id }) => {
-        const { records, omitted, otherPids, sharesProcess } = this.#require(id);
-        return { records, omitted, otherPids: [...otherPids], sharesProcess };
+        const { records, omitted, otherPids, sharesProcess, accounts } = this.#require(id);
+        return {
+          records,
+          omitted,
+          otherPids: [...otherPids],
+          sharesProcess,
+          idleAccounts: [...accounts].filter((account) => this.#idleAccounts.has(account)),
+          abandoned: this.#abandoned,
+        };
       },
       TestEnd: async ({ id }) => {
-        this.#tests.delete(id);
+        this.#forget(id);
         return {};
       },
     } satisfies Partial<OperatorHandlers>;
   }
 
   /** The tests that may have sent a request, oldest first. */
-  #listSenders({ requestId, account = '', userAgent }: SentRequest): RunningTest[] {
+  #listSenders(request: SentRequest): RunningTest[] {
+    const { requestId, userAgent } = request;
     const running = this.#listRunning();
-    const owner = running.find(({ accounts }) => accounts.has(account));
+    const owner = this.#findOwner(request);
     if (owner?.isConcurrent) return [owner];
     // a subtest may use its parent's account
     if (owner) return running.filter((test) => isSameWorker(test, owner));
@@ -118,6 +136,10 @@ export class RunningTests {
     const own = selectOwn(running, readWorkerTag(userAgent) ?? { pid: this.#findPid(requestId) });
     // any test may have started the program that has sent it
     return own.length > 0 ? own : running;
+  }
+
+  #findOwner({ account = '' }: SentRequest): RunningTest | undefined {
+    return this.#listRunning().find(({ accounts }) => accounts.has(account));
   }
 
   #findPid(requestId: string): number | undefined {
@@ -164,9 +186,16 @@ export class RunningTests {
     for (const [id, test] of this.#tests) {
       // an owner in another container cannot be seen from here
       const isVisible = test.owner.startedAt !== '';
-      if (!isSameWorker(test, worker) && isVisible && hasEnded(test.owner)) this.#tests.delete(id);
+      if (isSameWorker(test, worker) || !isVisible || !hasEnded(test.owner)) continue;
+      if (test.claim === 'granted') this.#abandoned = test.name;
+      this.#forget(id);
     }
     return this.#all().filter((test) => !isSameWorker(test, worker));
+  }
+
+  #forget(id: number): void {
+    for (const account of this.#tests.get(id)?.accounts ?? []) this.#idleAccounts.delete(account);
+    this.#tests.delete(id);
   }
 
   #listRunning(): RunningTest[] {

@@ -162,6 +162,11 @@ export class Keyspan implements AsyncDisposable {
     return await this.#requireTest().describeRefusals(subject);
   }
 
+  /** @internal */
+  async warnIfIdle({ id }: TestAccount): Promise<void> {
+    await this.#requireTest().warnIfAccountIsIdle(id);
+  }
+
   /** Takes a snapshot, which is restored when the test of `beginTest` ends. */
   async restoreAfterTest(): Promise<void> {
     const test = this.#requireTest();

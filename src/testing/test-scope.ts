@@ -3,6 +3,8 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
+import type { OperatorResults } from '../protocol/keyspan/operator.js';
+import type { TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
 import type { Waiting, Worker } from '../protocol/keyspan/test-actions.js';
 import { explainFailure, formatFailure, type FailedRequest } from '../terminal/failed-request.js';
 import { callOperator } from '../installation/operator-client.js';
@@ -35,6 +37,7 @@ export interface TestKind {
 }
 
 type NamedTest = TestKind & { readonly name: string };
+type Refusals = OperatorResults['TestRefusals'];
 type Undo = () => Promise<unknown>;
 
 /** One test: what must be undone when it ends, and what was refused while it ran. */
@@ -114,6 +117,16 @@ export class TestScope {
     for (const warning of await listIdleFaults(this.#home, this)) this.warn(warning);
   }
 
+  /** An AWS client keeps the credentials of its first request, even if the variables change. */
+  async warnIfAccountIsIdle(account: string): Promise<void> {
+    const { idleAccounts } = await callOperator(this.#home, 'TestRefusals', { id: this.id });
+    if (!idleAccounts?.includes(account)) return;
+    this.warn(
+      line`Warning: no request has used the empty account of ${this.name}. A client that was ` +
+        'used before keeps its old credentials, so create the client inside the test.',
+    );
+  }
+
   async addAccount(account: string): Promise<void> {
     await callOperator(this.#home, 'TestAccount', { id: this.id, account });
   }
@@ -123,14 +136,13 @@ export class TestScope {
    * @param subject what the heading calls the test
    */
   async describeRefusals(subject: string): Promise<string> {
-    const obstacle = this.#obstacle;
-    const wait =
-      obstacle === undefined
-        ? []
-        : [line`This test must run alone, and was still waiting for the end of ${obstacle}.`];
-    const entries = await this.#listRefusals();
+    const [refusals, { calls }] = await Promise.all([
+      callOperator(this.#home, 'TestRefusals', { id: this.id }),
+      callOperator(this.#home, 'Pkcs11Refusals'),
+    ]);
+    const entries = this.#formatRefusals(refusals, calls);
     const heading = entries.length > 0 ? [line`Keyspan refused during ${subject}:`] : [];
-    return [...wait, ...heading, ...entries].join('\n');
+    return [...this.#blameOtherTests(refusals), ...heading, ...entries].join('\n');
   }
 
   /** @throws the first error, after it has undone all that it can */
@@ -147,11 +159,20 @@ export class TestScope {
     if (errors.length > 0) throw errors[0];
   }
 
-  async #listRefusals(): Promise<string[]> {
-    const [{ records, omitted, otherPids, sharesProcess }, { calls }] = await Promise.all([
-      callOperator(this.#home, 'TestRefusals', { id: this.id }),
-      callOperator(this.#home, 'Pkcs11Refusals'),
-    ]);
+  #blameOtherTests({ abandoned }: Refusals): string[] {
+    const remarks: string[] = [];
+    if (this.#obstacle !== undefined) {
+      remarks.push(line`This test must run alone, and was waiting for ${this.#obstacle} to end.`);
+    }
+    if (abandoned !== undefined) {
+      const remains = 'its kills, faults and changes of the clock were not undone';
+      remarks.push(line`A worker has died during ${abandoned}, so ${remains}.`);
+    }
+    return remarks;
+  }
+
+  #formatRefusals(refusals: Refusals, calls: readonly TracedCall[]): string[] {
+    const { records, omitted, otherPids, sharesProcess } = refusals;
     const remark = ` (may be from another ${this.#isConcurrent ? 'test' : 'worker'})`;
     const requests = records.map(({ record, isShared }) => {
       const request = JSON.parse(record) as FailedRequest;

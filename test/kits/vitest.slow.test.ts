@@ -107,6 +107,7 @@ test.for([
     'fails twice': [1, 2].flatMap((attempt) =>
       containing(new RegExp(`refused during this test:\\n.*\\n.*alias/attempt-${attempt}`)),
     ),
+    'creates a key on one of two HSMs': containing(/must be stored on two HSMs/),
     'cannot kill an HSM': disturbing,
     'cannot move the clock': disturbing,
     'cannot have its account in the variables': containing(/Call keyspan\.account\(\)/),
@@ -114,6 +115,7 @@ test.for([
   });
   expect(stderr).toMatch(/refused during the hooks of .* > a suite:\n.*\n.*alias\/in-hook/);
   expect(stderr).toMatch(/the fault for kms:Sign in .* never fired/);
+  expect(stderr.match(/(?<=the empty account of .* > )[\w ]+/g)).toEqual(['ignores its account']);
   expect(stderr).toContain('the teardown is broken');
 });
 
@@ -159,7 +161,7 @@ test('in watch mode each run starts clean, and Ctrl-C leaves nothing', MANY_STEP
   let runs = 0;
   const awaitRun = async (): Promise<string> => {
     runs += 1;
-    const countEnds = () => vitest.stdout.match(/Waiting for file|Watching for file/g)?.length;
+    const countEnds = () => vitest.stdout.match(/Waiting for file/g)?.length;
     await expect.poll(countEnds, { timeout: 120_000 }).toBe(runs);
     const lines = vitest.stdout.match(/^aliases: .*/gm) ?? [];
     expect(lines, vitest.stderr).toHaveLength(runs);
@@ -173,6 +175,12 @@ test('in watch mode each run starts clean, and Ctrl-C leaves nothing', MANY_STEP
   const first = await awaitRun();
   expect(first).toContain('alias/first,alias/own');
   await step('a rerun has the same installation', async () => expect(await rerun()).toBe(first));
+  await step('a damaged seed fails the run, and says so', async () => {
+    write(project, 'seed.yaml', 'keys: 7');
+    write(project, 'watched.spec.mjs', CREATES_ALIAS);
+    await expect.poll(() => vitest.stderr).toMatch(/FAIL.*\n.*Keyspan did not start/);
+    await expect.poll(() => vitest.stdout).toContain('Watching for file');
+  });
   await step('a changed seed applies', async () => {
     write(project, 'seed.yaml', 'keys: [{ aliases: [second] }]');
     expect(await rerun()).toContain('aliases: alias/own,alias/second');
@@ -211,4 +219,43 @@ test.each([
   const files = { 'vitest.config.mjs': configure(fields), 'alias.spec.mjs': CREATES_ALIAS };
   const { code, output } = await runFiles(files, 'alias.spec');
   expect([code, output]).toEqual([1, expect.stringContaining(message)]);
+});
+
+test("a project gets the root's options beside its own", MANY_STEPS, async () => {
+  const project = "{ extends: true, plugins: [keyspan({ region: 'eu-west-1' })] }";
+  const root = "keyspan({ hsms: 1, region: 'eu-west-2', seed: 'seed.yaml' })";
+  const files = {
+    'vitest.config.mjs': configure(`plugins: [${root}], test: { projects: [${project}] }`),
+    'seed.yaml': 'keys: [{ aliases: [seeded] }]',
+    'region.spec.mjs': `import { test } from 'keyspan/vitest';
+      test('prints', async ({ keyspan }) => {
+        const { kms } = await keyspan.client();
+        process.stdout.write((await kms.describeKey('alias/seeded')).Arn);
+      });`,
+  };
+  const { code, output } = await runFiles(files, 'region.spec');
+  expect([code, output]).toEqual([0, expect.stringContaining('arn:aws:kms:eu-west-1:')]);
+});
+
+const REPEATED_SET_UP = `
+import { KMS } from '@aws-sdk/client-kms';
+import { beforeAll, describe, test } from 'vitest';
+const kms = new KMS();
+const { KeyId } = (await kms.createKey({})).KeyMetadata;
+const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('secret') });
+const decrypt = async () => void (await kms.decrypt({ CiphertextBlob }));
+const sixty = Array.from({ length: 60 });
+test.for(sixty)('has the same name', decrypt);
+describe.for(sixty)('a suite', () => {
+  beforeAll(decrypt);
+  test('passes', () => {});
+});`;
+
+test('set-up that each test or suite repeats is no waste', MANY_STEPS, async () => {
+  const project = tarball.createProject();
+  for (const name of ['a', 'b']) write(project, `repeated/${name}.spec.mjs`, REPEATED_SET_UP);
+  const check = ['node', tarball.command, 'check', '--hsms', '1', '--fail-on-waste', '--'];
+  const vitest = ['node', VITEST, 'run', 'repeated/', '--pool=threads', '--maxWorkers=2'];
+  const { code, stderr } = await start(project, [...check, ...vitest]).ended;
+  expect([code, stderr]).toEqual([0, expect.stringContaining('kms:Decrypt (240)')]);
 });

@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { formatWorkerTag } from '../../src/protocol/keyspan/test-actions.js';
 import { RunningTests } from '../../src/recorder/running-tests.js';
@@ -53,4 +55,14 @@ test.each([
   const { handlers, a } = await begin(...workers);
   expect(await handlers.TestRefusals(a)).toMatchObject({ sharesProcess });
   expect(await handlers.TestClaim(a)).toEqual(answer);
+});
+
+test('a test whose worker has died during its claim is named to the others', async () => {
+  const handlers = new RunningTests().handlers();
+  const worker = spawn('sleep', ['600']);
+  const common = { isGroup: false, owner: worker.pid };
+  await handlers.TestClaim(await handlers.TestBegin({ ...common, name: 'crashes', pid: 1 }));
+  await Promise.all([once(worker, 'exit'), worker.kill()]);
+  const next = await handlers.TestBegin({ ...common, owner: process.pid, name: 'next', pid: 2 });
+  expect(await handlers.TestRefusals(next)).toMatchObject({ abandoned: 'crashes' });
 });

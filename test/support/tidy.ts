@@ -191,8 +191,14 @@ const toAnchor = (heading: string): string =>
     .replaceAll(' ', '-');
 
 /** The anchors that GitHub generates from a page's headings. */
-export const anchorsIn = (page: string): string[] =>
-  [...page.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
+export function anchorsIn(page: string): string[] {
+  const anchors = [...page.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
+  // GitHub numbers the repetitions of an anchor
+  return anchors.map((anchor, index) => {
+    const earlier = anchors.slice(0, index).filter((other) => other === anchor).length;
+    return earlier === 0 ? anchor : `${anchor}-${earlier}`;
+  });
+}
 
 /** A path from the root to a file or folder, optionally with a heading. */
 interface Reference {

@@ -3,6 +3,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { findHome } from '../../src/home/find-home.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../src/testing/testing.js';
+import { curlKms } from '../support/faults/curl-kms.js';
+import { outputIn } from '../support/programs/installed-project.js';
 
 let keyspan: Keyspan;
 beforeAll(async () => {
@@ -56,9 +58,13 @@ test("a refusal is marked if it may be another worker's", async () => {
   await refuse('alias/alone');
   await using _ = await keyspan.beginTestOf(OTHER_WORKER, 'other');
   await refuse('alias/in-own-account', (await own.account()).aws);
-  await refuse('alias/in-shared-account');
+  await refuse('alias/from-own-process');
+  const variables = { ...process.env, ...own.env };
+  const script = `${curlKms('DescribeKey', '{"KeyId":"alias/from-a-child"}')} || true`;
+  await outputIn('.', ['bash', '-c', script], variables);
   const entries = (await own.refusals()).split(/\n {2}(?! )/).slice(1);
-  expect(entries.map((entry) => entry.includes('another worker'))).toEqual([false, false, true]);
+  const marks = entries.map((entry) => entry.includes('another worker'));
+  expect(marks).toEqual([false, false, process.platform !== 'linux', true]);
 });
 
 test('a group of tests keeps other workers waiting only when it has disturbed them', async () => {

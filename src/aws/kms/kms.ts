@@ -44,7 +44,7 @@ import { RequestQuotas } from './requests/request-quotas.js';
 import { Visibility } from './keys/visibility.js';
 import { explainSize, isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
-import { toKmsError } from './requests/vault-errors.js';
+import { explainMissingCopies, toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 import { getDeclaration, parseKmsRequest } from './action-table.js';
@@ -146,6 +146,7 @@ export class Kms implements AsyncDisposable {
         explainer.explain(publicError(error, arrival), arrival.request),
       reason: (error: KeyspanError, request: KmsRequest) =>
         ciphertextFault(error.code, request, parts.records) ??
+        explainMissingCopies(error) ??
         (error.code === 'NotFoundException' ? diagnoseRegion(parts.records, request) : undefined),
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
         this.#noteUse(request, record);

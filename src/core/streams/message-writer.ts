@@ -3,6 +3,9 @@ import { LIMITS } from '../limits.js';
 
 type Message = Uint8Array | string;
 
+/** A user's test may fake the global timers later, which must not hold back its requests. */
+const { setImmediate: afterTurn } = globalThis;
+
 /**
  * Returns a function that sends WebSocket messages. The messages of one event loop turn share a
  * system call. A long turn is written in several batches, so that the peer can start on the first.
@@ -20,7 +23,7 @@ export function createMessageWriter(
   return (message) => {
     if (pending === 0) {
       socket.cork();
-      setImmediate(flush);
+      afterTurn(flush);
     }
     pending += 1;
     webSocket.send(message);

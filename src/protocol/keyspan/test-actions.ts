@@ -42,6 +42,10 @@ export const TEST_ACTIONS = {
       readonly otherPids: readonly number[];
       /** whether another thread or a concurrent test has run in the test's own process */
       readonly sharesProcess?: boolean;
+      /** the test's own accounts that have sent no request */
+      readonly idleAccounts?: readonly string[];
+      /** a test whose worker has died, so that nobody has undone its disturbances */
+      readonly abandoned?: string | undefined;
     }>(),
   ),
   TestEnd: action(object({ id }), returns()),

@@ -5,7 +5,7 @@ import { line } from '../../core/text/printable-text.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { FLAGS, formatFlag } from '../../settings/flags.js';
 import type { KeyspanOptions } from '../start.js';
-import { ARGUMENTS } from './handover.js';
+import { ARGUMENTS, type Arguments } from './handover.js';
 
 /** These need an installation that outlasts the tests. */
 type PersistentOption =
@@ -39,7 +39,7 @@ export interface VitestPlugin {
 interface TestConfig {
   globalSetup?: string | string[];
   setupFiles?: string | string[];
-  provide?: object;
+  provide?: { [ARGUMENTS]?: Arguments };
   testTimeout?: number;
   hookTimeout?: number;
   server?: { deps?: { inline?: true | (string | RegExp)[] } };
@@ -54,7 +54,8 @@ const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
  * @throws KeyspanError KeyspanUsage if an option has a value of the wrong kind
  */
 export function keyspan(options: VitestOptions = {}): VitestPlugin {
-  const words = Object.entries(options).flatMap(([name, value]) => formatOption(name, value));
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const words = Object.fromEntries(given.map(([name, value]) => [name, formatOption(name, value)]));
   return {
     name: 'keyspan',
     config: (config: { test?: TestConfig }) => addKit((config.test ??= {}), words),
@@ -62,12 +63,15 @@ export function keyspan(options: VitestOptions = {}): VitestPlugin {
 }
 
 /** It changes the settings in place, because Vite would put returned files after the project's. */
-function addKit(test: TestConfig, words: readonly string[]): void {
+function addKit(test: TestConfig, words: Arguments): void {
+  // a project that extends the root's configuration gets both plugins, and its own options win
+  const inherited = test.provide?.[ARGUMENTS];
+  test.provide = { ...test.provide, [ARGUMENTS]: { ...inherited, ...words } };
+  if (inherited) return;
   const putFirst = (name: string, own: string | string[] = []): string[] =>
     [packageFile(`dist/library/${name}.mjs`), own].flat();
   test.globalSetup = putFirst('vitest-global-setup', test.globalSetup);
   test.setupFiles = putFirst('vitest-setup', test.setupFiles);
-  test.provide = { ...test.provide, [ARGUMENTS]: words };
   // a test's time includes its wait for the tests of other workers
   test.testTimeout ??= LIMITS.vitest_test_timeout_ms;
   test.hookTimeout ??= LIMITS.vitest_test_timeout_ms;
@@ -77,7 +81,6 @@ function addKit(test: TestConfig, words: readonly string[]): void {
 
 /** The engine checks the names and the values, as it does for every kit. */
 function formatOption(name: string, value: unknown): string[] {
-  if (value === undefined) return [];
   const flag = FLAGS.find(({ option }) => option === name);
   const isSwitch = flag ? flag.type.kind === 'switch' : typeof value === 'boolean';
   const values = [value].flat();

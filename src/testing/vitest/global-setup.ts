@@ -3,7 +3,13 @@ import { randomUUID } from 'node:crypto';
 import type { TestProject } from 'vitest/node';
 import { line } from '../../core/text/printable-text.js';
 import { describeError, note } from '../../terminal/output.js';
-import { ARGUMENTS, HANDOVER, type Handover } from './handover.js';
+import {
+  ARGUMENTS,
+  HANDOVER,
+  type Arguments,
+  type FailedStart,
+  type Handover,
+} from './handover.js';
 import { ProjectInstallation } from './project-installation.js';
 
 /** by vitest's configuration, which is loaded again whenever its file changes */
@@ -11,8 +17,8 @@ const runs = new WeakMap<object, string>();
 /** by project. After a change of its configuration, vitest may set it up without a teardown */
 const installations = new Map<string, ProjectInstallation>();
 
-const readArguments = ({ config }: TestProject): string[] | undefined =>
-  (config.provide as Record<string, string[] | undefined> | undefined)?.[ARGUMENTS];
+const readArguments = ({ config }: TestProject): Arguments | undefined =>
+  (config.provide as Record<string, Arguments | undefined> | undefined)?.[ARGUMENTS];
 
 async function setUp(project: TestProject): Promise<(() => Promise<void>) | undefined> {
   const { config, projects } = project.vitest;
@@ -20,13 +26,13 @@ async function setUp(project: TestProject): Promise<(() => Promise<void>) | unde
   const run = runs.get(config) ?? randomUUID();
   runs.set(config, run);
   const { root } = project.config;
-  const words = readArguments(project) ?? [];
+  const words = Object.values(readArguments(project) ?? {}).flat();
   const installation = new ProjectInstallation({ root, words, run, isWatching: config.watch });
   const key = JSON.stringify([root, project.name]);
   await installations.get(key)?.close();
   installations.set(key, installation);
 
-  const provide = project.provide as (name: string, value: Handover) => void;
+  const provide = project.provide as (name: string, value: Handover | FailedStart) => void;
   provide(HANDOVER, await installation.open().catch(explainFailedStart));
   project.onTestsRerun(async () => {
     try {
@@ -34,7 +40,7 @@ async function setUp(project: TestProject): Promise<(() => Promise<void>) | unde
       if (handover) provide(HANDOVER, handover);
     } catch (error) {
       // this must not end the watch, because the next change may repair the seed
-      note((error as Error).message);
+      provide(HANDOVER, { failure: (error as Error).message });
     }
   });
   return () => installation.close();

@@ -1,9 +1,11 @@
 // What the parts of the kit pass to each other through vitest's `provide`.
 
-/** The name of the engine's arguments, which go from the plugin to the global setup. */
+/** The name of the engine's arguments by option, which go from the plugin to the global setup. */
 export const ARGUMENTS = 'keyspan:arguments';
 /** The name of the `Handover`, which goes from the global setup to the workers. */
 export const HANDOVER = 'keyspan:installation';
+
+export type Arguments = Readonly<Record<string, readonly string[]>>;
 
 export interface Variables {
   /** the variables to set */
@@ -14,4 +16,9 @@ export interface Variables {
 
 export interface Handover extends Variables {
   readonly home: string;
+}
+
+/** Takes the place of the `Handover` if the installation has not started for a rerun. */
+export interface FailedStart {
+  readonly failure: string;
 }

@@ -1,9 +1,9 @@
 // Runs in a worker before each file of tests. Its hooks come before all of the project's.
 import { afterAll, beforeAll, beforeEach, inject, type RunnerTestFile } from 'vitest';
-import type { Handover } from './handover.js';
+import type { FailedStart, Handover } from './handover.js';
 import { beginFile, beginTest, endFile, HANDOVER, NO_TIMEOUT, prepareWorker } from './worker.js';
 
-prepareWorker((inject as (name: string) => Handover)(HANDOVER));
+prepareWorker((inject as (name: string) => Handover | FailedStart)(HANDOVER));
 
 // The file is the first argument before vitest 4.1, and the second since. Vitest reads the declared
 // parameters as a list of fixtures, so this function has none.

@@ -23,6 +23,9 @@ export class TestFile {
   /** the suites whose hooks have not failed so far */
   readonly #soundSuites: Set<RunnerTestSuite>;
   readonly #reasonsOfHooks: string[] = [];
+  /** how many tests have had each name */
+  readonly #nameCounts = new Map<string, number>();
+  #hooksName: string;
   #hooks: Keyspan | undefined;
   /** concurrent tests begin and end at any time, so the changes take turns */
   #lastChange: Promise<unknown> = Promise.resolve();
@@ -32,6 +35,7 @@ export class TestFile {
     this.#file = file;
     this.#installation = installation;
     this.#runner = runner;
+    this.#hooksName = formatName(file);
     this.#soundSuites = new Set(listSuites(file));
   }
 
@@ -47,7 +51,9 @@ export class TestFile {
     const beginning = this.#change(async () => {
       await this.#endHooks();
       const kind = { isConcurrent: isConcurrent(task) };
-      return await this.#installation.beginTestOf(this.#runner, formatName(task), kind);
+      const name = this.#chooseName(task);
+      this.#hooksName = `the hooks after ${name}`;
+      return await this.#installation.beginTestOf(this.#runner, name, kind);
     });
     this.#tests.set(task, beginning);
     // a test that is retried keeps the errors of its earlier attempts
@@ -64,6 +70,14 @@ export class TestFile {
     for (const message of this.#reasonsOfHooks.splice(0)) {
       if (result) (result.errors ??= []).push({ name: 'Reasons', message });
     }
+  }
+
+  /** A check adds up the repetitions of tests with one name, and would call them wasteful. */
+  #chooseName(task: RunnerTestCase): string {
+    const name = formatName(task);
+    const count = (this.#nameCounts.get(name) ?? 0) + 1;
+    this.#nameCounts.set(name, count);
+    return count === 1 ? name : `${name} (${count})`;
   }
 
   async #endTest(task: RunnerTestCase, earlierErrors: number): Promise<void> {
@@ -85,7 +99,7 @@ export class TestFile {
 
   async #beginHooks(): Promise<void> {
     if (this.#hooks || this.#tests.size > 0 || this.#hasEnded) return;
-    this.#hooks = await this.#installation.beginTestOf(this.#runner, formatName(this.#file));
+    this.#hooks = await this.#installation.beginTestOf(this.#runner, this.#hooksName);
   }
 
   async #endHooks(): Promise<void> {

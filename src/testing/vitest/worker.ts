@@ -11,7 +11,7 @@ import { formatWorkerTag } from '../../protocol/keyspan/test-actions.js';
 import { explainEndedDaemon } from '../ended-daemon.js';
 import { Keyspan, type TestAccount } from '../keyspan.js';
 import type { Runner } from '../test-scope.js';
-import type { Handover } from './handover.js';
+import type { FailedStart, Handover } from './handover.js';
 import { isConcurrent } from './tasks.js';
 import { TestFile, type HookContext } from './test-file.js';
 import { setVariables } from './variables.js';
@@ -30,7 +30,8 @@ let handover: Handover | undefined;
 let file: TestFile | undefined;
 
 /** Points the worker's clients at the installation, before a file of tests is imported. */
-export function prepareWorker(given: Handover): void {
+export function prepareWorker(given: Handover | FailedStart): void {
+  if ('failure' in given) throw new KeyspanError('KeyspanConfig', given.failure);
   handover = given;
   setVariables(given);
   // AWS's SDKs put this into their user agent. A process is known by its connections
@@ -77,6 +78,8 @@ export async function useAccount(
   } finally {
     restore();
   }
+  // vitest cleans up an automatic fixture only after the test has ended
+  await keyspan.warnIfIdle(account).catch(() => undefined);
 }
 
 function describeRunner(): Runner {

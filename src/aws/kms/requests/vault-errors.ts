@@ -100,3 +100,9 @@ function describeCause({ detail }: KeyspanError): Description | undefined {
   const cause = readUnavailableCause(detail);
   return cause && { message: UNAVAILABLE_MESSAGES[cause], detail: toUnavailableDetail(cause) };
 }
+
+/** The reason that the operator gets if a key could not be stored. */
+export const explainMissingCopies = ({ cause }: KeyspanError): string | undefined =>
+  isKeyspanError(cause, 'VaultNotDurable')
+    ? 'a new key must be stored on two HSMs, and only one has taken it: check whether one is down'
+    : undefined;

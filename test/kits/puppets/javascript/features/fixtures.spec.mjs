@@ -31,10 +31,28 @@ test('kills an HSM with fake timers and a mocked http, and leaves both', async (
   await keyspan.hsm('a').kill();
 });
 
+test('uses the WebSocket with fake timers', async ({ keyspan }) => {
+  vi.restoreAllMocks();
+  vi.useFakeTimers();
+  const { kms } = await keyspan.client();
+  await Promise.all([kms.generateRandom(8), kms.generateRandom(8), kms.generateRandom(8)]);
+});
+
 test('has that HSM back', async ({ keyspan }) => {
   vi.useRealTimers();
-  vi.restoreAllMocks();
   expect((await keyspan.hsm('a').status()).state).toBe('ACTIVE');
+});
+
+const olderClient = new KMS();
+test('uses a client', () => olderClient.listKeys({}));
+test('ignores its account', async ({ keyspanAccount }) => {
+  expect(process.env.AWS_ACCESS_KEY_ID).toBe(keyspanAccount.aws.credentials.accessKeyId);
+  await olderClient.listKeys({});
+});
+
+test('creates a key on one of two HSMs', async ({ keyspan }) => {
+  await keyspan.hsm('a').kill();
+  await new KMS({ maxAttempts: 1 }).createKey({});
 });
 
 test('has a fault that never fires', async ({ keyspan }) => {
