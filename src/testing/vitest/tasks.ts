@@ -13,6 +13,13 @@ export const formatName = (task: RunnerTask): string =>
 export const isConcurrent = (task: RunnerTask): boolean =>
   listLineage(task).some(({ concurrent }) => concurrent === true);
 
+/** Whether another test follows at once, with no `beforeAll` or `afterAll` between the two. */
+export function isFollowedByTest(task: RunnerTask): boolean {
+  const { tasks, shuffle } = task.suite ?? task.file;
+  const next = tasks[tasks.indexOf(task) + 1];
+  return !shuffle && !isConcurrent(task) && next?.type === 'test' && next.mode === 'run';
+}
+
 /** The suite, and all suites inside it. */
 export const listSuites = (suite: RunnerTestSuite): RunnerTestSuite[] => [
   suite,

@@ -3,7 +3,7 @@ import { explainEndedDaemon } from '../ended-daemon.js';
 import type { Keyspan } from '../keyspan.js';
 import { pauseInRealTime } from '../real-time.js';
 import type { Runner } from '../test-scope.js';
-import { appendToError, formatName, isConcurrent, listSuites } from './tasks.js';
+import { appendToError, formatName, isConcurrent, isFollowedByTest, listSuites } from './tasks.js';
 
 /** The kit's hooks wait for other workers, and have deadlines of their own. */
 export const NO_TIMEOUT = 0;
@@ -92,7 +92,8 @@ export class TestFile {
       try {
         await test.stop();
       } finally {
-        await this.#beginHooks();
+        // this saves half of the kit's time for most tests
+        if (!isFollowedByTest(task)) await this.#beginHooks();
       }
     });
   }
