@@ -18,3 +18,8 @@ changes:
     failure: this is hexadecimal text
     reason: corrected
     why: A word such as abcd was called encoded text, although it decodes to no ciphertext.
+  - file: test/testing/test-scope.slow.test.ts
+    test: a refusal is marked if it may be another worker's
+    failure: expected [ false, false, false ] to deeply equal [ false, false, true ]
+    reason: corrected
+    why: The test's own process sent the request, so it cannot be from another worker.

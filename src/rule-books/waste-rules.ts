@@ -66,14 +66,13 @@ const RULES = {
   'repeated-decrypt': {
     habit: 'repeats Decrypt',
     problem: 'The program asks KMS to decrypt the same ciphertext again and again',
-    reason:
-      "each request is billed, and counts towards the account's request quota. " +
-      'A CloudHSM key store also has a fixed quota of 1,800 requests a second',
+    reason: "each request is billed, and counts towards the account's request quota",
     advice:
       'Keep the plaintext in a cache with a time limit. ' +
       'If you have a cache, it misses: create it once, and not for each request. ' +
       'Let callers that miss it at the same time share one request. ' +
-      'With a cache, a revoked permission takes effect only when the entry expires.',
+      'With a cache, a revoked permission takes effect only when the entry expires. ' +
+      'Without one, a CloudHSM key store limits you to 1,800 requests a second.',
   },
   'repeated-key-lookup': {
     habit: 'repeats a key lookup',
