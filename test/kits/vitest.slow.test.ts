@@ -185,7 +185,7 @@ test('in watch mode each run starts clean, and Ctrl-C leaves nothing', MANY_STEP
     write(project, 'seed.yaml', 'keys: [{ aliases: [second] }]');
     expect(await rerun()).toContain('aliases: alias/own,alias/second');
   });
-  process.kill(-vitest.child.pid, 'SIGINT');
+  process.kill(-Number(vitest.child.pid), 'SIGINT');
   await vitest.ended;
   const isOurs = (name: string): boolean => /^(?:keyspan|process)/.test(name);
   await expect.poll(() => temporary.left().filter(isOurs), { timeout: 60_000 }).toEqual([]);

@@ -62,7 +62,8 @@ test('a test whose worker has died during its claim is named to the others', asy
   const worker = spawn('sleep', ['600']);
   const common = { isGroup: false, owner: worker.pid };
   await handlers.TestClaim(await handlers.TestBegin({ ...common, name: 'crashes', pid: 1 }));
-  await Promise.all([once(worker, 'exit'), worker.kill()]);
+  worker.kill();
+  await once(worker, 'exit');
   const next = await handlers.TestBegin({ ...common, owner: process.pid, name: 'next', pid: 2 });
   expect(await handlers.TestRefusals(next)).toMatchObject({ abandoned: 'crashes' });
 });

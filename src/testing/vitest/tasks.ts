@@ -28,7 +28,8 @@ export const listSuites = (suite: RunnerTestSuite): RunnerTestSuite[] => [
 
 /** Some reporters print an error's message, and others its stack. */
 export function appendToError(error: TestError, text: string): void {
-  const { message = '', stack } = error;
+  // a test may throw any object
+  const { message = '', stack } = error as Partial<TestError>;
   error.message = `${message}\n\n${text}\n`;
   if (stack?.includes(message)) error.stack = stack.replace(message, () => error.message);
   else if (stack !== undefined) error.stack = `${error.message}\n${stack}`;

@@ -15,6 +15,10 @@ export function declareParallelTest(name, other) {
     const { KeyId } = (await kms.createKey({})).KeyMetadata;
     const GranteePrincipal = `arn:aws:iam::123456789012:role/${name}`;
     await kms.createGrant({ KeyId, GranteePrincipal, Operations: ['Decrypt'] });
-    await kms.describeKey({ KeyId: `alias/${name}` }).finally(() => meet(name, other, 'failed'));
+    try {
+      await kms.describeKey({ KeyId: `alias/${name}` });
+    } finally {
+      await meet(name, other, 'failed');
+    }
   });
 }
