@@ -1,6 +1,7 @@
 // The rules about backups. No output lists a backup's contents, so they go by dates.
 import {
   DAY_MS,
+  findOrigin,
   formatDate,
   formatTime,
   isCopy,
@@ -84,6 +85,18 @@ const unlessAnchor = (given: Case): string | false =>
 function unlessComparable(given: Case): string | false {
   if (listCopies(given).length === 0) return 'no copy was listed';
   return findStore(given)?.CreationDate === undefined && unlessAnchor(given);
+}
+
+/** It is no finding, because deleting the original's HSMs after any migration makes one. */
+function describeLaterBackup(given: Case): string | undefined {
+  const { CreateTimestamp: restoredMs = Infinity } = given.cluster;
+  const origin = findOrigin(given);
+  const [last] = origin ? listOwn(given.evidence.listKnown('backups'), origin) : [];
+  if (!last || last.CreateTimestamp <= restoredMs) return undefined;
+  return (
+    `${origin} was still running after the restore, so its ${last.BackupId} may have keys and ` +
+    'users that this cluster lacks. The review has not compared them.'
+  );
 }
 
 export const BACKUP_RULES = {
@@ -212,5 +225,6 @@ export const BACKUP_RULES = {
           repair: (plan) => restoreNewerBackup(plan, newest),
         };
     },
+    caveat: describeLaterBackup,
   },
 } satisfies Record<string, ReviewRule>;

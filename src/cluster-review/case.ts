@@ -84,8 +84,13 @@ export const listCopies = (given: Case): Backup[] =>
     .filter((backup) => isReady(backup) && isElsewhere(backup, given))
     .sort(newestFirst);
 
+interface Restore {
+  readonly evidence: Evidence;
+  readonly cluster: Pick<Item<'clusters'>, 'SourceBackupId'>;
+}
+
 /** The cluster from whose backup this one was restored, if the evidence shows it. */
-export function findOrigin({ evidence, cluster: { SourceBackupId } }: Case): string | undefined {
+export function findOrigin({ evidence, cluster: { SourceBackupId } }: Restore): string | undefined {
   if (SourceBackupId === undefined) return undefined;
   const source = evidence
     .listKnown('backups', (unread) => isOther(unread['BackupId'], SourceBackupId))

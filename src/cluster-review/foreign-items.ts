@@ -1,6 +1,7 @@
 // AWS's lists also have the resources of other clusters. If one of those cannot be read, no rule
 // is affected.
-import { findOrigin, type Case } from './case.js';
+import { traceAncestry } from './ancestry.js';
+import type { Case } from './case.js';
 import { isOther } from './evidence.js';
 
 const hasPrefix = (id: unknown, prefix: string): boolean => String(id).startsWith(prefix);
@@ -8,10 +9,10 @@ const hasPrefix = (id: unknown, prefix: string): boolean => String(id).startsWit
 export function dismissForeignItems(given: Case): void {
   const { evidence, cluster } = given;
   const { ClusterId, SourceBackupId, SecurityGroup, SubnetMapping, VpcId } = cluster;
-  const origin = findOrigin(given);
-  const isOriginKnown = SourceBackupId === undefined || origin !== undefined;
+  const { ancestors } = traceAncestry(given);
+  const isOriginKnown = SourceBackupId === undefined || ancestors.length > 0;
   const isForeign = (id: unknown): boolean =>
-    isOriginKnown && hasPrefix(id, 'cluster-') && isOther(id, ClusterId, origin);
+    isOriginKnown && hasPrefix(id, 'cluster-') && isOther(id, ClusterId, ...ancestors);
 
   evidence.dismiss('clusters', (other) => isForeign(other['ClusterId']));
   evidence.dismiss('region', (other) => isForeign(other['ClusterId']));

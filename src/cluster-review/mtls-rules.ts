@@ -1,9 +1,9 @@
 // The rules about mutual TLS between clients and HSMs.
-import { isOtherUser, UnknownValue } from './evidence.js';
+import { isOtherUser, Unchecked, UnknownValue } from './evidence.js';
 import { ANCHOR_MARGIN_MS, differs, findExpiry, formatDate, isAdmin } from './case.js';
 import { addAnchor, enforceMtls, ensureDefaultAdmin, whileEnforced } from './remedies/mtls.js';
 import { guide, unlessMtlsSupported, type ReviewRule } from './rule.js';
-import { backsKeyStore } from './stores.js';
+import { backsKeyStore, findStrayStore } from './stores.js';
 
 export const MTLS_RULES = {
   'mtls-off': {
@@ -17,7 +17,8 @@ export const MTLS_RULES = {
     exempt: (given) =>
       unlessMtlsSupported(given) ||
       (backsKeyStore(given) && 'a KMS key store cannot use mutual TLS'),
-    *judge({ evidence, cluster }) {
+    *judge(given) {
+      const { evidence, cluster } = given;
       // it cannot be enforced without a trust anchor
       const isOff = !evidence.find('enforcement') && evidence.find('anchors')?.length === 0;
       const [level] = isOff ? ['none'] : evidence.need('enforcement');
@@ -25,6 +26,9 @@ export const MTLS_RULES = {
       // enforcing it would cut off a key store
       const users = evidence.listKnown('users', isOtherUser('kmsuser'));
       if (users.some(({ username }) => username === 'kmsuser')) evidence.need('keyStores');
+      const stray = findStrayStore(given)?.CustomKeyStoreId;
+      if (stray)
+        throw new Unchecked(`${stray} may need this cluster, and KMS cannot use mutual TLS`);
       const text = isOff
         ? `${cluster.ClusterId} has no trust anchor, which mutual TLS needs.`
         : `${cluster.ClusterId} has the enforcement level "${level}" instead of "cluster".`;

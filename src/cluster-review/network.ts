@@ -1,5 +1,6 @@
 // What the evidence says about the cluster's security group and subnets.
 import type { Case } from './case.js';
+import { Unchecked } from './evidence.js';
 import type { Item } from './outputs.js';
 
 export type Permission = Item<'groups'>['IpPermissions'][number];
@@ -19,6 +20,19 @@ export const reachesHsms = (permission: Permission): boolean =>
 
 export const findGroup = ({ evidence, cluster }: Case): Item<'groups'> | undefined =>
   evidence.listKnown('groups').find(({ GroupId }) => GroupId === cluster.SecurityGroup);
+
+/** For an empty list of security groups or route tables, because every VPC has both. */
+export const UNKNOWN_VPC =
+  "EC2 lists nothing for the cluster's VPC. On AWS, check the account and the region. " +
+  'In Keyspan, create a cluster in subnets from `aws ec2 create-subnet`';
+
+/** @throws Unchecked */
+export function needGroup(given: Case): Item<'groups'> {
+  const group = findGroup(given);
+  if (group) return group;
+  if (given.evidence.find('groups')?.length === 0) throw new Unchecked(UNKNOWN_VPC);
+  throw new Unchecked("it needs describe-security-groups with the cluster's group");
+}
 
 /** The directions in which the group has lost the rule for its own members. */
 export function listLostRules(given: Case): string[] {

@@ -192,6 +192,7 @@ const knownOfStore = open({
   CustomKeyStoreId: word,
   CustomKeyStoreType: maybe,
   CloudHsmClusterId: optional(text({ max: 1_024, pattern: /^cluster-/ })),
+  TrustAnchorCertificate: pem,
   CreationDate: optional(time),
   ConnectionState: oneOf('CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'),
   ConnectionErrorCode: maybe,
@@ -205,18 +206,41 @@ const keyStore: typeof knownOfStore = (value) => {
 
 /** Gives a list of all clusters a field of its own, because a plain one may have been filtered. */
 export const REGION_QUERY =
-  '{RegionClusters: Clusters[].{ClusterId: ClusterId, State: State, HsmCount: length(Hsms)}}';
+  '{RegionClusters: Clusters[].{ClusterId: ClusterId, State: State, HsmCount: length(Hsms), ' +
+  'SourceBackupId: SourceBackupId, ClusterCertificate: Certificates.ClusterCertificate}}';
+
+const knownOfListed = open({
+  ClusterId: word,
+  State: word,
+  HsmCount: number,
+  SourceBackupId: maybe,
+  ClusterCertificate: pem,
+});
+
+/** The query gives null if a cluster was not restored. That of 0.10.0 did not ask. */
+const listedCluster: Schema<Infer<typeof knownOfListed> & { readonly showsSource: boolean }> = (
+  value,
+) => ({ ...knownOfListed(value), showsSource: Object.hasOwn(value as object, 'SourceBackupId') });
+
+/** Only a code is read as the reason, because an error's text may quote a secret. */
+const trial = open({
+  CustomKeyStoreId: word,
+  CloudHsmClusterId: text({ max: 1_024, pattern: /^cluster-/ }),
+  Keys: all(
+    open({
+      KeyArn: word,
+      Result: oneOf('working', 'missing', 'untried'),
+      Reason: optional(text({ max: 64, pattern: /^[\w.-]+$/ })),
+    }),
+  ),
+});
 
 const output = <T>(command: string, field: string, item: Schema<T>) => ({ command, field, item });
 
 /** Each output is recognized by its `field`, which for `cloudhsm-cli` is in `data`. */
 export const OUTPUTS = {
   clusters: output('describe-clusters', 'Clusters', cluster),
-  region: output(
-    "the list of the region's clusters",
-    'RegionClusters',
-    open({ ClusterId: word, State: word, HsmCount: number }),
-  ),
+  region: output("the list of the region's clusters", 'RegionClusters', listedCluster),
   backups: output('describe-backups', 'Backups', backup),
   groups: output(
     'describe-security-groups',
@@ -234,6 +258,7 @@ export const OUTPUTS = {
   ),
   routeTables: output('describe-route-tables', 'RouteTables', routeTable),
   keyStores: output('describe-custom-key-stores', 'CustomKeyStores', keyStore),
+  trials: output('the trial of the KMS keys', 'KeyStoreTrials', trial),
   users: output('user list', 'users', user),
   quorums: output(
     'list-quorum-values',

@@ -12,6 +12,7 @@ import { OUTPUTS } from './outputs.js';
 import { DAY_MS, type Case, type NamedCertificates } from './case.js';
 import { listFindings, type FoundIssue } from './findings.js';
 import { unlessActive, unlessRunning, type Issue, type ReviewRule } from './rule.js';
+import { STORE_RULES } from './store-rules.js';
 import { summarize } from './summary.js';
 import { USER_RULES } from './user-rules.js';
 import { isUnchecked } from '../protocol/review-terms.js';
@@ -21,6 +22,7 @@ export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {
   ...CLUSTER_RULES,
   ...BACKUP_RULES,
   ...NETWORK_RULES,
+  ...STORE_RULES,
   ...USER_RULES,
   ...MTLS_RULES,
   ...KEY_RULES,
@@ -129,7 +131,8 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   dismissForeignItems(given);
   for (const [id, rule] of Object.entries(REVIEW_RULES)) {
     const { issues, result, reason, isInDoubt } = await apply(rule, given);
-    rules.push({ id, title: rule.title, expectation: rule.expectation, result, reason });
+    const caveat = result === 'not applicable' ? undefined : rule.caveat?.(given);
+    rules.push({ id, title: rule.title, expectation: rule.expectation, result, reason, caveat });
     if (isInDoubt && (production || rule.kind === 'fault' || rule.hasFaults)) inDoubt.push(id);
     for (const issue of issues) found.push({ ...issue, id, rule });
   }

@@ -35,6 +35,8 @@ export interface ReviewRule {
    * @throws Unchecked
    */
   readonly judge: (given: Case) => Iterable<Issue> | AsyncIterable<Issue>;
+  /** @returns what the result does not show, if its reader could assume that it does */
+  readonly caveat?: (given: Case) => string | undefined;
 }
 
 export const unlessActive = ({ cluster: { State } }: Case): string | false =>

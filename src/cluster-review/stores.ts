@@ -1,46 +1,80 @@
 // Which key store depends on the cluster under review.
-import { findOrigin, type Case } from './case.js';
+import { findCluster, judgeCluster, traceAncestry } from './ancestry.js';
+import { parseCertificates, type Case } from './case.js';
+import { isSignedBy } from './chain.js';
+import { isOtherUser } from './evidence.js';
 import type { Item } from './outputs.js';
 
-type Store = Item<'keyStores'>;
+/** A key store that is backed by a cluster. */
+export type Store = Item<'keyStores'> & { readonly CloudHsmClusterId: string };
 
-const listOn = ({ evidence }: Case, cluster: string | undefined): Store[] =>
+const listStores = ({ evidence }: Case): Store[] =>
   evidence
     .listKnown('keyStores')
-    .filter((store) => cluster !== undefined && store.CloudHsmClusterId === cluster);
+    .filter((store): store is Store => store.CloudHsmClusterId !== undefined);
 
-/** The store of the cluster from whose backup this one was restored. */
-export function findStoreOfOrigin(given: Case): Store | undefined {
-  const mayBeOfOrigin = given.evidence
-    .listKnown('keyStores')
-    .some((store) => store.CloudHsmClusterId);
-  return mayBeOfOrigin ? listOn(given, findOrigin(given))[0] : undefined;
-}
+export const findOwnStore = (given: Case): Store | undefined =>
+  listStores(given).find((store) => store.CloudHsmClusterId === given.cluster.ClusterId);
 
-/** @returns undefined if the evidence does not show it */
-export function judgeOrigin(
-  { evidence }: Case,
-  { CloudHsmClusterId: id, ConnectionState, ConnectionErrorCode }: Store,
-): 'is gone' | 'has no HSMs' | 'has HSMs' | undefined {
-  const described = evidence
-    .listKnown('clusters')
-    .map((cluster) => ({ ...cluster, HsmCount: cluster.Hsms.length }));
-  const origin = [...described, ...evidence.listKnown('region')].find(
-    ({ ClusterId }) => ClusterId === id,
+/** The store of a cluster from which this one descends. KMS allows only one for them all. */
+export const findStoreOfOrigin = (given: Case): Store | undefined =>
+  listStores(given).find((store) =>
+    traceAncestry(given).ancestors.includes(store.CloudHsmClusterId),
   );
-  if (origin?.State.startsWith('DELETE')) return 'is gone';
-  if (origin) return origin.HsmCount > 0 ? 'has HSMs' : 'has no HSMs';
+
+/** @returns undefined if the evidence does not show what has become of the store's cluster */
+export function judgeStoreCluster(given: Case, store: Store): ReturnType<typeof judgeCluster> {
+  const { CloudHsmClusterId, ConnectionState, ConnectionErrorCode } = store;
   const isNotFound = ConnectionState === 'FAILED' && ConnectionErrorCode === 'CLUSTER_NOT_FOUND';
-  return isNotFound || evidence.find('region') ? 'is gone' : undefined;
+  return judgeCluster(given, CloudHsmClusterId) ?? (isNotFound ? 'is gone' : undefined);
 }
 
-/** The cluster's own store, or else that of its origin, if the origin can no longer serve it. */
+function hasLostCluster(given: Case, store: Store): boolean {
+  const state = judgeStoreCluster(given, store);
+  return state === 'is gone' || state === 'has no HSMs';
+}
+
+/** The cluster's own store, or else that of an ancestor that can no longer serve it. */
 export function findStore(given: Case): Store | undefined {
-  const [own] = listOn(given, given.cluster.ClusterId);
+  const own = findOwnStore(given);
   if (own) return own;
   const store = findStoreOfOrigin(given);
-  const origin = store && judgeOrigin(given, store);
-  return origin === 'is gone' || origin === 'has no HSMs' ? store : undefined;
+  return store && hasLostCluster(given, store) ? store : undefined;
 }
 
 export const backsKeyStore = (given: Case): boolean => findStore(given) !== undefined;
+
+/**
+ * Clusters with a common backup history have the same certificate, and so the same trust anchor.
+ * The same trust anchor proves nothing, because one CA may sign for many clusters.
+ */
+function compareCertificates(given: Case, store: Store): 'related' | 'unrelated' | 'unknown' {
+  const [own] = parseCertificates(given.cluster.Certificates?.ClusterCertificate);
+  if (!own) return 'unknown';
+  const other = findCluster(given, store.CloudHsmClusterId);
+  const [theirs] = parseCertificates(other?.ClusterCertificate);
+  if (theirs) return theirs.raw.equals(own.raw) ? 'related' : 'unrelated';
+  const anchors = parseCertificates(store.TrustAnchorCertificate);
+  const isOtherAnchor = anchors.length > 0 && !anchors.some((ca) => isSignedBy(own, ca));
+  return isOtherAnchor ? 'unrelated' : 'unknown';
+}
+
+function mayBeRelated(given: Case, store: Store): boolean {
+  const relation = compareCertificates(given, store);
+  return relation === 'related' || (relation === 'unknown' && traceAncestry(given).hasGap);
+}
+
+/** That user owns the material of every KMS key. */
+function mayHaveKmsUser({ evidence }: Case): boolean {
+  const users = evidence.find('users', isOtherUser('kmsuser'));
+  return users?.some(({ username }) => username === 'kmsuser') ?? true;
+}
+
+/** A store that has lost its cluster, and that may need this one although no ancestor had it. */
+export function findStrayStore(given: Case): Store | undefined {
+  if (given.cluster.SourceBackupId === undefined) return undefined;
+  if (findOwnStore(given) || findStoreOfOrigin(given)) return undefined;
+  return listStores(given).find(
+    (store) => hasLostCluster(given, store) && mayBeRelated(given, store) && mayHaveKmsUser(given),
+  );
+}

@@ -96,7 +96,7 @@ for name in security-groups subnets route-tables; do
   aws ec2 "describe-$name" --filters Name=vpc-id,Values="$vpc" --output json > "$name.json" || true
 done
 aws kms describe-custom-key-stores --output json > key-stores.json || true
-# A restored cluster must take over the key store of its original, if that is gone.
+# A restored cluster must take over the key store of its ancestor, if that is gone.
 if grep -q '"SourceBackupId"' clusters.json; then
   aws cloudhsmv2 describe-clusters --output json > region.json \\
     --query '${REGION_QUERY}' || true

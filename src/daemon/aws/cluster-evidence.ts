@@ -14,6 +14,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { EvidenceFile } from '../../protocol/cloudhsm/review.js';
 import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
+import { diagnoseStoreKeys } from './key-trials.js';
 import {
   createCloudHsmService,
   createEc2Service,
@@ -41,10 +42,18 @@ function renameAsCli(value: unknown): unknown {
 }
 
 /** Does what `REGION_QUERY` does in the AWS CLI. */
-const toRegionCluster = ({ ClusterId, State, Hsms }: Fields): Fields => ({
+const toRegionCluster = ({
+  ClusterId,
+  State,
+  Hsms,
+  SourceBackupId,
+  Certificates,
+}: Fields): Fields => ({
   ClusterId,
   State,
   HsmCount: (Hsms as unknown[]).length,
+  SourceBackupId: SourceBackupId ?? null,
+  ClusterCertificate: (Certificates as Fields)['ClusterCertificate'] ?? null,
 });
 
 async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster): Promise<Fields> {
@@ -129,9 +138,11 @@ async function awaitFirstBackup({ hsms }: AwsOptions, cluster: RunningCluster): 
 export async function collectEvidence(options: AwsOptions, id: string): Promise<EvidenceFile[]> {
   const cluster = options.hsms.control.find(id);
   await awaitFirstBackup(options, cluster);
+  const trial = await diagnoseStoreKeys(options.kms, cluster);
   const outputs = {
     ...(await describeOnAws(options, cluster)),
     ...(await describeOnHsms(options, cluster)),
+    ...(trial && { 'key-trials': { KeyStoreTrials: [trial] } }),
   };
   const atMs = options.simulated();
   return Object.entries(outputs).map(([name, output]) => ({

@@ -19,6 +19,8 @@ export interface ReviewedRule {
   readonly result: 'passed' | 'fault' | 'advice' | 'not checked' | 'not applicable';
   /** why it does not apply, or why all or a part of it was not checked */
   readonly reason?: string | undefined;
+  /** what the result does not show. Unlike a reason, it never fails a review */
+  readonly caveat?: string | undefined;
 }
 
 /** A command may also begin with `CLI_PROMPT`, and its placeholders look like `"${NAME:?}"`. */
