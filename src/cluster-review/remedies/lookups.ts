@@ -32,6 +32,7 @@ export function formatLookup(plan: Plan, name: OutputName): string {
     subnets: plan.aws('ec2 describe-subnets'),
     routeTables: plan.aws('ec2 describe-route-tables'),
     keyStores: plan.aws('kms describe-custom-key-stores'),
+    trials: sh`bash compare-clusters.sh --try ${plan.clusterId}`,
     users: plan.cli('user list'),
     quorums: plan.cli('quorum token-sign list-quorum-values'),
     anchors: plan.cli('cluster mtls list-trust-anchors'),
