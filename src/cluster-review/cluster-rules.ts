@@ -1,4 +1,5 @@
 // The rules about a cluster's state, its HSMs and its certificates.
+import type { KeyObject } from 'node:crypto';
 import { isChained, readRequest } from '../core/cryptography/hsm-identity.js';
 import { CLUSTER_STATES, HSM_STATES } from '../protocol/aws/cloudhsm.js';
 import { checkClaim } from '../protocol/cloudhsm/trust-anchor.js';
@@ -6,10 +7,18 @@ import { isKeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { Unchecked, UnknownValue } from './evidence.js';
 import { countByZone, countSurvivors, findExpiry, parseCertificates, type Case } from './case.js';
+import { buildChain } from './chain.js';
 import { expiresSoon, listExpiries } from './expiry.js';
-import { activate, prepareForExpiry, signAgain, verifyAgain } from './remedies/certificates.js';
+import {
+  activate,
+  completeChain,
+  orderChain,
+  prepareForExpiry,
+  signAgain,
+  verifyAgain,
+} from './remedies/certificates.js';
 import { replaceHsm, watchDegradedCluster } from './remedies/hsms.js';
-import type { Plan } from './remedies/plan.js';
+import type { Plan, Repair } from './remedies/plan.js';
 import { addSecondZone, addSpareHsms, startAgain } from './remedies/zones.js';
 import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 
@@ -75,6 +84,18 @@ function* judgeIdentity(given: Case): Iterable<Issue> {
     throw new Unchecked('it needs --aws-root and --manufacturer-root');
 }
 
+/** A certificate for the cluster's key needs no new signature if only its chain is wrong. */
+function chooseClaimRepair({ certificates }: Case, clusterKey: KeyObject): Repair {
+  const [signed] = parseCertificates(certificates.signedCert);
+  if (!signed || !tryOr(() => signed.publicKey.equals(clusterKey), false))
+    return replaceCertificate;
+  const anchors = parseCertificates(certificates.trustAnchor);
+  const { authorities, looseEnd } = buildChain(signed, anchors);
+  if (looseEnd) return (plan) => completeChain(plan, looseEnd);
+  const isOrdered = anchors.every((ca, at) => ca === authorities[at]);
+  return isOrdered ? replaceCertificate : (plan) => orderChain(plan, authorities);
+}
+
 async function* judgeClaim(given: Case): AsyncIterable<Issue> {
   const { signedCert, trustAnchor } = given.certificates;
   const csr = needRequest(given);
@@ -86,7 +107,7 @@ async function* judgeClaim(given: Case): AsyncIterable<Issue> {
     await checkClaim({ signedCert, trustAnchor, publicKey, nowMs: given.atMs });
   } catch (error) {
     if (!isKeyspanError(error)) throw error;
-    yield { text: error.message, repair: replaceCertificate };
+    yield { text: error.message, repair: chooseClaimRepair(given, csr.key) };
   }
 }
 
@@ -221,7 +242,9 @@ export const CLUSTER_RULES = {
     expectation: 'The given certificates can initialize the cluster',
     harm: 'Either InitializeCluster refuses these certificates, or clients refuse them afterwards.',
     example: 'the file of `--signed-cert` was issued for the CSR of another cluster.',
-    remedy: "Sign this cluster's CSR again, with a valid CA.",
+    remedy:
+      'If the trust anchor lacks a certificate of the chain, add that certificate. Otherwise sign ' +
+      "this cluster's CSR again, with a valid CA.",
     source: guide('initialize-cluster'),
     exempt: unlessUninitialized,
     judge: judgeClaim,

@@ -1,4 +1,6 @@
 // Steps around a cluster's certificate, its initialization and its activation.
+import type { X509Certificate } from 'node:crypto';
+import { formatName } from '../../core/x509.js';
 import { formatDate } from '../case.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
@@ -42,6 +44,29 @@ export function signAgain(plan: Plan, { needsNewCa }: { readonly needsNewCa: boo
       -CAcreateserial -out ${signed}`,
       sh`openssl verify -purpose sslserver -CAfile ${ca.certificate} ${signed}`,
     ],
+  );
+}
+
+const quoteName = (name: string): string => `"${formatName(name)}"`;
+
+/** @param looseEnd the last certificate of the chain whose issuer is known only by its name */
+export function completeChain(plan: Plan, { issuer, subject }: X509Certificate): void {
+  plan.add(
+    'Do not initialize the cluster yet. The trust anchor lacks the certificate of ' +
+      `${quoteName(issuer)}, which has signed ${quoteName(subject)}. Get it from that CA's ` +
+      'owner. Sign again only if you meant to use another CA.',
+  );
+  plan.add(
+    "Put the whole chain into one file, from the CA that has signed the cluster's certificate to " +
+      'the root. Review the cluster again with that file as --trust-anchor.',
+  );
+}
+
+export function orderChain(plan: Plan, authorities: readonly X509Certificate[]): void {
+  const names = authorities.map(({ subject }) => quoteName(subject)).join(', ');
+  plan.add(
+    'Do not initialize the cluster yet. Give the trust anchor only these certificates, in this ' +
+      `order: ${names}. Then review the cluster again.`,
   );
 }
 
