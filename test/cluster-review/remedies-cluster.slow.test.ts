@@ -25,7 +25,7 @@ describe('before activation', MANY_STEPS, () => {
     await cluster.createAuthority('short', 30);
     await cluster.sign('cluster', 'short', 30);
 
-    name('cluster.crt', 'ca.crt');
+    name('short.crt', 'ca.crt');
     await cluster.follow(['invalid-claim']);
     name(signed, 'ca.crt');
     expect((await cluster.review()).findings).toEqual([]);
