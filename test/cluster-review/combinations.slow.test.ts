@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { RemedyStep, Review } from '../../src/protocol/cloudhsm/review.js';
+import type { RemedyStep, Review, ReviewFinding } from '../../src/protocol/cloudhsm/review.js';
 import { REGION } from '../support/aws/cloudhsm-account.js';
 import { MISTAKES, RESTORES } from '../support/review/mistakes.js';
 import { PASSWORD, toScript } from '../support/review/remedy-script.js';
@@ -47,6 +47,7 @@ const RANDOM = fc
     ),
     hasCopy: fc.boolean(),
     hasLaterKmsKey: fc.boolean(),
+    hasManyKeys: fc.boolean(),
     restore: fc.oneof(fc.constant([]), fc.subarray(Object.keys(RESTORES), { maxLength: 1 })),
     mistakes: fc.subarray(Object.keys(MISTAKES), { minLength: 3, maxLength: 6 }),
     advice: fc.subarray(USUAL_ADVICE, { maxLength: 4 }),
@@ -61,14 +62,22 @@ const withStore = (...mistakes: string[]): Combination => ({
   ...WITH_STORE,
   hasCopy: false,
   hasLaterKmsKey: true,
+  hasManyKeys: false,
   mistakes,
   advice: [],
+});
+
+const withHistory = (restore: string): Combination => ({
+  ...withStore(restore, 'a quorum that can be bypassed'),
+  hasManyKeys: true,
 });
 
 const COMBINATIONS = [
   withStore('lockout by a deleted approver'),
   withStore('lockout by wrong passwords'),
   withStore('restored, with the original emptied', 'a missed user', 'a missed trust anchor'),
+  withHistory('restored twice, with both originals deleted'),
+  withHistory('restored, with a KMS key from before the store was moved by hand'),
   ...fc.sample(fc.noBias(RANDOM), { seed: fuzzSeed(110), numRuns: sampleSize(1, 100) }),
 ];
 
@@ -133,6 +142,22 @@ async function follow(cluster: UsedCluster, steps: readonly RemedyStep[]): Promi
   return missing !== '';
 }
 
+/** These steps have no commands, so their reader acts on the backup and the keys that they name. */
+async function recoverMaterial(cluster: UsedCluster, findings: readonly ReviewFinding[]) {
+  const dead = findings.filter(({ subject }) => subject.includes(': the material of '));
+  if (dead.length === 0) return;
+  const [backup] = /backup-\w+/.exec(dead[0].remedy);
+  const arns = dead.map(({ text }) => /arn:[\w:/-]+/.exec(text)[0]);
+  await cluster.recoverMaterial(backup, arns);
+}
+
+/** Neither a review nor its rule passes while a KMS key of the cluster's connected store is dead. */
+async function expectNoFalsePass(cluster: UsedCluster, { passed, rules }: Review): Promise<void> {
+  const { result } = rules.find(({ id }) => id === 'key-store-unfit');
+  if (!passed && result !== 'passed') return;
+  if (await cluster.backsConnectedStore()) await cluster.expectSameKmsKeys();
+}
+
 /** The findings of rules that had been checked in full, and had not found them. */
 function listNew(before: Review, after: Review): string[] {
   const hadHsms = before.summary.zones !== 'none';
@@ -150,12 +175,14 @@ function listNew(before: Review, after: Review): string[] {
 async function repair(cluster: UsedCluster, advice: readonly string[]): Promise<string> {
   const { reviewed } = cluster;
   const accepted = USUAL_ADVICE.filter((subject) => !advice.includes(subject));
-  const review = (): Promise<Review> => {
+  const review = async (): Promise<Review> => {
     const findings = accepted.map((subject) => ({ subject }));
     const baseline = join(reviewed.folder, 'baseline.json');
     writeFileSync(baseline, JSON.stringify({ version: 1, cluster: reviewed.id, findings }));
     reviewed.options = ['--baseline', baseline];
-    return reviewed.review();
+    const result = await reviewed.review();
+    await expectNoFalsePass(cluster, result);
+    return result;
   };
   const followed: RemedyStep[] = [];
   let before = await review();
@@ -165,6 +192,7 @@ async function repair(cluster: UsedCluster, advice: readonly string[]): Promise<
     expect(count, open.map(({ subject }) => subject).join()).toBeLessThanOrEqual(REVIEWS_MAX);
     const steps = open.flatMap((finding) => finding.steps);
     const hasStoreStayed = await follow(cluster, steps);
+    await recoverMaterial(cluster, open);
     followed.push(...steps);
     const says = (words: string): boolean => steps.some(({ text }) => text.includes(words));
     if (says('reports stale-restore, accept')) accepted.push('stale-restore');

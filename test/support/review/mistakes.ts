@@ -41,6 +41,23 @@ export const RESTORES: Record<string, Mistake> = {
   'restored, with the original emptied': {
     make: async (cluster) => cluster.deleteHsms(await cluster.restore()),
   },
+  'restored twice, with both originals deleted': {
+    async make(cluster) {
+      await cluster.delete(await cluster.restore());
+      await cluster.delete(await cluster.restore());
+    },
+  },
+  // no cluster and no backup has the material of both KMS keys
+  'restored, with a KMS key from before the store was moved by hand': {
+    isPossible: ({ hasStore }) => hasStore,
+    async make(cluster) {
+      const original = await cluster.restore();
+      await cluster.createKmsKey();
+      await cluster.delete(original);
+      await cluster.moveStore();
+      await cluster.createKmsKey();
+    },
+  },
   'restored as a rehearsal': { make: (cluster) => cluster.restore() },
 };
 
@@ -49,8 +66,7 @@ const OF_STORE: Record<string, Mistake> = {
     isPossible: hasOwnStore,
     async make({ reviewed }) {
       await reviewed.switchStore('Disconnect');
-      await reviewed.shell(`${AS_ADMIN} user change-password --username kmsuser \
-        --role crypto-user --password another-one`);
+      await reviewed.changeKmsUserPassword('another-one');
       await reviewed.switchStore('Connect');
     },
   },

@@ -163,6 +163,11 @@ export class ReviewedCluster {
     await this.hsms.ask('UserCreate', { session, username, role, password: PASSWORD });
   }
 
+  changeKmsUserPassword(password: string): Promise<string> {
+    return this.shell(`${AS_ADMIN} user change-password --username kmsuser --role crypto-user \
+      --password ${password}`);
+  }
+
   async lock(username: string, role = 'crypto-user'): Promise<void> {
     for (let i = 0; i < 6; i++) await this.logIn(username, role, 'wrong-one').catch(String);
   }

@@ -13,6 +13,8 @@ export interface Usage {
   readonly hasStore: boolean;
   readonly hasCopy: boolean;
   readonly hasLaterKmsKey: boolean;
+  /** whether one user has more keys than a page of `key list` shows */
+  readonly hasManyKeys: boolean;
 }
 
 export const RETENTION_DAYS = 200;
@@ -45,8 +47,11 @@ export class UsedCluster {
       --backup-retention-policy Type=DAYS,Value=${RETENTION_DAYS}`);
     await account.client.send(new sdk.TagResourceCommand({ ResourceId: id, TagList: TAGS }));
     await cluster.createKey('early', 'orders');
+    for (const label of usage.hasManyKeys ? ['third', 'fourth', 'fifth'] : []) {
+      await cluster.createKey(label, 'orders');
+    }
     if (usage.hasStore) await reviewed.createStore();
-    if (usage.hasStore) await cluster.#createKmsKey();
+    if (usage.hasStore) await cluster.createKmsKey();
     variables.EARLIER_BACKUP = await reviewed.backUp();
     if (usage.hasCopy) {
       await reviewed.shell(`aws cloudhsmv2 copy-backup-to-region --backup-id "$EARLIER_BACKUP" \
@@ -61,7 +66,7 @@ export class UsedCluster {
     // KMS changes the password of kmsuser at each connection
     await reviewed.switchStore('Disconnect');
     await reviewed.switchStore('Connect');
-    if (usage.hasLaterKmsKey) await cluster.#createKmsKey();
+    if (usage.hasLaterKmsKey) await cluster.createKmsKey();
     return cluster;
   }
 
@@ -88,7 +93,7 @@ export class UsedCluster {
     this.#keys.push({ key: privateKey['key-reference'], owner, pem });
   }
 
-  async #createKmsKey(): Promise<void> {
+  async createKmsKey(): Promise<void> {
     const { reviewed } = this;
     const { KeyMetadata } = await reviewed.kms('CreateKey', {
       ...reviewed.store,
@@ -101,22 +106,53 @@ export class UsedCluster {
     this.#ciphertexts.push(encrypted.CiphertextBlob);
   }
 
-  /** Goes on with a copy of the cluster. @returns the id of the original */
-  async restore(backup?: string): Promise<string> {
-    const { reviewed } = this;
-    const original = await reviewed.account.cluster(reviewed.id);
-    const copy = await reviewed.account.create({
-      SourceBackupId: backup ?? (await reviewed.backUp()),
+  async #createCopy(backup: string, hsms: number): Promise<sdk.Cluster> {
+    const { account, id } = this.reviewed;
+    const original = await account.cluster(id);
+    const copy = await account.create({
+      SourceBackupId: backup,
       SubnetIds: Object.values(original.SubnetMapping),
       BackupRetentionPolicy: original.BackupRetentionPolicy,
       TagList: TAGS,
     });
+    await this.#addHsms(copy.ClusterId, ['a', 'b'].slice(0, hsms), hsms);
+    return copy;
+  }
+
+  /** Goes on with a copy of the cluster. @returns the id of the original */
+  async restore(backup?: string): Promise<string> {
+    const { reviewed } = this;
+    const original = reviewed.id;
+    this.hsmCount = Math.min(this.hsmCount, 2);
+    const copy = await this.#createCopy(backup ?? (await reviewed.backUp()), this.hsmCount);
     reviewed.id = copy.ClusterId;
     reviewed.group = copy.SecurityGroup;
-    this.hsmCount = Math.min(this.hsmCount, 2);
-    await this.#addHsms(reviewed.id, ['a', 'b'].slice(0, this.hsmCount), this.hsmCount);
     await reviewed.configure();
-    return original.ClusterId;
+    return original;
+  }
+
+  /** Moves the key store to the present cluster, without comparing any keys. */
+  async moveStore(): Promise<void> {
+    const { reviewed } = this;
+    await reviewed.switchStore('Disconnect');
+    await reviewed.changeKmsUserPassword(PASSWORD);
+    const destination = { CloudHsmClusterId: reviewed.id, KeyStorePassword: PASSWORD };
+    await reviewed.kms('UpdateCustomKeyStore', { ...reviewed.store, ...destination });
+    expect(await reviewed.switchStore('Connect')).toBe('CONNECTED');
+  }
+
+  /** Copies the material of KMS keys out of a backup, through a temporary cluster. */
+  async recoverMaterial(backup: string, arns: readonly string[]): Promise<void> {
+    const { reviewed } = this;
+    const { ClusterId: source } = await this.#createCopy(backup, 1);
+    await reviewed.shell(`configure-cli add-cluster --cluster-id ${source} --region ${REGION} \
+        --hsm-ca-cert ca.crt --disable-key-availability-check
+      for arn in ${arns.join(' ')}; do
+        ${AS_ADMIN} key replicate --filter attr.label=$arn \
+          --source-cluster-id ${source} --destination-cluster-id ${reviewed.id}
+      done`);
+    await reviewed.configure();
+    await this.delete(source);
   }
 
   async deleteHsms(id: string): Promise<void> {
@@ -180,6 +216,18 @@ export class UsedCluster {
       const bytes = Buffer.from(signature, 'base64');
       expect(verify('sha256', Buffer.from('ord'), publicKey, bytes)).toBe(true);
     }
+    await this.expectSameKmsKeys();
+  }
+
+  async backsConnectedStore(): Promise<boolean> {
+    const { CustomKeyStores } = await this.reviewed.kms('DescribeCustomKeyStores', {});
+    return CustomKeyStores.some(
+      (store) =>
+        store.CloudHsmClusterId === this.reviewed.id && store.ConnectionState === 'CONNECTED',
+    );
+  }
+
+  async expectSameKmsKeys(): Promise<void> {
     for (const CiphertextBlob of this.#ciphertexts) {
       const decrypted = await this.reviewed.kms('Decrypt', { CiphertextBlob });
       expect(decrypted).toMatchObject({ Plaintext: 'b3Jk' });
