@@ -83,6 +83,18 @@ test('kmsuser, and mutual TLS', MANY_STEPS, async () => {
     await cluster.expectWorking();
   });
 
+  await step('a new password while the store is connected', async () => {
+    await cluster.changeKmsUserPassword('behind-its-back');
+    // KMS has to log in again only on an HSM that has restarted
+    for (const { HsmId: id } of await cluster.account.active(cluster.id, 2)) {
+      await cluster.hsms.ask('HsmStop', { id });
+      await cluster.hsms.ask('HsmStart', { id });
+      await cluster.account.active(cluster.id, 2);
+    }
+    await cluster.repair(['key-store-unfit: login']);
+    await cluster.expectWorking();
+  });
+
   await step('someone who has logged in as kmsuser, with a new password', async () => {
     await cluster.switchStore('Disconnect');
     await cluster.shell(`${AS_ADMIN} user change-password --username kmsuser --role crypto-user \
