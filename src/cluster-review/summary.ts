@@ -1,4 +1,4 @@
-// The summary with which a review begins, for a witness to sign.
+// The summary of what a review has seen, for a witness to sign.
 import { tryOr } from '../core/fallback.js';
 import { formatName } from '../core/x509.js';
 import { count } from '../run-analysis/record-text.js';

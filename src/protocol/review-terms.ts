@@ -1,6 +1,6 @@
 // What every reader of a review needs. It imports no schema, so that a browser can load it.
 import { sh } from '../core/text/shell-words.js';
-import type { Review, ReviewedRule } from './cloudhsm/review.js';
+import type { Review, ReviewedRule, ReviewFinding } from './cloudhsm/review.js';
 
 /** Begins each command that is typed into `cloudhsm-cli interactive`, as in AWS's guide. */
 export const CLI_PROMPT = 'aws-cloudhsm > ';
@@ -24,6 +24,34 @@ export const FIX_INSTRUCTIONS = {
 /** Whether a rule that applies was not checked, or only in part. */
 export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
   reason !== undefined && result !== 'not applicable';
+
+/** A rule may find thousands of keys. */
+export const FINDINGS_SHOWN_MAX = 10;
+
+/** One line under a review's verdict. */
+export interface Headline {
+  readonly kind: ReviewFinding['kind'] | 'note';
+  readonly rule: string;
+  readonly text: string;
+}
+
+/** @param findings all of one rule */
+function shorten(findings: readonly Headline[]): readonly Headline[] {
+  const [next, ...others] = findings.slice(FINDINGS_SHOWN_MAX);
+  if (!next || others.length === 0) return findings;
+  const text = `This rule has ${others.length + 1} more findings.`;
+  return [...findings.slice(0, FINDINGS_SHOWN_MAX), { ...next, text }];
+}
+
+/** The findings that no baseline accepts, and then what the results do not show. */
+export function listHeadlines({ findings, rules }: Review): Headline[] {
+  const open = findings.filter(({ accepted }) => !accepted);
+  const ids = new Set(open.map(({ rule }) => rule));
+  const notes = rules.flatMap(({ id, caveat }): Headline[] =>
+    caveat === undefined ? [] : [{ kind: 'note', rule: id, text: caveat }],
+  );
+  return [...[...ids].flatMap((id) => shorten(open.filter(({ rule }) => rule === id))), ...notes];
+}
 
 /** Says how to collect the cluster's keys, if the review lacks them. */
 export function explainKeyCollection({ rules, cluster }: Review): string[] {

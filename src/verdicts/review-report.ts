@@ -9,15 +9,15 @@ import {
   CLI_PROMPT,
   DELETE_TOKENS,
   explainKeyCollection,
+  FINDINGS_SHOWN_MAX,
   FIX_INSTRUCTIONS,
   isUnchecked,
+  listHeadlines,
 } from '../protocol/review-terms.js';
 
 const NAME_COLUMNS = 15;
+const KIND_COLUMNS = 'advice'.length;
 const UNCHECKED = 'Not checked, or only in part';
-
-/** A rule may find thousands of keys. */
-const REMEDIES_SHOWN_MAX = 10;
 
 function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
   const number = `${index + 1}. `;
@@ -30,18 +30,21 @@ function formatStep({ text, commands, until, irreversible }: RemedyStep, index: 
 }
 
 function formatRemedies(findings: readonly ReviewFinding[]): string[] {
-  const open = findings.filter(({ accepted }) => !accepted);
+  const open = findings.filter(({ accepted, steps }) => !accepted && steps.length > 0);
   const shown = open
-    .slice(0, REMEDIES_SHOWN_MAX)
+    .slice(0, FINDINGS_SHOWN_MAX)
     .flatMap(({ text, steps }) => [
       ...(findings.length > 1 ? [text] : []),
       ...steps.flatMap(formatStep),
     ]);
-  const hidden = open.length - REMEDIES_SHOWN_MAX;
+  const hidden = open.length - FINDINGS_SHOWN_MAX;
   return hidden > 0 ? [...shown, `--json has the fixes for the other ${hidden}.`] : shown;
 }
 
-/** @param findings all of one rule */
+/**
+ * A finding that earlier steps have repaired gets only its heading, and what was seen.
+ * @param findings all of one rule
+ */
 function formatFindings(findings: readonly ReviewFinding[]): string {
   const [first] = findings;
   if (!first) return '';
@@ -50,7 +53,7 @@ function formatFindings(findings: readonly ReviewFinding[]): string {
     id: first.rule,
     title: first.title,
     seen: findings.map(({ text, accepted }) => (accepted ? `${text} (accepted)` : text)),
-    why: [first.harm],
+    why: findings.some(({ steps }) => steps.length > 0) ? [first.harm] : [],
     fix: formatRemedies(findings),
   }).join('\n');
 }
@@ -95,23 +98,51 @@ function listRemarks(review: Review): Remark[] {
   return [describeProblems(review), unchecked].filter(hasLines);
 }
 
-function formatVerdict(review: Review): string {
+function countFindings({ findings }: Review): string {
+  const fresh = findings.filter(({ accepted }) => !accepted);
+  const faults = fresh.filter(({ kind }) => kind === 'fault').length;
+  const accepted = findings.length - fresh.length;
+  const counts = `${count(faults, 'fault')} and ${count(fresh.length - faults, 'piece')} of advice`;
+  return accepted > 0 ? `${counts}, and ${accepted} that the baseline accepts` : counts;
+}
+
+function describeOutcome({ passed, findings }: Review): string {
+  if (passed) return 'passed';
+  return findings.some(({ fails }) => fails)
+    ? 'failed'
+    : 'failed because its evidence is incomplete';
+}
+
+/** None of these lines may look like one that scripts rely on (docs/upgrading.md). */
+function formatOpening(review: Review): string {
+  const headlines = listHeadlines(review);
+  const columns = Math.max(...headlines.map(({ rule }) => rule.length));
+  const unchecked = review.rules.filter(isUnchecked).length;
+  return [
+    `The review has ${describeOutcome(review)}. It found ${countFindings(review)}.`,
+    ...headlines.map(
+      ({ kind, rule, text }) =>
+        line`  ${kind.padEnd(KIND_COLUMNS)}  ${rule.padEnd(columns)}  ${text}`,
+    ),
+    ...(unchecked > 0
+      ? [`${count(unchecked, 'rule')} could not be checked, or only in part.`]
+      : []),
+  ].join('\n');
+}
+
+function formatClosing(review: Review): string {
   const { rules, findings, production, strict, missing } = review;
   const unchecked = rules.filter(isUnchecked).map(({ id }) => id);
   const tally = (result: string): number => rules.filter((one) => one.result === result).length;
-  const fresh = findings.filter(({ accepted }) => !accepted);
-  const faults = fresh.filter(({ kind }) => kind === 'fault').length;
-  const advice = fresh.length - faults;
-  const accepted = findings.length - fresh.length;
+  const hasAdvice = findings.some(({ kind, accepted }) => kind === 'advice' && !accepted);
   return [
-    `${count(faults, 'fault')} and ${count(advice, 'piece')} of advice`,
-    accepted > 0 ? `, and ${accepted} that the baseline accepts. ` : '. ',
+    `${countFindings(review)}. `,
     `Rules: ${tally('passed')} passed, ${tally('not checked')} not checked, `,
     `${tally('not applicable')} not applicable.`,
     unchecked.length > 0 ? ` ${UNCHECKED}: ${unchecked.join(', ')}.` : '',
     unchecked.length > 0 && strict ? '\nWith --strict, that fails the review.' : '',
     failsForInput(review) ? `\n${UNUSED_INPUT}` : '',
-    advice > 0 && !production ? '\nAdvice fails the review only with --production.' : '',
+    hasAdvice && !production ? '\nAdvice fails the review only with --production.' : '',
     missing.length > 0 ? `\n${describeMissing(review)}` : '',
     review.inDoubt.length > 0 ? `\n${describeDoubts(review)}` : '',
   ].join('');
@@ -156,8 +187,9 @@ export function formatReview(review: Review, { all = false } = {}): string {
     ...[...ids].map((id) => formatFindings(listOf(review, id))),
   ];
   const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];
-  const end = [...(review.passed ? [] : [explainFailure(review)]), formatVerdict(review)];
+  const end = [...(review.passed ? [] : [explainFailure(review)]), formatClosing(review)];
   return [
+    formatOpening(review),
     entries.join('\n'),
     ...findings,
     ...remarks.map((remark) => formatRemark(remark).join('\n')),

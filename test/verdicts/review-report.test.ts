@@ -1,6 +1,7 @@
 // Prints every rule's finding. After a change, run this file with --update and read the diff.
 import { readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { readStableLines } from '../../scripts/previous/stable-lines.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { REVIEW_RULES } from '../../src/cluster-review/review.js';
 import { formatReview } from '../../src/verdicts/review-report.js';
@@ -137,4 +138,48 @@ test('a failing report gives every reason for its exit code, and --all lists the
   expect(formatReview(result)).not.toContain('[user-locked]');
   const text = formatReview(result, { all: true });
   await expect(`${text}\n`).toMatchFileSnapshot('./snapshots/review-failing.txt');
+});
+
+test('a finding without steps has only its heading, and what was seen', async () => {
+  const result = await review(NO_QUORUM);
+  const findings = result.findings.map((finding) => ({ ...finding, steps: [] }));
+  expect(formatReview({ ...result, findings })).toMatch(/\[no-quorum\]: .+\n {2}Seen: .+\n\n/);
+});
+
+describe('a report begins with', () => {
+  const printHead = async (files: object, plan = {}): Promise<string[]> => {
+    const [head] = formatReview(await review(files, plan)).split('\n\n');
+    for (const { pattern } of readStableLines()) expect(head).not.toMatch(pattern);
+    return head.split('\n');
+  };
+
+  test.each([
+    [{}, {}, 'The review has passed. It found 0 faults and 0 pieces of advice.'],
+    [NO_QUORUM, {}, 'The review has failed. It found 0 faults and 1 piece of advice.'],
+    [
+      NO_QUORUM,
+      { accepted: new Set(['no-quorum']) },
+      'The review has passed. It found 0 faults and 0 pieces of advice, and 1 that the baseline ' +
+        'accepts.',
+    ],
+    [
+      {},
+      { strict: true },
+      'The review has failed because its evidence is incomplete. It found 0 faults and 0 pieces ' +
+        'of advice.',
+    ],
+  ])('its verdict, for %j and %j', async (files, plan, verdict) => {
+    expect((await printHead(files, plan))[0]).toBe(verdict);
+  });
+
+  test('a line for each finding, but not for each of many keys', async () => {
+    const matched_keys = Array.from({ length: 13 }, (_, at) => ({
+      'key-reference': `0x${at}`,
+      attributes: { label: `a\nFAULT [b]: ${at}`, class: 'private-key', extractable: true },
+    }));
+    const lines = await printHead({ ...EVIDENCE['open-group'], keys: cli({ matched_keys }) });
+    expect(lines[1]).toMatch(/^ {2}fault +open-group +sg-1 opens/);
+    expect(lines.filter((text) => text.includes('The key'))).toHaveLength(10);
+    expect(lines[12]).toMatch(/^ {2}advice +key-exportable +This rule has 3 more findings\.$/);
+  });
 });

@@ -87,13 +87,18 @@ test('a review has its verdict first, and then each finding with its steps', asy
   const verdict = tab.page.locator('main .notice').first();
   await tab.sees(`0 faults and ${findings.length} pieces of advice`, verdict);
   await tab.sees(`${rules.filter(isUnchecked).length} rules could not be checked`, verdict);
+  expect(await verdict.getByRole('listitem').allInnerTexts()).toEqual(
+    findings.map(({ text }) => `Advice: ${text}`),
+  );
   await tab.sees(`${original} --commands`, tab.panel('Not checked, or only in part'));
   await tab.sees(`KEYSPAN_HOME=${account.daemon.home.root};`, tab.panel('Findings'));
   for (const [at, { title, text, harm, steps }] of findings.entries()) {
     const shown = listFindings('Findings').nth(at);
     expect(await shown.locator('h3').innerText()).toBe(title);
-    expect(await shown.locator('dt').allInnerTexts()).toEqual(['Seen', 'Why', 'Fix']);
-    expect(await shown.locator('dd').allInnerTexts()).toEqual([text, harm, expect.any(String)]);
+    const parts =
+      steps.length > 0 ? { Seen: text, Why: harm, Fix: expect.any(String) } : { Seen: text };
+    expect(await shown.locator('dt').allInnerTexts()).toEqual(Object.keys(parts));
+    expect(await shown.locator('dd').allInnerTexts()).toEqual(Object.values(parts));
     const shownSteps = await shown.locator('ol > li').allInnerTexts();
     expect(shownSteps.map((step) => step.startsWith('Cannot be undone'))).toEqual(
       steps.map(({ irreversible }) => irreversible),

@@ -30,8 +30,8 @@ export function Findings({ findings, cluster }: Review) {
             title={title}
             rule={rule}
             seen={printable(text)}
-            why={harm}
-            fix={<Steps steps={steps} />}
+            why={steps.length > 0 && harm}
+            fix={steps.length > 0 && <Steps steps={steps} />}
           />
         ))}
       </ul>

@@ -12,7 +12,7 @@ import { link, params } from '../state/route.js';
 import { Findings } from './findings.js';
 import { RulesWithoutFindings, UncheckedRules } from './other-rules.js';
 import { reviewCluster, reviews } from './reviews.js';
-import { ReviewButton, Verdict } from './verdict.js';
+import { Headlines, ReviewButton, Verdict } from './verdict.js';
 
 export function ReviewPage() {
   const id = params.value['cluster'] || clusters.value[0]?.id;
@@ -55,6 +55,7 @@ function Result(review: Review) {
   return (
     <>
       <Verdict review={review}>
+        <Headlines {...review} />
         {findings.length > 0 && (
           <p>
             A fault is a danger in any cluster. Advice matters in production, but is usual in tests.

@@ -1,6 +1,8 @@
 import type { ComponentChildren as Children } from 'preact';
+import { capitalize } from '../../../core/text/capitalize.js';
+import { printable } from '../../../core/text/printable-text.js';
 import type { Review } from '../../../protocol/cloudhsm/review.js';
-import { isUnchecked } from '../../../protocol/review-terms.js';
+import { isUnchecked, listHeadlines } from '../../../protocol/review-terms.js';
 import { ActionButton } from '../components/action-button.js';
 import { Notice } from '../components/layout.js';
 import type { Tone } from '../components/status.js';
@@ -19,6 +21,20 @@ function chooseTone({ passed, findings, problems, rules }: Review): Tone {
   if (findings.length > 0 || problems.length > 0) return 'warn';
   const hasPasses = rules.some(({ result }) => result === 'passed');
   return hasPasses && !rules.some(isUnchecked) ? 'yes' : 'off';
+}
+
+export function Headlines(review: Review) {
+  const headlines = listHeadlines(review);
+  if (headlines.length === 0) return null;
+  return (
+    <ul class="bulleted review-headlines">
+      {headlines.map(({ kind, text }, at) => (
+        <li key={at}>
+          <strong>{capitalize(kind)}:</strong> {printable(text)}
+        </li>
+      ))}
+    </ul>
+  );
 }
 
 export function Verdict({ review, children }: { review: Review; children?: Children }) {
