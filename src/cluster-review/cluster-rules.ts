@@ -243,8 +243,8 @@ export const CLUSTER_RULES = {
     harm: 'Either InitializeCluster refuses these certificates, or clients refuse them afterwards.',
     example: 'the file of `--signed-cert` was issued for the CSR of another cluster.',
     remedy:
-      'If the trust anchor lacks a certificate of the chain, add that certificate. Otherwise sign ' +
-      "this cluster's CSR again, with a valid CA.",
+      'If the trust anchor lacks a certificate of the chain, add that certificate. Otherwise ' +
+      "sign this cluster's CSR again, with a valid CA.",
     source: guide('initialize-cluster'),
     exempt: unlessUninitialized,
     judge: judgeClaim,

@@ -151,7 +151,7 @@ async function recoverMaterial(cluster: UsedCluster, findings: readonly ReviewFi
   await cluster.recoverMaterial(backup, arns);
 }
 
-/** Neither a review nor its rule passes while a KMS key of the cluster's connected store is dead. */
+/** Neither a review nor its rule may pass while a KMS key of the connected store is dead. */
 async function expectNoFalsePass(cluster: UsedCluster, { passed, rules }: Review): Promise<void> {
   const { result } = rules.find(({ id }) => id === 'key-store-unfit');
   if (!passed && result !== 'passed') return;
