@@ -37,7 +37,8 @@ export function findLostLine({ expected, actual }, { stableLines, manualStarts }
   const stable = stableLines.find(
     ({ pattern }) => lines.some((line) => pattern.test(line)) && !pattern.test(actual),
   );
-  const squeezed = squeeze(actual);
+  // vitest escapes the quotes and backslashes of the actual text too
+  const squeezed = squeeze(actual.replaceAll(/\\(["\\])/g, '$1'));
   const isLost = (start) =>
     lines.some((line) => squeeze(line).startsWith(start)) && !squeezed.includes(start);
   return stable?.line ?? manualStarts.find(isLost);

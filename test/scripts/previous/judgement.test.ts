@@ -95,6 +95,15 @@ describe.each([
   });
 });
 
+test('a line with quotes is not lost just because vitest has escaped them', () => {
+  const line = 'CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:"${PASSWORD_OF_ADMIN:?}" cloudhsm-cli';
+  const expected = String(outputPattern(`${line}\n`));
+  const judgeOutput = (printed: string) =>
+    judgeRun({ errors: [toError('differs', expected, JSON.stringify(printed))], changes: [ENTRY] });
+  expect(judgeOutput(`first ${line}`).problems).toEqual([]);
+  expect(judgeOutput('first').problems).toEqual([expect.stringContaining('scripts may rely on')]);
+});
+
 describe('the list', () => {
   const LAST = { version: '0.9.0', isLast: true };
   const toList = (changes: unknown, since = '0.9.0') => JSON.stringify({ since, changes });
