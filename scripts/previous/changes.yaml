@@ -23,3 +23,13 @@ changes:
     failure: expected [ false, false, false ] to deeply equal [ false, false, true ]
     reason: corrected
     why: The test's own process sent the request, so it cannot be from another worker.
+  - file: test/cluster-review/runbook.slow.test.ts
+    test: the runbook and its second day pass the check and the review, as printed
+    failure: The review has passed.
+    reason: wording
+    why: A review now begins with its verdict, above the summary.
+  - file: test/cluster-review/runbook.slow.test.ts
+    test: the guide's examples run as printed
+    failure: The review has passed.
+    reason: wording
+    why: A review now begins with its verdict, above the summary.
