@@ -11,7 +11,7 @@ import { findOwnStore, type Store } from './stores.js';
 type TriedKey = Item<'trials'>['Keys'][number];
 
 const MISSING_MATERIAL = {
-  problem: "The cluster lacks the material of a KMS key in the cluster's key store",
+  problem: 'The cluster lacks the material of a KMS key in its key store',
   harm:
     'Nothing that such a key has encrypted can be decrypted. The material is lost for good with ' +
     'the last cluster or backup that has it.',

@@ -31,12 +31,11 @@ function formatStep({ text, commands, until, irreversible }: RemedyStep, index: 
 
 function formatRemedies(findings: readonly ReviewFinding[]): string[] {
   const open = findings.filter(({ accepted, steps }) => !accepted && steps.length > 0);
+  // one procedure may repair all findings of a rule, and is then not labelled with the first
+  const needsLabels = open.length > 1 || findings.some(({ accepted }) => accepted);
   const shown = open
     .slice(0, FINDINGS_SHOWN_MAX)
-    .flatMap(({ text, steps }) => [
-      ...(findings.length > 1 ? [text] : []),
-      ...steps.flatMap(formatStep),
-    ]);
+    .flatMap(({ text, steps }) => [...(needsLabels ? [text] : []), ...steps.flatMap(formatStep)]);
   const hidden = open.length - FINDINGS_SHOWN_MAX;
   return hidden > 0 ? [...shown, `--json has the fixes for the other ${hidden}.`] : shown;
 }
