@@ -40,7 +40,7 @@ test(
     const scripts = ['release', 'package', 'try-package', 'install-action']
       .concat('archive/launcher', 'archive/start-node')
       .map((name) => `scripts/${name}`)
-      .concat('docs/runbook.sh', 'docs/second-day.sh')
+      .concat('docs/runbook.sh', 'docs/second-day.sh', 'docs/compare-clusters.sh')
       .concat(['entry', 'local-kms', 'localstack/awslocal'].map((name) => `container/${name}`));
     expect(await outputIn(packageFile('.'), ['shellcheck', '-x', ...scripts], env)).toBe('');
   },
