@@ -1,7 +1,6 @@
 // Turns the issues of all rules into findings, in an order in which their remedies are safe.
 import type { ReviewFinding } from '../protocol/cloudhsm/review.js';
 import type { Case } from './case.js';
-import { renewOutdatedCopy } from './remedies/backups.js';
 import {
   DeadEnd,
   Obstacle,
@@ -82,12 +81,11 @@ function planRepair(given: Case, state: PlannedState, repair: Repair): Plan {
   return plan;
 }
 
-function referToNewCluster(plan: Plan): void {
-  plan.add(
-    "A remedy above replaces this cluster, so follow the new cluster's review instead. To get " +
-      'the steps for this cluster, accept that finding with --baseline.',
-  );
-}
+/** What JSON says in place of the steps of a finding that needs none. */
+const describeNoSteps = ({ isReplaced }: PlannedState): string =>
+  isReplaced
+    ? "A remedy above replaces this cluster, so follow the new cluster's review instead."
+    : 'The steps above also repair this.';
 
 export function listFindings(
   given: Case,
@@ -99,22 +97,17 @@ export function listFindings(
     issues.map(formatSubject).filter((subject) => !demands.accepted?.has(subject)),
   );
   let state = readState(given, open);
-  const sorted = issues.toSorted((a, b) => rank(a) - rank(b));
-  const last = sorted.findLast((issue) => open.has(formatSubject(issue)));
-  for (const issue of sorted) {
+  for (const issue of issues.toSorted((a, b) => rank(a) - rank(b))) {
     const { id, text, rule, wording = rule } = issue;
     const kind = findKind(issue);
     const subject = formatSubject(issue);
     const accepted = !open.has(subject);
     const fails = !accepted && (demands.production || kind === 'fault');
-    const repair = state.isReplaced ? referToNewCluster : issue.repair;
-    const plan = planRepair(given, state, repair);
-    if (plan.steps.length === 0) plan.add('The steps above also repair this.');
+    const plan = state.isReplaced ? undefined : planRepair(given, state, issue.repair);
+    const steps = plan?.steps ?? [];
+    const remedy = steps.map((step) => step.text).join(' ') || describeNoSteps(state);
     // nobody follows the remedy of an accepted finding
-    if (!accepted) state = plan.state;
-    const closing = issue === last ? planRepair(given, state, renewOutdatedCopy).steps : [];
-    const steps = [...plan.steps, ...closing];
-    const remedy = steps.map((step) => step.text).join(' ');
+    if (plan && !accepted) state = plan.state;
     findings.push({
       rule: id,
       kind,

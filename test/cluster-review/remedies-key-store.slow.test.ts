@@ -1,10 +1,14 @@
 // @module-tag aws-cli
+// @module-tag jq
 // Follows the remedies for a cluster's network, and for its key store.
 import { expect, test } from 'vitest';
 import { REGION } from '../support/aws/cloudhsm-account.js';
 import { AS_ADMIN, ReviewedCluster } from '../support/review/reviewed-cluster.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { PASSWORD } from '../support/review/remedy-script.js';
+
+/** The last step of a replacement compares the clusters. */
+const expectOldClusterMayGo = (script: string) => `${script}\n[ "$COMPARISON" = 0 ]`;
 
 test('the network', MANY_STEPS, async () => {
   const cluster = await ReviewedCluster.start();
@@ -125,7 +129,32 @@ test('a deleted subnet, and a locked kmsuser', MANY_STEPS, async () => {
   const subnet = { VpcId: cluster.vpc, CidrBlock: '10.0.9.0/24', AvailabilityZone: `${REGION}b` };
   variables.SUBNET_B = await cluster.ec2('CreateSubnet', subnet, 'subnetId');
   await cluster.lock('kmsuser');
-  await cluster.repair([`key-store-unfit: ${REGION}b`]);
+  await cluster.repair([`key-store-unfit: ${REGION}b`], expectOldClusterMayGo);
+  await cluster.expectWorking();
+});
+
+test('an old restore whose backups have a quorum takes over the store', MANY_STEPS, async () => {
+  const cluster = await ReviewedCluster.start();
+  const { account, id: original, variables } = cluster;
+  await cluster.createStore();
+  await cluster.createUser('carol', 'admin');
+  for (const name of ['admin', 'carol']) await cluster.register(name);
+  const session = await cluster.logIn('admin');
+  for (const service of ['user', 'quorum']) {
+    await cluster.hsms.ask('QuorumSetValue', { session, service, value: 2 });
+  }
+  const SourceBackupId = await cluster.backUp();
+  for (const [at, { HsmId }] of (await account.active(original, 2)).entries()) {
+    await account.deleteHsm(original, { HsmId });
+    const count = async () => (await account.cluster(original)).Hsms.length;
+    await expect.poll(count, { timeout: 60_000 }).toBe(1 - at);
+  }
+  const SubnetIds = [variables.SUBNET_A, variables.SUBNET_B];
+  cluster.id = (await account.create({ SourceBackupId, SubnetIds })).ClusterId;
+  await account.createHsm(cluster.id);
+  await account.active(cluster.id, 1);
+  await cluster.configure();
+  await cluster.repair(['key-store-unfit: cluster'], expectOldClusterMayGo);
   await cluster.expectWorking();
 });
 

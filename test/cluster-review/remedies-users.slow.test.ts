@@ -1,4 +1,5 @@
 // @module-tag aws-cli
+// @module-tag jq
 // Follows the remedies for users, quorums and keys.
 import { describe, expect, test } from 'vitest';
 import { AS_ADMIN, AS_ORDERS, ReviewedCluster } from '../support/review/reviewed-cluster.js';

@@ -1,6 +1,6 @@
 // What every remedy that replaces a cluster must do, and when a key store follows a restore.
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import type { Review } from '../../src/protocol/cloudhsm/review.js';
@@ -53,8 +53,33 @@ describe.each(Object.entries(REASONS))('a replacement for %s', (_, reason) => {
     );
     expect(commands).toContain(`${STORE} --region r-1 --cloud-hsm-cluster-id "\${NEW_CLUSTER:?}"`);
     expect(commands).not.toContain('delete-cluster');
-    const permission = listSteps(result).find(({ text }) => text.includes('It may go only when'));
-    expect(permission).toMatchObject({ text: expect.stringContaining('KMS keys'), commands: [] });
+  });
+
+  test('guards the move with the script, and ends by looking at the keys', async () => {
+    const commands = joinCommands(await reviewWith(reason));
+    expect(existsSync(/^cp '?(.*compare-clusters.sh)/m.exec(commands)[1])).toBe(true);
+    expect(commands).toMatch(/--before-move[^]*MISSING.*update-custom[^]*bash compare-clusters.sh/);
+    expect(commands).not.toMatch(/key list|\bfor /);
+  });
+
+  test('checks the quota of clusters before it changes anything', async () => {
+    const failed = { 'stores.CustomKeyStores.0.ConnectionState': 'FAILED' };
+    const findRemedy = async (count?: number) => {
+      const RegionClusters = Array.from({ length: count }, (_unused, at) => ({
+        ClusterId: `cluster-${at}`,
+        State: 'ACTIVE',
+        HsmCount: 0,
+      }));
+      const region = count === undefined ? undefined : { RegionClusters };
+      const { findings } = await reviewWith({ ...reason, ...failed, region });
+      const remedies = findings.map(({ steps }) => JSON.stringify(steps));
+      return remedies.find((remedy) => remedy.includes('create-cluster'));
+    };
+    const inOrder = /DELETED[^]*create-cluster/;
+    expect(await findRemedy()).toMatch(inOrder);
+    expect(await findRemedy(4)).toMatch(inOrder);
+    expect(await findRemedy(4)).not.toMatch(/disconnect-custom[^]*DELETED/);
+    expect(await findRemedy(3)).not.toMatch(inOrder);
   });
 
   test('asks for all missing evidence at once', async () => {
@@ -68,8 +93,8 @@ describe.each(Object.entries(REASONS))('a replacement for %s', (_, reason) => {
 });
 
 test.each([
-  [0, 'allows 7'],
-  [2, 'allows 9'],
+  [1, 'allows 7'],
+  [3, 'allows 9'],
 ])('the quota counts the old HSMs, and %i of other clusters', async (HsmCount, expected) => {
   const region = { RegionClusters: [{ ClusterId: 'cluster-c', State: 'ACTIVE', HsmCount }] };
   const steps = listSteps(await reviewWith({ ...REASONS['a lockout'], region }));
@@ -137,20 +162,16 @@ test('a lockout has steps even if EC2 does not know the made-up subnets', async 
 });
 
 test.each([
-  ['listing the KMS keys', '*list-keys*', 0],
-  ['describing one of them', '*describe-key*key-2*', 0],
-  ['a login', '*key\\ list*', 1],
-])('after an error in %s, the store stays and no admin is locked', async (_, failing, logins) => {
-  const steps = listSteps(await reviewWith(REASONS['a lockout']));
-  const commands = steps
+  ['says yes', 'NEW_CLUSTER=new; bash() { return 0; }', true],
+  ['says no', 'NEW_CLUSTER=new; bash() { return 1; }', false],
+  ['cannot be run', 'bash() { return 0; }', false],
+])('if the script %s, the shell decides whether the store moves', async (_, setUp, moves) => {
+  const commands = listSteps(await reviewWith(REASONS['a lockout']))
     .flatMap((step) => step.commands)
-    .filter((command) => /STORE_KEYS|MISSING/.test(command));
+    .filter((command) => command.includes('MISSING'));
   const script = `
-    NEW_CLUSTER=new NEW_ADMIN=admin PASSWORD_OF_NEW_ADMIN=a PASSWORD_OF_KMSUSER=b
-    call() { echo "called $*" >&3; case "$*" in ${failing}) return 1 ;; esac; }
-    aws() { call "$@" && echo key-1 key-2 key-3; }
-    cloudhsm-cli() { call "$@" && echo key-reference; }
-    exec 3>&1
+    MISSING= PASSWORD_OF_KMSUSER=b; ${setUp}
+    aws() { echo "called $*"; }
     ${commands.join('\n')}`;
   // like a person, an interactive shell goes on after an error
   const { stdout } = spawnSync('bash', ['--norc', '-i'], {
@@ -159,9 +180,43 @@ test.each([
     env: { ...process.env, HISTFILE: '/dev/null' },
     detached: true,
   });
-  expect(stdout).toContain('called kms list-keys');
-  expect(stdout).not.toMatch(/(?:disconnect|update)-custom-key-store/);
-  expect(stdout.match(/called key list/g) ?? []).toHaveLength(logins);
+  expect(stdout.match(/called kms (?:disconnect|update)/g) ?? []).toHaveLength(moves ? 2 : 0);
+});
+
+test.each([
+  [2, true],
+  [1, false],
+])('with a quorum value of %i, the reset of kmsuser has approvals: %s', async (user, expected) => {
+  const result = await reviewWith({ ...REASONS['an old restore'], 'values.data.user': user });
+  expect(/change-password --username kmsuser.*--approval/.test(joinCommands(result))).toBe(
+    expected,
+  );
+});
+
+test('a replacement of hsm1.medium says which clients the new type needs', async () => {
+  const result = await reviewWith({
+    ...REASONS['a lockout'],
+    [`${CLUSTER}.HsmType`]: 'hsm1.medium',
+  });
+  expect(result.findings[0].remedy).toContain('SDK 5.9');
+});
+
+test('a copy uses the backup that a new HSM has just caused', async () => {
+  const changes = { [`${CLUSTER}.Hsms`]: hsms('a', 'b'), 'values.data.user': 1 };
+  const commands = joinCommands(await reviewWith({ ...changes, 'copies.Backups': [] }));
+  expect(commands).toMatch(/set-quorum-value[^]*BEFORE=[^]*\$BEFORE[^]*copy-backup-to-region/);
+  expect(commands.match(/(?:create|delete)-hsm/g)).toEqual(['create-hsm']);
+});
+
+test('the findings below a replacement have no steps', async () => {
+  const { findings } = await reviewWith({ ...REASONS['a lockout'], 'values.data.user': 1 });
+  expect(findings.length).toBeGreaterThan(1);
+  expect(findings.slice(1).flatMap(({ steps }) => steps)).toEqual([]);
+});
+
+test('the step before an HSM is deleted reads more than ten keys', async () => {
+  const result = await reviewWith({ [`${CLUSTER}.Hsms.2.State`]: 'DEGRADED' });
+  expect(result.findings[0].remedy).toMatch(/key list --verbose --max-items \d{5}/);
 });
 
 test('a copy must not be older than the key store, and the summary gives its age', async () => {
@@ -208,10 +263,12 @@ test('a store that is not connected moves with a new password', async () => {
   expect(joinCommands(result)).toMatch(/change-password[^]*create-cluster[^]*--key-store-password/);
 });
 
-test('a new trust anchor is followed by a new copy, after all other steps', async () => {
+test('the finding that adds a trust anchor also has the steps for a new copy', async () => {
   const result = await reviewWith({ 'stores.CustomKeyStores': [], 'values.data.user': 1 });
   expect(listSubjects(result)).toEqual(['mtls-off', 'no-quorum']);
-  expect(joinCommands(result)).toMatch(/register-trust[^]*set-quorum-value[^]*copy-backup-to/);
+  const [ofAnchor, ofQuorum] = result.findings.map(({ steps }) => JSON.stringify(steps));
+  expect(ofAnchor).toMatch(/register-trust.*set-enforcement.*copy-backup-to/);
+  expect(ofQuorum).not.toContain('copy-backup-to');
 });
 
 test('no cluster is replaced while other repairs wait for a quorum value', async () => {

@@ -1,50 +1,42 @@
 // Steps that take, copy and restore backups.
-import {
-  DAY_MS,
-  formatTime,
-  isElsewhere,
-  listCopies,
-  listOwn,
-  newestFirst,
-  type Backup,
-} from '../case.js';
+import { DAY_MS, formatTime, isElsewhere, listOwn, newestFirst, type Backup } from '../case.js';
 import { findRegion } from '../pages.js';
 import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
-import { NEW_CLUSTER } from './new-cluster.js';
 import { DeadEnd, type Plan } from './plan.js';
 import { variable } from './shell.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
 
 const RETENTION_DAYS_MAX = 379;
 
-type UseBackup = (backup: Word) => void;
-
-/** Lists backups, newest first. Pages would each print a result of their own. */
-const describeBackups = (filter: string, id: Word): string =>
-  sh`cloudhsmv2 describe-backups --filters ${filter}=${id} --no-sort-ascending --no-paginate`;
+/** Waits for the backup that an HSM with `isForBackup` has caused. */
+function awaitBackup(plan: Plan): Word {
+  const ofCluster = sh`clusterIds=${plan.clusterId}`;
+  const isNew = { quoted: `"Backups[0] | BackupId != '$BEFORE' && BackupState == 'READY'"` };
+  plan.add(
+    'Wait for the backup that the last new HSM has caused.',
+    [plan.describeBackups(ofCluster, isNew)],
+    { until: 'True' },
+  );
+  const findNewest = plan.describeBackups(`${ofCluster},states=READY`, 'Backups[0].BackupId');
+  plan.add('Note its id.', [`BACKUP=$(${findNewest})`]);
+  return variable('BACKUP');
+}
 
 /**
  * AWS has no command for a backup, but takes one whenever an HSM is added or deleted.
  * @param use adds the steps that need the backup to be the newest one
  */
-function backUp(plan: Plan, place: Record<'cluster' | 'zone', Word>, use?: UseBackup): Word {
-  const { cluster, zone } = place;
-  const list = describeBackups('clusterIds', cluster);
-  const findNewest = plan.query(list, 'Backups[0].BackupId');
-  plan.add("Note the cluster's newest backup.", [`BEFORE=$(${findNewest})`]);
-  createHsm(plan, 'Add a temporary HSM, which makes AWS take a backup.', zone, cluster);
-  const isNew = { quoted: `"Backups[0] | BackupId != '$BEFORE' && BackupState == 'READY'"` };
-  plan.add('Wait for the new backup.', [plan.query(list, isNew)], { until: 'True' });
-  plan.add('Note the id of the new backup.', [`BACKUP=$(${findNewest})`]);
-  use?.(variable('BACKUP'));
-  deleteHsm(plan, 'Delete the temporary HSM.', { cluster });
-  return variable('BACKUP');
-}
-
-export function takeBackup(plan: Plan, use?: UseBackup): Word {
+export function takeBackup(plan: Plan, use?: (backup: Word) => void): Word {
   const zone = findEmptiestZone(plan);
   makeRoom(plan, zone);
-  return backUp(plan, { cluster: plan.clusterId, zone }, use);
+  createHsm(plan, 'Add a temporary HSM, which makes AWS take a backup.', {
+    zone,
+    isForBackup: true,
+  });
+  const backup = awaitBackup(plan);
+  use?.(backup);
+  deleteHsm(plan, 'Delete the temporary HSM.');
+  return backup;
 }
 
 /** The backups from which a cluster without HSMs could get its keys, newest first. */
@@ -82,7 +74,7 @@ export function rescueBackup(plan: Plan): string {
     `Run restore-backup now. ${BackupId} has the cluster's keys, and AWS destroys it ${deadline}.`,
     [
       plan.aws(sh`cloudhsmv2 restore-backup --backup-id ${BackupId}`),
-      plan.query(describeBackups('backupIds', BackupId), 'Backups[0].BackupState'),
+      plan.describeBackups(sh`backupIds=${BackupId}`, 'Backups[0].BackupState'),
     ],
     { until: 'READY' },
   );
@@ -95,8 +87,10 @@ export function rescueBackup(plan: Plan): string {
 }
 
 /** Provides a backup that has all that the cluster has. */
-const provideBackup = (plan: Plan): Word =>
-  plan.state.hsmsByZone.size > 0 ? takeBackup(plan) : rescueBackup(plan);
+function provideBackup(plan: Plan): Word {
+  if (plan.state.isBackupComing) return awaitBackup(plan);
+  return plan.state.hsmsByZone.size > 0 ? takeBackup(plan) : rescueBackup(plan);
+}
 
 export function repairBackups(plan: Plan): void {
   plan.begin('backups');
@@ -120,7 +114,7 @@ function copyBackup(
         sh`cloudhsmv2 copy-backup-to-region --backup-id ${id} --destination-region ${to}`,
         from,
       ),
-      plan.query(describeBackups('sourceBackupIds', id), 'Backups[0].BackupState', to),
+      plan.describeBackups(sh`sourceBackupIds=${id}`, 'Backups[0].BackupState', to),
     ],
     { until: 'READY' },
   );
@@ -139,7 +133,8 @@ function describeCopy({ state: { store } }: Plan): string {
 export function copyToOtherRegion(plan: Plan): void {
   const route = { from: plan.region, to: variable('REMOTE_REGION') };
   const [latest] = listOwn(plan.given.evidence.listKnown('backups'), plan.clusterId);
-  if (!latest || plan.state.isChanged || plan.state.done.has('backups')) {
+  const { isChanged, isBackupComing, done } = plan.state;
+  if (!latest || isChanged || isBackupComing || done.has('backups')) {
     return copyBackup(plan, `Copy the backup to another region. ${describeCopy(plan)}`, {
       ...route,
       id: provideBackup(plan),
@@ -151,14 +146,6 @@ export function copyToOtherRegion(plan: Plan): void {
       'the next daily backup, and use its id below.',
   );
   copyBackup(plan, `Copy ${id} to another region. ${describeCopy(plan)}`, { ...route, id });
-}
-
-/** The old cluster's copy does not count for the new one, and is no longer renewed. */
-export function copyNewCluster(plan: Plan, old: Backup): void {
-  const to = findRegion(old) ?? variable('REMOTE_REGION');
-  const id = backUp(plan, { cluster: NEW_CLUSTER, zone: variable('ZONE_A') });
-  const text = "Copy the new cluster's backup to the region that has a copy of the old one.";
-  copyBackup(plan, text, { id, from: plan.region, to });
 }
 
 /** No output says when an anchor or a key was added, so only a new backup is sure to have it. */
@@ -176,20 +163,13 @@ export function refreshCopy(plan: Plan, old: Backup): void {
   );
 }
 
-/** Comes after all other steps, so that the copy has their changes too. */
-export function renewOutdatedCopy(plan: Plan): void {
-  const { done, isReplaced } = plan.state;
-  const [copy] = listCopies(plan.given);
-  if (copy && done.has('trust anchor') && !isReplaced) refreshCopy(plan, copy);
-}
-
 /** @returns the id that a backup has in the cluster's region */
 export function fetchBackup(plan: Plan, backup: Backup): Word {
   const { BackupId: id } = backup;
   if (!isElsewhere(backup, plan.given)) return id;
   const from = findRegion(backup) ?? variable('OTHER_REGION');
   copyBackup(plan, `Copy ${id} to this region.`, { id, from, to: plan.region });
-  const findCopy = plan.query(describeBackups('sourceBackupIds', id), 'Backups[0].BackupId');
+  const findCopy = plan.describeBackups(sh`sourceBackupIds=${id}`, 'Backups[0].BackupId');
   plan.add("Note the copy's id.", [`BACKUP=$(${findCopy})`]);
   return variable('BACKUP');
 }

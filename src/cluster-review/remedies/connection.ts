@@ -19,6 +19,8 @@ const PASSWORD_ERRORS = [
   'USER_NOT_FOUND',
 ];
 const PASSWORD_OPTION = sh` --key-store-password ${variable('PASSWORD_OF_KMSUSER')}`;
+/** Begins a command that may run only if `guardMove` has found nothing missing. */
+const GUARD = '[ -z "${MISSING?}" ] && ';
 export const PASSWORD_RULE = 'Use 8 to 32 letters and digits, and set PASSWORD_OF_KMSUSER to them.';
 
 const callKms = (plan: Plan, verb: string, { id }: PlannedStore): string =>
@@ -52,11 +54,8 @@ export function disconnect(plan: Plan, store: PlannedStore, condition = ''): voi
         'again. On AWS, stop here, and collect the evidence in the right account and region.',
     );
   }
-  const refusal = condition
-    ? ' Skip this if MISSING names a key, because it then does nothing.'
-    : '';
   plan.add(
-    `Disconnect the store. None of its KMS keys works until it is connected again.${refusal}`,
+    'Disconnect the store. None of its KMS keys works until it is connected again.',
     [condition + callKms(plan, 'disconnect', store), describeState(plan, store)],
     { until: 'DISCONNECTED' },
   );
@@ -83,18 +82,16 @@ interface Destination {
   readonly cluster: Word;
   /** whether a step has given its kmsuser a new password */
   readonly hasNewPassword: boolean;
-  /** see `disconnect` */
-  readonly condition?: string;
 }
 
 export function moveStore(plan: Plan, store: PlannedStore, destination: Destination): void {
-  const { cluster, hasNewPassword, condition = '' } = destination;
-  disconnect(plan, store, condition);
+  const { cluster, hasNewPassword } = destination;
+  disconnect(plan, store, GUARD);
   const update = callKms(plan, 'update', store) + sh` --cloud-hsm-cluster-id ${cluster}`;
   plan.add(
     'Point the store to the cluster that takes over. Never enforce mutual TLS there, because KMS ' +
       'cannot use it.',
-    [condition + update + (hasNewPassword ? PASSWORD_OPTION : '')],
+    [GUARD + update + (hasNewPassword ? PASSWORD_OPTION : '')],
   );
   connect(plan, store);
   store.isOnOrigin = false;

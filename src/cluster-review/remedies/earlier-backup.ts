@@ -1,90 +1,57 @@
 // Steps that bring a cluster from an earlier backup up to date. No evidence shows the users and
-// settings of that backup, so these steps say what to look up.
+// settings of that backup, so the reviewed cluster's are only a guide.
 import { sh } from '../../core/text/shell-words.js';
+import { CLI_PROMPT } from '../../protocol/review-terms.js';
 import { isAdmin } from '../case.js';
+import { compareClusters } from './comparison.js';
 import { KMS_USER, PASSWORD_RULE } from './connection.js';
-import { formatLogin } from './logins.js';
+import { namePassword } from './logins.js';
 import { NEW_CLUSTER } from './new-cluster.js';
-import type { Plan, PlannedStore } from './plan.js';
+import type { Plan } from './plan.js';
 import { variable } from './shell.js';
-import { BY_LABEL, formatMissing, noteStoreKeys } from './store-keys.js';
 
-const formatNewLogin = (prefix = ''): string =>
-  `${prefix}CLOUDHSM_ROLE=admin ${prefix}CLOUDHSM_PIN=` +
-  sh`${variable('NEW_ADMIN')}:${variable('PASSWORD_OF_NEW_ADMIN')}`;
-
-const onNewCluster = (words: string): string =>
-  `cloudhsm-cli ${words} ${sh`--cluster-id ${NEW_CLUSTER}`}`;
-
-export function addClusterToCli(plan: Plan): void {
-  plan.add(
-    "Add this machine to the new cluster's security group. As root, add the new cluster to a CLI " +
-      "that has the old one. CLUSTER_CA is the file of the CA that signed the cluster's " +
-      'certificate. If the backup enforces mutual TLS, add the options for a client certificate ' +
-      'of that time.',
-    [
-      sh`configure-cli add-cluster --cluster-id ${NEW_CLUSTER} --region ${plan.region}
-      --hsm-ca-cert ${variable('CLUSTER_CA')}`,
-    ],
-  );
+/** Every cluster begins with the user admin, so an earlier backup most likely has that one. */
+function guessAdmin({ state }: Plan): string {
+  const names = state.users?.filter(isAdmin).map(({ name }) => name) ?? [];
+  return names.includes('admin') ? 'admin' : (names[0] ?? 'admin');
 }
+
+/** The variable with that admin's password in the new cluster, which the script reads too. */
+export const nameNewPassword = (plan: Plan): string => `NEW_${namePassword(guessAdmin(plan))}`;
 
 export function copyLaterKeys(plan: Plan): void {
   plan.add(
     'The new cluster has the users, passwords, quorums and trust anchors of its backup. Have one ' +
       'of its admins repeat the later changes to those, except any that caused a lockout.',
-    [plan.cli('user list'), onNewCluster('user list')],
   );
-  plan.add(
-    'Have each crypto-user run key list in both clusters, and copy each key that the new one ' +
-      'lacks with key replicate. That command needs DESTINATION_CLOUDHSM_ROLE and ' +
-      'DESTINATION_CLOUDHSM_PIN if the logins differ. Delete again the keys that were deleted on ' +
-      'purpose.',
-  );
+  compareClusters(plan, 'Compare the clusters, and run the commands that the script prints.');
 }
 
-export function prepareKmsUser(plan: Plan): void {
-  plan.add(
-    'Set NEW_ADMIN and PASSWORD_OF_NEW_ADMIN for an admin of the new cluster, and look up its ' +
-      'settings. If it enforces mutual TLS, have the user admin set the level to none, because ' +
-      'KMS cannot use it.',
-    [
-      `${formatNewLogin()} ${onNewCluster('cluster mtls get-enforcement')}`,
-      onNewCluster('quorum token-sign list-quorum-values'),
-    ],
-  );
+export function resetKmsUser(plan: Plan): void {
+  const admin = guessAdmin(plan);
   const change = sh`user change-password --username ${KMS_USER} --role crypto-user`;
+  const onNewCluster = sh`--cluster-id ${NEW_CLUSTER}`;
+  const login = sh`CLOUDHSM_ROLE=admin CLOUDHSM_PIN=${admin}:${variable(nameNewPassword(plan))}`;
+  const mayNeedApproval = plan.given.evidence.listKnown('quorums')[0]?.user !== 1;
   plan.add(
-    "Give the new cluster's kmsuser a new password, because KMS may have changed it since the " +
-      `backup. ${PASSWORD_RULE} If the user is missing, run user create instead. If the quorum ` +
-      'value of the service "user" is above 1, the command needs --approval.',
-    [`${formatNewLogin()} ${onNewCluster(change)}`],
+    `As an admin of the backup's time, give the new cluster's kmsuser a new password. ` +
+      `${PASSWORD_RULE} If the user is missing, run user create instead.` +
+      (mayNeedApproval ? '' : ' If the backup has a quorum, the command needs --approval.'),
+    [`${login} cloudhsm-cli ${change} ${onNewCluster}`],
   );
-}
-
-/** Only an admin can copy it, because nobody but KMS knows the password of the old kmsuser. */
-export function copyLaterMaterial(plan: Plan, store: PlannedStore): void {
-  const findMissing = formatMissing(formatNewLogin(), NEW_CLUSTER);
-  const admin = plan.state.users?.find((user) => isAdmin(user) && user.canLogIn && !user.hasMfa);
-  noteStoreKeys(plan, store);
-  if (admin && plan.state.hsmsByZone.size > 0) {
-    const replicate = sh`--source-cluster-id ${plan.clusterId}
-      --destination-cluster-id ${NEW_CLUSTER}`;
-    const logins = `${formatLogin(admin)} ${formatNewLogin('DESTINATION_')}`;
-    const text =
-      'Copy the material of the KMS keys that the new cluster lacks. An admin may replicate any ' +
-      "key, but AWS does not document that for a key store's material.";
-    plan.add(text, [
-      ...findMissing,
-      `for KEY in \${MISSING?}; do ${logins} cloudhsm-cli key replicate ${BY_LABEL} ` +
-        `${replicate} || break; done`,
-    ]);
-  }
+  if (!mayNeedApproval) return;
+  const approver = variable('APPROVER');
   plan.add(
-    'List the KMS keys whose material the new cluster lacks. Moving the store would make them ' +
-      `unusable, and only an admin of ${plan.clusterId} can copy it. If there are any, skip the ` +
-      'steps that disconnect, point, connect and test the store, and keep the old cluster. To ' +
-      'give those keys up instead, set MISSING to nothing.',
-    findMissing,
+    'If a quorum has refused that, have it approved. Stay logged in while enough admins sign the ' +
+      'token within ten minutes, each with APPROVER set to their name.',
+    [
+      `cloudhsm-cli interactive ${onNewCluster}`,
+      CLI_PROMPT + sh`login --username ${admin} --role admin`,
+      `${CLI_PROMPT}quorum token-sign generate --service user --token approval.json`,
+      sh`keyspan user sign-token approval.json --key ${approver}.key --username ${approver}
+        --role admin`,
+      `${CLI_PROMPT}${change} --approval approval.json`,
+      `${CLI_PROMPT}quit`,
+    ],
   );
 }

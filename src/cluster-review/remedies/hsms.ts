@@ -2,6 +2,7 @@
 import { differs, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
+import { LIST_ALL_KEYS } from './lookups.js';
 import type { Plan } from './plan.js';
 import { toIdentifier, variable } from './shell.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
@@ -25,21 +26,32 @@ export function freeAddresses(plan: Plan, zone: string): void {
   );
 }
 
+interface NewHsm {
+  readonly zone: Word;
+  readonly cluster?: Word;
+  /** whether a later step waits for the backup that this HSM causes */
+  readonly isForBackup?: boolean;
+}
+
 /** Creates an HSM, whose id the shell variable HSM then has, and waits for it. */
-export function createHsm(
-  plan: Plan,
-  text: string,
-  zone: Word,
-  cluster: Word = plan.clusterId,
-): void {
+export function createHsm(plan: Plan, text: string, hsm: NewHsm): void {
+  const { zone, cluster = plan.clusterId, isForBackup = false } = hsm;
+  const findNewest = plan.describeBackups(sh`clusterIds=${cluster}`, 'Backups[0].BackupId');
   const create = sh`cloudhsmv2 create-hsm --cluster-id ${cluster} --availability-zone ${zone}`;
   const state = { quoted: `"Clusters[0].Hsms[?HsmId=='$HSM'].State"` };
+  const caution = plan.begin('caution about HSMs')
+    ? ' Each HSM is billed by the hour. Change no user or policy while one joins.'
+    : '';
   plan.add(
-    `${text} It is billed by the hour, and counts toward the region's quota of HSMs. ` +
-      'Change no user or policy while it joins.',
-    [`HSM=$(${plan.query(create, 'Hsm.HsmId')})`, plan.describeCluster(state, cluster)],
+    text + caution,
+    [
+      ...(isForBackup ? [`BEFORE=$(${findNewest})`] : []),
+      `HSM=$(${plan.query(create, 'Hsm.HsmId')})`,
+      plan.describeCluster(state, cluster),
+    ],
     { until: 'ACTIVE' },
   );
+  if (isForBackup) plan.state.isBackupComing = true;
 }
 
 /** Makes sure that AWS has room for another HSM, as far as the evidence shows. */
@@ -68,7 +80,9 @@ export function checkQuota(plan: Plan, added: number): void {
 export function addHsm(plan: Plan, zone = findEmptiestZone(plan)): void {
   const { hsmsByZone } = plan.state;
   makeRoom(plan, zone);
-  createHsm(plan, `Add an HSM in ${zone}.`, zone);
+  const isCopyDue = plan.isOpen('no-remote-backup') || plan.isOpen('stale-remote-backup');
+  const isForBackup = isCopyDue && hsmsByZone.size > 0;
+  createHsm(plan, `Add an HSM in ${zone}.`, { zone, isForBackup });
   if (hsmsByZone.size === 0 && plan.given.cluster.State !== 'UNINITIALIZED') {
     plan.add(
       'As root, configure the CLI again, and likewise each other client. They know only the ' +
@@ -91,18 +105,15 @@ export function findEmptiestZone(plan: Plan): string {
 }
 
 /** By default, it deletes the HSM that was created last. */
-export function deleteHsm(
-  plan: Plan,
-  text: string,
-  { id, cluster = plan.clusterId }: { readonly id?: string; readonly cluster?: Word } = {},
-): void {
-  const remove = sh`cloudhsmv2 delete-hsm --cluster-id ${cluster} --hsm-id ${variable('HSM')}`;
+export function deleteHsm(plan: Plan, text: string, id?: string): void {
+  const remove = sh`cloudhsmv2 delete-hsm --cluster-id ${plan.clusterId}
+    --hsm-id ${variable('HSM')}`;
   plan.add(
     text,
     [
       ...(id === undefined ? [] : [sh`HSM=${id}`]),
       plan.aws(remove),
-      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?HsmId=='$HSM'])"` }, cluster),
+      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?HsmId=='$HSM'])"` }),
     ],
     { until: '0', irreversible: true },
   );
@@ -114,7 +125,8 @@ function checkCoverage(plan: Plan): void {
     .find((key) => differs(key['key-info']?.['cluster-coverage']));
   const example = partial ? `, as ${partial['key-reference']} was` : '';
   plan.add(
-    'Have each crypto-user look up the cluster-coverage of their keys, with key list --verbose. ' +
+    `Have each crypto-user look up the cluster-coverage of their keys, with ${LIST_ALL_KEYS}. ` +
+      'Its returned_key_count must equal its total_key_count. ' +
       `If a key is missing or inconsistent${example}, stop here and ask AWS's support.`,
   );
 }
@@ -123,9 +135,7 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
   const { HsmId, AvailabilityZone } = hsm;
   const isEmpty = plan.given.cluster.State === 'UNINITIALIZED';
   if (isEmpty) {
-    deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, {
-      id: HsmId,
-    });
+    deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, HsmId);
     return addHsm(plan, AvailabilityZone);
   }
   if (plan.state.hsmsByZone.size === 0) {
@@ -145,7 +155,7 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
     plan,
     `Delete ${HsmId}, once no client's configuration has only its address. Keys that no ` +
       'other HSM has are lost.',
-    { id: HsmId },
+    HsmId,
   );
 }
 

@@ -2,8 +2,8 @@
 // once, and only if it must be (KMS guide, "Troubleshooting a custom key store").
 import { findOrigin, listOwn, listZones, type Backup, type User } from '../case.js';
 import { listDeletedSubnets, listPublicSubnets } from '../network.js';
-import { chooseAdmin } from './admins.js';
 import { rescueBackup } from './backups.js';
+import { fetchScript, guardMove, tryStoreKeys } from './comparison.js';
 import {
   connect,
   disconnect,
@@ -16,13 +16,11 @@ import {
   tellPassword,
 } from './connection.js';
 import { addHsm, freeAddresses, listUsableZones } from './hsms.js';
-import { formatLogin } from './logins.js';
 import { needsLookup } from './lookups.js';
 import { liftEnforcement } from './mtls.js';
 import { makePrivate, restoreOwnRules } from './network.js';
 import type { Plan, PlannedStore } from './plan.js';
 import { moveToOtherSubnets, restoreNewerBackup } from './replacement.js';
-import { formatMissing, IF_NONE_MISSING, noteStoreKeys, testStoreKeys } from './store-keys.js';
 import { repairUser } from './users.js';
 
 /** What to do before connecting again, for the errors whose cause no output shows. */
@@ -48,8 +46,8 @@ function ensurePrivate(plan: Plan): void {
   for (const { id, table } of listPublicSubnets(plan.given)) makePrivate(plan, id, table);
 }
 
-const findNewestOfOrigin = ({ given }: Plan): Backup | undefined =>
-  listOwn(given.evidence.listKnown('backups'), findOrigin(given))[0];
+const findNewestBackup = ({ given }: Plan, cluster: string | undefined): Backup | undefined =>
+  listOwn(given.evidence.listKnown('backups'), cluster)[0];
 
 /** Gives this cluster the store of the cluster from whose backup it was restored. */
 function takeOverStore(plan: Plan, store: PlannedStore): void {
@@ -58,22 +56,15 @@ function takeOverStore(plan: Plan, store: PlannedStore): void {
   }
   ensurePrivate(plan);
   renewKmsUser(plan);
-  noteStoreKeys(plan, store);
-  const admin = chooseAdmin(plan);
-  const newest = findNewestOfOrigin(plan)?.BackupId;
+  const newest = findNewestBackup(plan, store.cluster)?.BackupId;
   const newer = newest === plan.given.cluster.SourceBackupId ? undefined : newest;
-  const text =
-    'List the KMS keys whose material this cluster lacks. If there are any, stop here, and keep ' +
-    `this cluster. Restore ${newer ?? 'a newer backup'} with the same mode, tags and retention, ` +
-    "and follow that cluster's review. To give those keys up instead, set MISSING to nothing.";
-  if (admin.hasMfa) {
-    plan.add(`${text} As an admin, set MISSING to the ARNs in STORE_KEYS that key list lacks.`);
-  } else {
-    plan.add(text, formatMissing(formatLogin(admin), plan.clusterId));
-  }
-  const condition = IF_NONE_MISSING;
-  moveStore(plan, store, { cluster: plan.clusterId, hasNewPassword: true, condition });
-  testStoreKeys(plan);
+  const advice =
+    `keep this cluster. Restore ${newer ?? 'a newer backup'} with the same mode, tags and ` +
+    "retention, and follow that cluster's review";
+  fetchScript(plan);
+  guardMove(plan, store, plan.clusterId, advice);
+  moveStore(plan, store, { cluster: plan.clusterId, hasNewPassword: true });
+  tryStoreKeys(plan, store, plan.clusterId);
 }
 
 function reconnect(plan: Plan, store: PlannedStore): void {
@@ -109,7 +100,7 @@ export function repairKeyStore(plan: Plan): void {
         'rehearsal, or the original is to get HSMs again, accept this finding with --baseline.',
     );
     // the newer backup may have more of the store's keys
-    const newest = state.open.has('stale-restore') && findNewestOfOrigin(plan);
+    const newest = state.open.has('stale-restore') && findNewestBackup(plan, findOrigin(given));
     if (newest) return restoreNewerBackup(plan, newest);
   } else if (store.wasDisconnected) {
     plan.add('Go on only if this disconnected store is meant to connect again.');

@@ -42,11 +42,13 @@ function logIn(plan: Plan, user: Login): string[] {
   ];
 }
 
+/** The shell variable with a user's password. docs/compare-clusters.sh reads the same ones. */
+export const namePassword = (name: string): string =>
+  `PASSWORD_OF_${toIdentifier(name).toUpperCase()}`;
+
 /** The variables with which a single command logs in. That works only without a second factor. */
-export function formatLogin({ name, role }: Login): string {
-  const password = variable(`PASSWORD_OF_${toIdentifier(name).toUpperCase()}`);
-  return sh`CLOUDHSM_ROLE=${role} CLOUDHSM_PIN=${name}:${password}`;
-}
+const formatLogin = ({ name, role }: Login): string =>
+  sh`CLOUDHSM_ROLE=${role} CLOUDHSM_PIN=${name}:${variable(namePassword(name))}`;
 
 export function runAs(plan: Plan, user: Login, { text, command, ...options }: Change): void {
   plan.changeHsms();

@@ -4,6 +4,9 @@ import { REGION_QUERY, type OutputName } from '../outputs.js';
 import { findGroup } from '../network.js';
 import { Obstacle, type Plan } from './plan.js';
 
+/** `key list` shows ten keys by default, and a cluster can have this many. */
+export const LIST_ALL_KEYS = 'key list --verbose --max-items 16666';
+
 /** The outputs that the review lacks, and on which some remedy depends. */
 function listMissing({ given }: Plan): OutputName[] {
   const { evidence, cluster } = given;
@@ -37,7 +40,7 @@ export function formatLookup(plan: Plan, name: OutputName): string {
     quorums: plan.cli('quorum token-sign list-quorum-values'),
     anchors: plan.cli('cluster mtls list-trust-anchors'),
     enforcement: plan.cli('cluster mtls get-enforcement'),
-    keys: plan.cli('key list --verbose'),
+    keys: plan.cli(LIST_ALL_KEYS),
   };
   return commands[name];
 }

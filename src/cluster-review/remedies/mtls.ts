@@ -3,6 +3,7 @@ import { ANCHOR_MARGIN_MS, findExpiry, isAdmin, listCopies } from '../case.js';
 import type { Item } from '../outputs.js';
 import { findStoreOfOrigin } from '../stores.js';
 import { createUser, runAsAdmin } from './admins.js';
+import { refreshCopy } from './backups.js';
 import { createAuthority } from './certificates.js';
 import type { Change } from './logins.js';
 import { needsLookup } from './lookups.js';
@@ -81,7 +82,7 @@ function moveClients(plan: Plan, ca: Record<'certificate' | 'key', Word>): void 
 const CHOSEN_CA = { certificate: variable('CLIENT_CA'), key: variable('CLIENT_CA_KEY') };
 
 /** The newest of the old anchors stays, so that a forgotten client keeps working. */
-export function addAnchor(plan: Plan): void {
+function registerAnchor(plan: Plan): void {
   if (!plan.begin('trust anchor')) return;
   const anchors = needAnchors(plan);
   const [oldest, other] = anchors.map((anchor) => anchor['certificate-reference']);
@@ -101,11 +102,20 @@ export function addAnchor(plan: Plan): void {
   const command = sh`cluster mtls register-trust-anchor --path ${ca.certificate}`;
   runAsAdmin(plan, 'cluster', { text: 'Register the CA as a trust anchor.', command });
   moveClients(plan, ca);
-  if (listCopies(plan.given).length === 0) return;
-  plan.add(
-    'The copies in other regions lack this anchor, so keep the keys of earlier CAs. The last ' +
-      'remedy makes a new copy.',
-  );
+}
+
+/** A copy in another region lacks a new trust anchor, and so would refuse the clients. */
+function renewCopy(plan: Plan): void {
+  const [copy] = listCopies(plan.given);
+  if (!copy || !plan.state.done.has('trust anchor')) return;
+  plan.add('The copies in other regions lack the new anchor, so keep the keys of earlier CAs.');
+  // that finding comes last, so its copy has more of the repairs
+  if (!plan.isOpen('stale-remote-backup')) refreshCopy(plan, copy);
+}
+
+export function addAnchor(plan: Plan): void {
+  registerAnchor(plan);
+  renewCopy(plan);
 }
 
 /** Once the enforcement is lifted, no client needs a trust anchor. */
@@ -138,12 +148,13 @@ export function enforceMtls(plan: Plan): void {
     );
     moveClients(plan, CHOSEN_CA);
   } else {
-    addAnchor(plan);
+    registerAnchor(plan);
   }
   const text =
     'Enforce mutual TLS, which disconnects every client without a certificate. If you then lose ' +
     'the keys of the CA and the clients, you lose the cluster and its later backups.';
   setEnforcement(plan, 'cluster', { text });
+  renewCopy(plan);
 }
 
 export function repeatRegistration(plan: Plan, reference: string): void {

@@ -21,6 +21,8 @@ export interface PlannedUser {
 
 export interface PlannedStore {
   readonly id: string;
+  /** the cluster that it uses, according to the evidence */
+  readonly cluster: string | undefined;
   state: Item<'keyStores'>['ConnectionState'];
   /** why it is FAILED */
   error: string | undefined;
@@ -47,6 +49,8 @@ export interface PlannedState {
   readonly done: Set<string>;
   /** whether a step has changed something that the existing backups lack */
   isChanged: boolean;
+  /** whether an HSM was added since, whose backup is newer than that in the variable BEFORE */
+  isBackupComing: boolean;
   /** whether the steps have created a cluster that takes this one's place */
   isReplaced: boolean;
 }
@@ -71,6 +75,7 @@ function toPlannedStore(given: Case, open: ReadonlySet<string>): PlannedStore | 
   if (isOnOrigin && !open.has('key-store-unfit: cluster')) return undefined;
   return {
     id,
+    cluster: store.CloudHsmClusterId,
     state,
     error: state === 'FAILED' ? store.ConnectionErrorCode : undefined,
     wasDisconnected: state === 'DISCONNECTED',
@@ -91,6 +96,7 @@ export function readState(given: Case, open: ReadonlySet<string>): PlannedState 
     retentionDays: Number(cluster.BackupRetentionPolicy?.Value) || undefined,
     done: new Set(),
     isChanged: false,
+    isBackupComing: false,
     isReplaced: false,
   };
 }
@@ -150,6 +156,11 @@ export class Plan {
     return isNew;
   }
 
+  /** Whether a rule has a finding that no baseline accepts. */
+  isOpen(rule: string): boolean {
+    return [...this.state.open].some((subject) => subject.split(':')[0] === rule);
+  }
+
   /** @throws Obstacle while an HSM joins or leaves, or the cluster migrates */
   requireSettled(): void {
     const { State, Hsms } = this.given.cluster;
@@ -166,6 +177,7 @@ export class Plan {
     this.requireSettled();
     if (this.state.hsmsByZone.size === 0) throw needsActiveHsm();
     this.state.isChanged = true;
+    this.state.isBackupComing = false;
   }
 
   /** Completes a command of the AWS CLI. */
@@ -180,6 +192,12 @@ export class Plan {
 
   describeCluster(path: Word, id: Word = this.clusterId): string {
     return this.query(sh`cloudhsmv2 describe-clusters --filters clusterIds=${id}`, path);
+  }
+
+  /** Lists backups, newest first. Pages would each print a result of their own. */
+  describeBackups(filters: string, path: Word, region = this.region): string {
+    const options = `--filters ${filters} --no-sort-ascending --no-paginate`;
+    return this.query(`cloudhsmv2 describe-backups ${options}`, path, region);
   }
 
   /** Completes a command of `cloudhsm-cli`. */

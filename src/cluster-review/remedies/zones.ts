@@ -1,7 +1,7 @@
 // Steps that spread a cluster over zones.
 import { countSurvivors } from '../case.js';
 import { addHsm, createHsm, deleteHsm, listUsableZones } from './hsms.js';
-import { createCluster, NEW_CLUSTER } from './new-cluster.js';
+import { checkClusterQuota, createCluster, NEW_CLUSTER } from './new-cluster.js';
 import { needsActiveHsm, type Plan } from './plan.js';
 import { moveToOtherSubnets } from './replacement.js';
 import { variable } from './shell.js';
@@ -28,10 +28,14 @@ export function startAgain(plan: Plan): void {
       'UNINITIALIZED.',
     [plan.describeCluster('Clusters[0].State')],
   );
+  checkClusterQuota(plan);
   createCluster(plan);
-  createHsm(plan, 'Add its first HSM, whose CSR you then sign.', variable('ZONE_A'), NEW_CLUSTER);
+  createHsm(plan, 'Add its first HSM, whose CSR you then sign.', {
+    zone: variable('ZONE_A'),
+    cluster: NEW_CLUSTER,
+  });
   for (const { HsmId } of plan.given.cluster.Hsms) {
-    deleteHsm(plan, `Delete the old cluster's ${HsmId}.`, { id: HsmId });
+    deleteHsm(plan, `Delete the old cluster's ${HsmId}.`, HsmId);
   }
   plan.add(
     'Delete the old cluster.',

@@ -15,9 +15,27 @@ repeat() {
     sleep 0.2
   done
 }
+compare() {
+  local report
+  echo "+ $1"
+  COMPARISON=0
+  report=$(eval "$1") || COMPARISON=$?
+  echo "$report"
+  [ "$COMPARISON" -le 1 ] || exit "$COMPARISON"
+  eval "$(grep '^  CLOUDHSM_ROLE=' <<< "$report")"
+}
+find_client_certificate() {
+  local settings=$(dirname "$(command -v configure-cli)")/../etc/cloudhsm-cli.cfg
+  CLIENT_CERT=$(jq -r '.clusters[0].cluster.client_cert_hsm_tls_path' "$settings")
+  CLIENT_KEY=$(jq -r '.clusters[0].cluster.client_key_hsm_tls_path' "$settings")
+}
+list_new_approvers() {
+  cloudhsm-cli user list --cluster-id "$NEW_CLUSTER" |
+    jq -r '.data.users[] | select(.role == "admin" and .quorum[0].status == "enabled").username'
+}
 open_session() {
   mkfifo questions answers
-  cloudhsm-cli interactive < questions > answers &
+  cloudhsm-cli interactive "$@" < questions > answers &
   exec 3> questions 4< answers
   rm questions answers
 }
@@ -40,9 +58,18 @@ function listAnswers(command: string): string[] {
   return /^user (?:create|change-password) /.test(command) ? [PASSWORD, PASSWORD] : [];
 }
 
+function translateForShell(command: string): string {
+  const [, options] = /^cloudhsm-cli interactive(.*)/.exec(command) ?? [];
+  if (options !== undefined) return `open_session${options}`;
+  const quoted = quoteForScript(command);
+  if (/^\S+ bash compare-clusters.sh /.test(command)) return `compare ${quoted}`;
+  if (command.includes('${CLIENT_CERT:')) return `find_client_certificate; run ${quoted}`;
+  if (!command.includes('${APPROVER:')) return `run ${quoted}`;
+  return `for APPROVER in $(list_new_approvers); do run ${quoted}; done`;
+}
+
 function translate(command: string): string {
-  if (command === 'cloudhsm-cli interactive') return 'open_session';
-  if (!command.startsWith(CLI_PROMPT)) return `run ${quoteForScript(command)}`;
+  if (!command.startsWith(CLI_PROMPT)) return translateForShell(command);
   const typed = command.slice(CLI_PROMPT.length);
   if (typed === 'quit') return 'close_session';
   const action = typed.includes(' mfa-token-sign ') ? 'begin_mfa_login' : 'enter';
@@ -52,6 +79,10 @@ function translate(command: string): string {
 function translateStep({ text, commands, until }: RemedyStep): string[] {
   const tolerance = text.includes('may report an error') ? ' || true' : '';
   const lines = commands.map((command) => translate(command) + tolerance);
+  if (text.startsWith('If a quorum has refused')) return ['if $REFUSED; then', ...lines, 'fi'];
+  if (text.includes("the new cluster's kmsuser")) {
+    return [`REFUSED=false; ${lines.join('; ')} || REFUSED=true`];
+  }
   if (until === undefined) return lines;
   return [...lines.slice(0, -1), `repeat ${quoteForScript(commands.at(-1) ?? '')} ${until}`];
 }
@@ -62,6 +93,6 @@ export function toScript(
   adapt = (_step: RemedyStep, lines: string[]) => lines,
 ): string {
   const body = steps.flatMap((step) => adapt(step, translateStep(step))).join('\n');
-  const passwords = [...new Set(body.match(/PASSWORD_OF_\w+/g))];
+  const passwords = [...new Set(body.match(/\w*PASSWORD_OF_\w+/g))];
   return [FUNCTIONS, ...passwords.map((name) => `${name}=${PASSWORD}`), body].join('\n');
 }
