@@ -200,6 +200,8 @@ async function repair(cluster: UsedCluster, advice: readonly string[]): Promise<
       ...(says('reports stale-restore, accept') ? ['stale-restore'] : []),
       // an earlier backup brings back the findings of its time
       ...(says('repeat the later changes') ? cluster.earlierFindings : []),
+      // the new cluster's own review asks for a copy of its backup
+      ...(says('Create a new cluster') ? ['no-remote-backup'] : []),
       // only a cluster with a key store is exempt from this rule
       ...(hasStoreStayed ? ['mtls-off'] : []),
     ];
