@@ -129,7 +129,9 @@ test('every rule says what is wrong, what was seen, why it matters, and what to 
     expect(finding, id).toMatch(/\]: [A-Z].+\n {2}Seen: [^]+\n {2}Why: .+\n {2}Fix: /);
     findings.push(`${finding}\n`);
   }
-  await expect(findings.join('\n')).toMatchFileSnapshot('./snapshots/review-findings.txt');
+  // the script's path depends on the checkout
+  const portable = findings.join('\n').replaceAll(/ cp .*compare-clusters.sh'?/g, ' cp SCRIPT');
+  await expect(portable).toMatchFileSnapshot('./snapshots/review-findings.txt');
 });
 
 test('a failing report gives every reason for its exit code, and --all lists the rest', async () => {
