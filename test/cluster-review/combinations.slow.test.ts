@@ -112,8 +112,7 @@ async function chooseValues({ reviewed }: UsedCluster): Promise<void> {
 function toReadersScript(cluster: UsedCluster, steps: readonly RemedyStep[]): string {
   const catchUp = cluster.formatCatchUp();
   const script = toScript(steps, ({ text, commands }, lines) => {
-    if (text.includes('repeat the later changes')) return [...lines, catchUp.users];
-    if (text.includes('with key replicate')) return [catchUp.keys];
+    if (text.includes('repeat the later changes')) return [...lines, catchUp];
     const isForStore = commands.some((command) => /custom-key-store|generate-data/.test(command));
     return isForStore ? ['if [ -z "${MISSING:-}" ]; then', ...lines, 'fi'] : lines;
   });

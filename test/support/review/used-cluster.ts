@@ -192,19 +192,11 @@ export class UsedCluster {
     await this.reviewed.shell(toScript([{ text: '', commands, irreversible: false }]));
   }
 
-  /** The commands with which people repeat in a new cluster what its backup lacks. */
-  formatCatchUp(): { users: string; keys: string } {
+  /** The command with which people create in a new cluster the user that its backup lacks. */
+  formatCatchUp(): string {
     const onNew = '--cluster-id "$NEW_CLUSTER"';
-    const copy = ({ key, owner }): string =>
-      `grep -q ${key} new-keys.json || ${asUser(owner)} key replicate \
-        --filter key-reference=${key} \
-        --source-cluster-id ${this.reviewed.id} --destination-cluster-id "$NEW_CLUSTER"`;
-    const list = `${AS_ADMIN} key list --max-items 100 ${onNew} > new-keys.json`;
-    return {
-      users: `cloudhsm-cli user list ${onNew} | grep '"erin"' ||
-        ${AS_ADMIN} user create --username erin --role crypto-user --password ${PASSWORD} ${onNew}`,
-      keys: [list, ...this.#keys.map(copy)].join('\n'),
-    };
+    return `cloudhsm-cli user list ${onNew} | grep '"erin"' ||
+      ${AS_ADMIN} user create --username erin --role crypto-user --password ${PASSWORD} ${onNew}`;
   }
 
   async expectSameKeys(): Promise<void> {
