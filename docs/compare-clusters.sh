@@ -53,7 +53,8 @@ call_hsm_as() {
   local variable
   variable=$(name_password "$1" "$3")
   CLOUDHSM_ROLE=$2 CLOUDHSM_PIN=$3:${!variable} attempt_hsm "${@:4}" --cluster-id "$1" || stop_after_call \
-    "cloudhsm-cli $4 $5 has failed for $3 in $1. Check $variable before you try again, because wrong passwords lock a user."
+    "cloudhsm-cli $4 $5 has failed for $3 in $1." \
+    "If the login has failed, check $variable before you try again, because wrong passwords lock a user."
 }
 # read_output FILTER: unlike plain jq, it fails if the output is empty
 read_output() { jq -rn "input | $1" "$WORK/output"; }
@@ -252,7 +253,14 @@ list_material() {
 is_listed() { [[ -e $WORK/$1.material ]]; }
 # find_material CLUSTER ARN: prints the references that have this label
 find_material() { if is_listed "$1"; then awk -v arn="$2" '$1 == arn { print $2 }' "$WORK/$1.material"; fi; }
-lacks_material() { is_listed "$NEW" && [[ -z $(find_material "$NEW" "$1") ]]; }
+# Any key can have an ARN as its label, so the reference must be that in the old cluster, if that is known.
+lacks_material() {
+  local originals copies
+  is_listed "$NEW" || return 1
+  originals=$(find_material "$OLD" "$1")
+  copies=$(find_material "$NEW" "$1")
+  [[ -z $copies ]] || { [[ -n $originals ]] && grep -qvxF "$copies" <<< "$originals"; }
+}
 report_missing_material() {
   local reference
   object "Missing: the material of $1."
@@ -302,6 +310,10 @@ check_material() {
     fi
   done < "$WORK/kms-keys"
 }
+check_kms_user() {
+  grep -qix 'kmsuser crypto-user ready' "$WORK/$NEW.users" ||
+    object "KMS could not log in to $NEW, whose kmsuser is missing, locked or inconsistent, or needs a second factor."
+}
 check_enforcement() {
   local level
   [[ -n $NEW_ADMIN && $(< "$WORK/$NEW.type") != hsm1.medium ]] || return 0
@@ -327,8 +339,12 @@ check_store() {
   list_kms_keys
   list_material "$NEW" "$NEW_ADMIN"
   list_material "$OLD" "$OLD_ADMIN"
+  if [[ ! -s $WORK/kms-keys && -s $WORK/$NEW.material ]]; then
+    object "Not seen: any KMS key of $STORE, although $NEW has the material of some."
+  fi
   if [[ $QUESTION == move ]]; then
     check_material
+    check_kms_user
     check_enforcement
   elif [[ $STORE_CLUSTER == "$NEW" && $STORE_STATE == CONNECTED ]]; then
     try_kms_keys
@@ -383,6 +399,8 @@ done
 WORK=$(mktemp -d)
 trap 'rm -rf "$WORK"' EXIT
 ANSWER=yes
+# A review must not take the result of an earlier run for that of this one.
+[[ $QUESTION == move ]] || rm -f key-trials.json
 
 read_cluster "$NEW"
 is_running "$NEW" || stop "$NEW has no active HSM, or is not in this region."

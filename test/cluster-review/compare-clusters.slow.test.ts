@@ -149,6 +149,7 @@ const BREAKAGES: readonly (readonly [string, string, number])[] = [
   ['--starting-token', 'exit 1', 2],
   ['--starting-token', answerWith({ matched_keys: [], total_key_count: 14 }), 2],
   ['list-keys', 'exit', 2],
+  ['list-keys', `echo '{"Keys": []}'; exit`, 1],
   ['describe-key', refuse('ThrottlingException'), 2],
   ['describe-key', refuse('AccessDeniedException'), 1],
   ['generate-data-key', 'exit', 2],
@@ -170,7 +171,7 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
 
   await step('a wrong password', async () => {
     const outcome = await clusters.compare({ NEW_PASSWORD_OF_ORDERS: 'wrong-one' });
-    expectAnswer(outcome, 2, 'Check NEW_PASSWORD_OF_ORDERS');
+    expectAnswer(outcome, 2, 'check NEW_PASSWORD_OF_ORDERS');
     expect(outcome.calls.filter((call) => call.includes('wrong-one'))).toEqual([
       outcome.calls.at(-1),
     ]);
@@ -192,6 +193,14 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
     commands = outcome.output.match(/^ {2}CLOUDHSM_ROLE=.*/gm).join('\n');
     expect(commands.match(/ key replicate /g)).toHaveLength(5);
     expectAnswer(await clusters.checkMove(), 1, `Missing: the material of ${laterArn}.`);
+  });
+
+  await step("another key with a KMS key's label", async () => {
+    const impostor = { 'key-reference': '0x0000000000000bad', attributes: { label: laterArn } };
+    const BREAKAGE = answerWith({ matched_keys: [impostor], total_key_count: 1 });
+    const BROKEN = `${clusters.newId} as admin`;
+    const outcome = await clusters.compare({ REPLAY: 'yes', BROKEN, BREAKAGE });
+    expectAnswer(outcome, 1, `Missing: the material of ${laterArn}.`);
   });
 
   await step('a dead KMS key', async () => {
@@ -232,6 +241,7 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
   await step('a tool that hangs', async () => {
     const variables = { BROKEN: 'aws', BREAKAGE: 'exec sleep 600', CALL_TIMEOUT: '1' };
     expectAnswer(await clusters.compare(variables), 2, 'did not answer within 1 seconds');
+    expect(() => clusters.readTrials()).toThrow('ENOENT');
   });
 
   await step('the old cluster is gone, and a KMS key is disabled', async () => {
@@ -254,5 +264,12 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
     const BREAKAGE = answerWith({ 'mtls-enforcement-level': 'cluster' });
     const enforced = await clusters.checkMove({ REPLAY: 'yes', BROKEN: 'enforcement', BREAKAGE });
     expectAnswer(enforced, 1, 'enforces mutual TLS');
+  });
+
+  await step('a store must not move to a locked kmsuser', async () => {
+    const lock = '(.data.users[] | select(.username == "kmsuser")).locked = "true"';
+    const BREAKAGE = `jq '${lock}' "$saved"; exit`;
+    const locked = await clusters.checkMove({ REPLAY: 'yes', BROKEN: 'user list', BREAKAGE });
+    expectAnswer(locked, 1, 'KMS could not log in');
   });
 });

@@ -38,7 +38,7 @@ export function guardMove(plan: Plan, store: PlannedStore, cluster: Word, advice
   const check = runScript(plan, sh`--before-move ${cluster} ${store.id}`);
   plan.add(
     `Check that the store may move. If not, skip the steps that move it, and ${advice}. To give ` +
-      'up the KMS keys whose material is missing instead, set MISSING to nothing.',
+      'up the KMS keys whose material is missing instead, set MISSING to nothing afterwards.',
     [`MISSING=yes; if ${check}; then MISSING=; fi`],
   );
 }

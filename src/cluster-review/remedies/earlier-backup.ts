@@ -24,7 +24,11 @@ export function copyLaterKeys(plan: Plan): void {
     'The new cluster has the users, passwords, quorums and trust anchors of its backup. Have one ' +
       'of its admins repeat the later changes to those, except any that caused a lockout.',
   );
-  compareClusters(plan, 'Compare the clusters, and run the commands that the script prints.');
+  const answer = plan.state.store ? ' Its answer is no until the key store has moved.' : '';
+  compareClusters(
+    plan,
+    `Compare the clusters, and run the commands that the script prints.${answer}`,
+  );
 }
 
 export function resetKmsUser(plan: Plan): void {
