@@ -18,8 +18,18 @@ const WRAPPER =
 /** These start the program itself, and not the shell's function. */
 const BYPASS = new RegExp(`(?:\\b(?:xargs|env|sudo|timeout|sh -c)\\b[^|;\\n]*| -- )${CALL.source}`);
 
+/** It is meant for the real AWS, so it must work without the variable. */
+const FOR_REAL_CLUSTERS = 'docs/compare-clusters.sh';
+
+test('the script for real clusters names the endpoint whenever the variable is set', () => {
+  const { text } = files.find(({ path }) => path === FOR_REAL_CLUSTERS);
+  expect(text.match(/^ *(?:attempt |command |timeout .*)?aws .*/gm)).toEqual([
+    expect.stringContaining('${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}'),
+  ]);
+});
+
 test('every page that calls aws first makes it name the endpoint', () => {
-  const calling = files.filter(({ text }) => CALL.test(text));
+  const calling = files.filter(({ path, text }) => path !== FOR_REAL_CLUSTERS && CALL.test(text));
   expect(calling.length).toBeGreaterThan(5);
   const unsafe = calling.filter(
     ({ text }) => !WRAPPER.test(text.slice(0, text.search(CALL))) || BYPASS.test(text),
