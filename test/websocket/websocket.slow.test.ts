@@ -341,7 +341,11 @@ describe('a connection', () => {
     signal(entry?.pid, 'SIGCONT');
     await Promise.all(all);
     const refused = answers.filter(({ error }) => error);
-    expect(refused).toHaveLength(100);
+    // a request may complete before the HSM has stopped, or on another HSM, and so free a place
+    const early = socket.received.slice(0, socket.received.indexOf(refused[0]));
+    const completed = early.filter(({ result }) => result).length;
+    expect(refused[0].id).toBeGreaterThanOrEqual(LIMITS.connection_inflight_max);
+    expect(refused[0].id).toBeLessThanOrEqual(LIMITS.connection_inflight_max + completed);
     expect(new Set(refused.map(({ error }) => error?.code))).toEqual(
       new Set(['ThrottlingException']),
     );
