@@ -6,6 +6,8 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const TOOLS = ['@types/node', 'node-api-headers', 'typescript'];
+/** CycloneDX's library loads these to validate the bill of materials. */
+const VALIDATORS = ['ajv', 'ajv-formats', 'ajv-formats-draft2019'];
 const USE = /(?:\bfrom '|\bimport '|\bimport\('|'node_modules\/)((?:@[\w.-]+\/)?[\w.-]+)/g;
 
 /** The packages that the source or the build's scripts import, or whose files they read. */
@@ -20,7 +22,7 @@ function listUsed() {
 }
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
-const needed = new Set([...TOOLS, ...listUsed()]);
+const needed = new Set([...TOOLS, ...VALIDATORS, ...listUsed()]);
 // only an example on the console's Connect page imports it
 needed.delete('vitest');
 const kept = Object.entries(manifest.devDependencies).filter(([name]) => needed.has(name));

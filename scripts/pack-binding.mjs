@@ -14,6 +14,7 @@ const SOURCES = {
   'node-api-headers/include': 'includes',
   'node-api-headers/LICENSE': 'includes/LICENSE',
 };
+export const BINDING_SOURCES = Object.keys(SOURCES).map((path) => join('node_modules', path));
 /** Where node-gyp puts the binding, and where code outside the bundles, such as tests, loads it. */
 const INSTALLED = 'node_modules/pkcs11js/build/Release/pkcs11.node';
 

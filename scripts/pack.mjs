@@ -11,10 +11,11 @@ import { JAVA_TABLES_FOLDER, MODULE_FOLDER, WATCH_FOLDER } from '../dist/native-
 import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
 import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
 import { packAwsData, SOURCE as AWS_DATA } from './pack-aws-data.mjs';
-import { bindingLoader, packBinding } from './pack-binding.mjs';
+import { BINDING_SOURCES, bindingLoader, packBinding } from './pack-binding.mjs';
 import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
 import { PROGRAMS } from './pack-programs.mjs';
+import { describeNpmPackage, writeSbom } from './pack-sbom.mjs';
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 /** koffi's binaries, and two packages that ws uses if they are installed. */
@@ -91,16 +92,19 @@ function supplyLicence({ name, license, author }) {
   return `Copyright (c) ${author} and contributors\n\n${ISC}`;
 }
 
-/** Collects the licences of the bundled packages. */
-function collectLicences(modules) {
-  const found = modules.map((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0]);
-  const folders = new Set(found.filter(Boolean));
-  return [...folders].map((folder) => {
-    const about = JSON.parse(readFileSync(join(folder, 'package.json')));
-    const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry));
-    const text = file ? readFileSync(join(folder, file), 'utf8').trim() : supplyLicence(about);
-    return `${about.name} ${about.version} (${about.license})\n\n${text}\n`;
-  });
+/** The packages that these files belong to, each with its `folder` and its manifest's fields. */
+function listPackages(files) {
+  const found = files.map((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0]);
+  return [...new Set(found.filter(Boolean))].map((folder) => ({
+    ...JSON.parse(readFileSync(join(folder, 'package.json'))),
+    folder,
+  }));
+}
+
+function formatLicence({ folder, ...about }) {
+  const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry));
+  const text = file ? readFileSync(join(folder, file), 'utf8').trim() : supplyLicence(about);
+  return `${about.name} ${about.version} (${about.license})\n\n${text}\n`;
 }
 
 writeSources('src/pkcs11/module', MODULE_FOLDER, manifest.version);
@@ -120,12 +124,13 @@ const programs = await Promise.all(
 );
 const library = await pack(LIBRARY, isDependency);
 writeLibraryEntries();
-const licences = collectLicences([
+const bundled = listPackages([
   ...[...programs, library].flatMap(({ read }) => read),
   ...(await packingConsole),
-  resolve(AWS_DATA),
+  ...[AWS_DATA, ...BINDING_SOURCES].map((path) => resolve(path)),
 ]);
-writeFileSync('dist/LICENSES.txt', licences.join(`\n${'-'.repeat(72)}\n\n`));
+writeFileSync('dist/LICENSES.txt', bundled.map(formatLicence).join(`\n${'-'.repeat(72)}\n\n`));
+await writeSbom('.', bundled.map(describeNpmPackage));
 
 const written = [...programs, library].flatMap((bundle) => bundle.written);
 for (const dir of new Set(written.map(dirname))) {

@@ -1,4 +1,4 @@
-# Runs the cases that the tiers only sample: every week with a new seed, and before each release.
+# Every week and before each release: runs the cases that the tiers only sample, and scans the archive.
 name: Exhaustive
 
 on:
@@ -34,3 +34,26 @@ jobs:
         name: Choose a new seed
         run: echo "FUZZ_SEED=$((1000 + GITHUB_RUN_NUMBER))" | tee -a "$GITHUB_ENV"
       - run: ./scripts/test --exhaustive --shard=${{ matrix.shard }}/${{ strategy.job-total }}
+
+  # looks for known vulnerabilities in what an archive contains, and its bill of materials names
+  scan:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with: { node-version: 24, check-latest: true }
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: 17 }
+      # the steps of release.yml, so that the libraries come from the same system
+      - run: scripts/release native "$RUNNER_TEMP/native" glibc
+      - run: scripts/release pack "$RUNNER_TEMP/native" "$RUNNER_TEMP/release"
+      - run: scripts/release archive "$RUNNER_TEMP/release" glibc
+      - run: tar -xzOf "$RUNNER_TEMP"/release/*.tar.gz --wildcards '*/dist/sbom.cdx.json' > sbom.cdx.json
+      - uses: anchore/scan-action@v7
+        with:
+          sbom: sbom.cdx.json
+          output-format: table
+          only-fixed: true
+          severity-cutoff: medium
+          fail-build: true

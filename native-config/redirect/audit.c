@@ -316,13 +316,31 @@ static char *find_real_library(void) {
   return spell(library, is_moved ? ".real" : "", "");
 }
 
+/* A library that has come with the unpacked copy, in a folder relative to its root. */
+static char *find_bundled(const char *folder, const char *name, const struct link_map *caller) {
+  bool is_own = root[0] != '\0' && skip(caller->l_name, OWN_PREFIX) != NULL;
+  if (!is_own || measure(name) > PATH_BYTES / 2) return NULL;
+  char *path = spell(root, folder, name);
+  struct stat unused;
+  return read_status(path, &unused) ? path : NULL;
+}
+
 /* The unpacked copy brings the libraries that the system lacks. */
 static char *find_dependency(const char *name, const struct link_map *caller) {
-  bool is_own = root[0] != '\0' && skip(caller->l_name, OWN_PREFIX) != NULL;
-  if (!is_own || measure(name) > PATH_BYTES / 2) return (char *)name;
-  char *path = spell(root, "/../lib/", name);
+  char *path = find_bundled("/../lib/", name, caller);
+  return path == NULL ? (char *)name : path;
+}
+
+/*
+ * The archive's spare C++ library may need a newer glibc than the system has. So it is used only
+ * after the loader has failed to find one, which it last looks for in /usr/lib or /usr/lib64.
+ */
+static char *find_spare(const char *tried, const struct link_map *caller) {
+  const char *name = skip((char *)tried, "/usr/lib/");
+  if (name == NULL) name = skip((char *)tried, "/usr/lib64/");
   struct stat unused;
-  return read_status(path, &unused) ? path : (char *)name;
+  if (name == NULL || read_status(tried, &unused)) return NULL;
+  return find_bundled("/../../spare/", name, caller);
 }
 
 /* The loader replaces $ORIGIN only after it has asked. */
@@ -360,6 +378,8 @@ EXPORTED char *la_objsearch(const char *name, uintptr_t *cookie, unsigned flag) 
   const struct link_map *caller = (const struct link_map *)*cookie;
   if (module[0] == '\0') return (char *)name;
   if (find((char *)name, "/") == NULL) return find_dependency(name, caller);
+  char *spare = flag == LA_SER_DEFAULT ? find_spare(name, caller) : NULL;
+  if (spare != NULL) return spare;
   if (skip((char *)name, HIDDEN_LIBRARY) != NULL) return find_real_library();
   const char *path = expand_origin(name, caller);
   if (is_nss_itself(path, caller) || is_p11_kit_itself(path, flag)) return (char *)name;

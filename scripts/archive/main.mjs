@@ -13,8 +13,9 @@ import { CHECKSUMS_FILE, hashFile } from '../../dist/core/packaging/archive-chec
 import { writeComponents } from './components.mjs';
 import { checkNodeSupport } from './node-support.mjs';
 import { addPackages } from './packages.mjs';
-import { addRuntime, copyProgram, write } from './runtime.mjs';
-import { findOldestSystem, IS_MACOS, run } from './system-files.mjs';
+import { addRuntime, copyProgram, SPARE_FOLDER, write } from './runtime.mjs';
+import { findOldestSystem, listBinaries } from './symbol-versions.mjs';
+import { IS_MACOS, run } from './system-files.mjs';
 
 const PLATFORM = currentPlatform();
 const NAME = `keyspan-${readVersion()}-${PLATFORM}`;
@@ -22,7 +23,7 @@ const remove = (path) => rmSync(path, { recursive: true, force: true });
 
 /**
  * Keeps only this platform's native files, all of which must be there.
- * @returns those without which Keyspan does not work
+ * @returns those without which Keyspan works too
  */
 function selectNativeFiles(root) {
   const native = join(root, 'dist/native');
@@ -38,15 +39,19 @@ function selectNativeFiles(root) {
       throw new Error(`The tarball's ${relative(root, path)} is missing, damaged or out of date.`);
     }
     if (artifact.hasStablePath) copyProgram(path, stable);
-    return artifact.isOptional ? [] : [path];
+    return artifact.isOptional ? [path, stable] : [];
   });
 }
 
-function addScripts(root, binaries) {
+/** @param optional the files that do not count for the oldest system */
+function addScripts(root, optional) {
+  const binaries = listBinaries(root).filter((path) => !optional.includes(path));
+  const isSpare = (path) => dirname(path) === join(root, SPARE_FOLDER);
   const read = (name) => readFileSync(packageFile(`scripts/archive/${name}`), 'utf8');
   const start = read('start-node')
     .replaceAll('@PLATFORM@', PLATFORM)
-    .replaceAll('@OLDEST@', findOldestSystem(binaries));
+    .replaceAll('@OLDEST@', findOldestSystem(binaries.filter((path) => !isSpare(path))))
+    .replaceAll('@OLDEST_FOR_SPARE@', findOldestSystem(binaries));
   write(join(root, 'runtime/start-node'), start, 0o755);
   for (const name of ['keyspan', 'cloudhsm-cli']) {
     write(join(root, 'bin', name), read('launcher'), 0o755);
@@ -73,16 +78,16 @@ function runOnce(root) {
   run(keyspan, ['run', '--hsms', '1', '--', 'sh', '-ec', script, keyspan], { env });
 }
 
-function packArchive(tarball, folder, scratch) {
+async function packArchive(tarball, folder, scratch) {
   const root = join(scratch, NAME);
   run('tar', ['-xzf', tarball, '-C', scratch]);
   renameSync(join(scratch, 'package'), root);
   // JavaScript projects import the library from the tarball
   remove(join(root, 'dist/library'));
-  const { binaries, components } = addRuntime(root);
+  const runtime = addRuntime(root);
   renameSync(join(root, 'dist/LICENSES.txt'), join(root, 'licenses/bundled-npm-packages.txt'));
-  writeComponents(root, { runtime: components, packages: addPackages(root) });
-  addScripts(root, [...selectNativeFiles(root), ...binaries]);
+  await writeComponents(root, { runtime, packages: addPackages(root) });
+  addScripts(root, selectNativeFiles(root));
   addChecksums(root);
   runOnce(root);
   run('chmod', ['-R', 'a+rX,go-w', root]);
@@ -98,7 +103,7 @@ function packArchive(tarball, folder, scratch) {
 const scratch = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
 try {
   const [tarball, folder] = process.argv.slice(2).map((path) => resolve(path));
-  process.stdout.write(`${packArchive(tarball, folder, scratch)}\n`);
+  process.stdout.write(`${await packArchive(tarball, folder, scratch)}\n`);
   const warning = checkNodeSupport();
   if (warning) process.stderr.write(`keyspan: warning: ${warning}\n`);
 } catch (error) {

@@ -12,6 +12,7 @@ import {
   nameCacheFiles,
 } from '../../dist/core/pkcs11-libraries/softhsm-cache.js';
 import { locateSoftHsm } from '../../dist/core/pkcs11-libraries/softhsm-library.js';
+import { currentPlatform } from '../../dist/native-files/platform.js';
 import { describeNode, describeSystemFile } from './components.mjs';
 import { findLicence, findLicenceAbove, IS_MACOS } from './system-files.mjs';
 import { listLibraries, readDebianLicence, run } from './system-files.mjs';
@@ -19,6 +20,9 @@ import { listLibraries, readDebianLicence, run } from './system-files.mjs';
 const UTIL = 'softhsm2-util';
 /** All that an official build of Node.js loads, besides the C library. */
 const COMPILER_LIBRARY = /^lib(?:stdc\+\+|gcc_s|atomic)\./;
+/** For systems that lack those libraries. They can need a newer glibc than all other files. */
+export const SPARE_FOLDER = 'runtime/spare';
+const isSpare = (name) => COMPILER_LIBRARY.test(name) && currentPlatform().endsWith('-glibc');
 
 export function write(path, content, mode = 0o644) {
   mkdirSync(dirname(path), { recursive: true });
@@ -77,7 +81,7 @@ function relink(file, folder) {
   run('codesign', ['--force', '--sign', '-', file]);
 }
 
-/** @returns the binary files that it has added, and the components that they belong to */
+/** @returns the components that it has added */
 export function addRuntime(root) {
   const ofNode = listLibraries(process.execPath);
   const shared = ofNode.find(({ name }) => !COMPILER_LIBRARY.test(name));
@@ -103,7 +107,8 @@ export function addRuntime(root) {
   ]);
   const ofSoftHsm = [library, util].flatMap((file) => listLibraries(file, dependencies));
   for (const { name, path } of [...ofNode, ...ofSoftHsm]) {
-    files.set(join(copy.dependencies, basename(name)), path);
+    const folder = isSpare(name) ? join(root, SPARE_FOLDER) : copy.dependencies;
+    files.set(join(folder, basename(name)), path);
   }
   const components = [describeNode()];
   for (const [to, from] of files) {
@@ -114,5 +119,5 @@ export function addRuntime(root) {
     if (IS_MACOS) relink(to, copy.dependencies);
   }
   copyProgram(packageFile(`native-config/bin/cached-${UTIL}`), join(copy.programs, UTIL));
-  return { binaries: [node, ...files.keys()], components };
+  return components;
 }

@@ -1,5 +1,5 @@
 // Asks the packing machine about the programs that go into the archive: which libraries they load,
-// under which licences, and where their source is.
+// and under which licences.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -35,16 +35,6 @@ export function listLibraries(file, folder = '') {
     .filter(({ name }) => !EVERY_SYSTEM_HAS.test(name));
 }
 
-/** The oldest version of glibc or macOS that runs these files. musl's symbols have no versions. */
-export function findOldestSystem(files) {
-  // Homebrew builds each package for the version of macOS that installs it
-  if (IS_MACOS) return `${run('sw_vers', ['-productVersion']).split('.')[0]}.0`;
-  const needed = files.flatMap(
-    (file) => readFileSync(file, 'latin1').match(/(?<=\0GLIBC_2\.)\d+/g) ?? [],
-  );
-  return `2.${Math.max(0, ...new Set(needed))}`;
-}
-
 const readAll = (paths) => paths.map((path) => readFileSync(path, 'utf8')).join('\n');
 
 /** Debian's copyright files refer to the texts of common licences. */
@@ -54,7 +44,7 @@ export function readDebianLicence(path) {
   return `${text}\n${readAll([...common].filter((one) => existsSync(one)))}`;
 }
 
-function findDebianPackage(path) {
+export function findDebianPackage(path) {
   // dpkg may know the file by its path from before /lib became a link
   const pattern = `*/${basename(dirname(path))}/${basename(path)}`;
   const [name] = /^[^:\s]+(?=:)/m.exec(run('dpkg-query', ['--search', pattern])) ?? [];
@@ -88,7 +78,7 @@ export function findLicenceAbove(path) {
 }
 
 /** @param questions a function for each package manager, by the name of its program */
-function askPackageManager(file, questions) {
+export function askPackageManager(file, questions) {
   const [, ask] = Object.entries(questions).find(([program]) => isOnPath(program)) ?? [];
   try {
     return ask?.(realpathSync(file));
@@ -102,28 +92,3 @@ function askPackageManager(file, questions) {
 export const findLicence = (file) =>
   askPackageManager(file, { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk }) ||
   findLicenceAbove(realpathSync(file));
-
-function askDpkgForSource(path) {
-  const format = '--showformat=${source:Package}/${source:Version}\\n';
-  const [source] = run('dpkg-query', ['--show', format, findDebianPackage(path)]).split('\n');
-  return /^ID(?:_LIKE)?=.*ubuntu/m.test(readFileSync('/etc/os-release', 'utf8'))
-    ? `https://launchpad.net/ubuntu/+source/${source}`
-    : `https://snapshot.debian.org/package/${source}/`;
-}
-
-const askRpmForSource = (path) =>
-  run('rpm', ['--query', '--file', path, '--queryformat', '%{SOURCERPM} from %{VENDOR}']);
-
-function askApkForSource(path) {
-  const [, name] = /owned by (\S+)$/m.exec(run('apk', ['info', '--who-owns', path]));
-  const [release] = /^\d+\.\d+/.exec(readFileSync('/etc/alpine-release', 'utf8'));
-  return `https://gitlab.alpinelinux.org/alpine/aports/-/tree/${release}-stable (${name})`;
-}
-
-/** @returns where the distribution keeps the source of an installed file, if a package has it */
-export const findSource = (path) =>
-  askPackageManager(path, {
-    'dpkg-query': askDpkgForSource,
-    rpm: askRpmForSource,
-    apk: askApkForSource,
-  });

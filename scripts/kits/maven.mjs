@@ -1,11 +1,12 @@
 // The Java kit as a Maven repository: the extension, the JCE provider, and the archive.
 import { createHash } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { ARTIFACTS, JAVA_TABLES_FOLDER } from '../../dist/native-files/artifacts.js';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';
+import { SBOM_FILE } from '../pack-sbom.mjs';
 import { formatPom, GROUP, KIT_POM } from './pom.mjs';
 
 const VERSION = readVersion();
@@ -79,6 +80,7 @@ export function buildRepository({ file, root, platform }, { jars, components }, 
   const content = join(dirname(repository), 'runtime');
   const runtime = `${content}.jar`;
   cpSync(file, join(content, `keyspan/runtime/${platform}.tar.gz`));
+  cpSync(join(root, SBOM_FILE), join(content, 'META-INF/sbom', basename(SBOM_FILE)));
   run('jar', ['-c0f', runtime, '-C', content, '.']);
   addArtifact(repository, {
     artifact: 'keyspan-junit',

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';
+import { SBOM_FILE } from '../pack-sbom.mjs';
 import { groupByLicence, REPOSITORY } from './project.mjs';
 
 /** Python writes 1.0.0-rc.1 as 1.0.0rc1. */
@@ -86,6 +87,8 @@ export function buildWheel(archive, folder, out) {
   const licences = join(folder, info, 'licenses');
   cpSync(join(folder, 'keyspan/archive/licenses'), licences, { recursive: true });
   cpSync(packageFile('LICENSE'), join(licences, 'LICENSE'));
+  // where PEP 770 says that scanners look
+  add(`sboms/${basename(SBOM_FILE)}`, readFileSync(join(folder, 'keyspan/archive', SBOM_FILE)));
   const project = readProject();
   add('METADATA', formatMetadata(project, archive.components, readdirSync(licences)));
   add('WHEEL', `Wheel-Version: 1.0\nGenerator: keyspan\nRoot-Is-Purelib: false\nTag: ${tag}\n`);

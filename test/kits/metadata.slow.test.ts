@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { provideKits, type Kits } from '../support/programs/kits.js';
 import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
+import { readValidSbom } from '../support/programs/sbom.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const GPL = 'GPL-3.0-or-later WITH GCC-exception-3.1';
@@ -44,3 +45,25 @@ print(wheel.metadata["License-Expression"], wheel.metadata["Description"])`;
     expect(printed).toContain(part);
   }
 });
+
+test.each([
+  ['wheel', () => kits.wheel, /^keyspan-[^/]+\.dist-info\/sboms\/.+\.cdx\.json$/],
+  ['jar of the runtime', findRuntimeJar, /^META-INF\/sbom\/.+\.cdx\.json$/],
+])('the %s has the bill of materials where scanners look', async (_, findFile, place) => {
+  const folder = temporaryDirectory();
+  const program = `import re, sys, zipfile
+package = zipfile.ZipFile(sys.argv[1])
+(name,) = filter(re.compile(sys.argv[2]).search, package.namelist())
+print(package.extract(name, sys.argv[3]), end="")`;
+  const words = ['-c', program, findFile(), place.source, folder];
+  const { components } = await readValidSbom(execFileSync('python3', words, { encoding: 'utf8' }));
+  const names = components.map(({ name }) => name);
+  expect(names).toEqual(expect.arrayContaining(['node', 'openssl', 'pino', '@noble/curves']));
+});
+
+function findRuntimeJar(): string {
+  const cwd = temporaryDirectory();
+  execFileSync('tar', ['-xzf', kits.maven], { cwd });
+  const files = readdirSync(cwd, { recursive: true, encoding: 'utf8' });
+  return join(cwd, files.find((name) => /keyspan-runtime-[^/]+\.jar$/.test(name)) ?? '');
+}

@@ -14,6 +14,7 @@ import { inMinimalRoot } from '../support/programs/bare-machine.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { PACK_TIMEOUT_MS, packRelease, unpackArchive } from '../support/programs/release-files.js';
 import type { ReleaseFiles } from '../support/programs/release-files.js';
+import { readValidSbom, SBOM } from '../support/programs/sbom.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const PLACE = '/opt/my tools/keyspan';
@@ -60,7 +61,9 @@ test('it has every native file, and the licence of everything', () => {
   );
   expect(native).toEqual(expect.arrayContaining(names.map((name) => ARTIFACTS[name].file)));
   const licence = (name: string): string => readFileSync(`${root}/licenses/${name}.txt`, 'utf8');
-  const libraries = readdirSync(join(root, 'runtime/softhsm2/lib'));
+  const libraries = ['softhsm2/lib', 'spare'].flatMap((folder) =>
+    readdirSync(join(root, 'runtime', folder)),
+  );
   expect(libraries).toContain('libcrypto.so.3');
   for (const file of ['node', 'libsofthsm2', 'softhsm2-util', ...libraries]) {
     expect(licence(file.split('.')[0] ?? '')).toMatch(/warrant/i);
@@ -75,6 +78,32 @@ test('it says where to get the source of its GPL libraries', { tags: 'debian' },
   const sources = text.match(/(?<=^lib(?:stdc\+\+|gcc_s): GPL-3.*\n +)https:.*\/gcc-\d+\/\d/gm);
   expect(sources).toHaveLength(2);
 });
+
+test(
+  'its bill of materials has the packages, Node.js, SoftHSM2 and OpenSSL',
+  { tags: 'debian' },
+  async () => {
+    const { components } = await readValidSbom(join(root, SBOM));
+    const found = components.map(({ purl }) => decodeURIComponent(purl));
+    const installed = readdirSync(join(root, 'node_modules'), { recursive: true, encoding: 'utf8' })
+      .filter((path) => /^(?:@[^/]+\/)?[^/]+\/package\.json$/.test(path))
+      .map((path) => JSON.parse(readFileSync(join(root, 'node_modules', path), 'utf8')))
+      .map(({ name, version }) => `pkg:npm/${name}@${version}`);
+    expect(installed.length).toBeGreaterThan(5);
+    const bundled = await readValidSbom(packageFile(SBOM));
+    const expected = [
+      ...installed,
+      ...bundled.components.map(({ purl }) => decodeURIComponent(purl)),
+      `pkg:generic/node@${process.versions.node}`,
+      expect.stringMatching(/^pkg:generic\/openssl@3\.\d+\.\d+$/),
+      ...['softhsm2', 'openssl', 'gcc-\\d+'].map((name) =>
+        expect.stringMatching(`^pkg:deb/\\w+/${name}@\\d.*&distro=[a-z]+-\\w+`),
+      ),
+    ];
+    expect(found).toEqual(expect.arrayContaining(expected));
+    expect(new Set(found).size).toBe(found.length);
+  },
+);
 
 describe('on a minimal system', { timeout: RUN_MS }, () => {
   test('it serves KMS, a token and the console from a persistent home', async () => {

@@ -164,7 +164,7 @@ describe('the package, installed into an empty folder', () => {
     const code = readFiles(packageFile('.'), ['src']).map(({ text }) => text);
     const named = code.join('').match(/(?<=')dist\/[\w./-]+(?=')/g) ?? [];
     // configurations of earlier versions have this path
-    const needed = [...named, 'dist/pkcs11-module/libkeyspan_pkcs11.so'];
+    const needed = [...named, 'dist/pkcs11-module/libkeyspan_pkcs11.so', 'dist/sbom.cdx.json'];
     needed.push(...Object.values(ARTIFACTS).flatMap(({ sources }) => sources));
     expect(needed.filter((path) => !existsSync(join(root, path)))).toEqual([]);
     // the licences of packages that are bundled into the programs
