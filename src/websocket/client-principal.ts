@@ -8,10 +8,6 @@ import { uriNames, isKmsOnly } from '../auth/callers/client-certificates.js';
 import type { Revocations } from '../auth/callers/revocations.js';
 import { describeExpiry } from './client-certificate.js';
 
-export const KMS_ONLY_REFUSAL =
-  'This certificate reaches only KMS. HSM users, PKCS #11 and events need one that was issued ' +
-  'without --kms-only.';
-
 /**
  * Returns the principal of a connection. The client certificate must be signed by the client CA and
  * have exactly one URI besides its limit, the principal's ARN.

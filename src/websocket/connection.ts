@@ -44,7 +44,7 @@ import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.j
 import type { RemoteClient } from '../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
-import { KMS_ONLY_REFUSAL } from './client-principal.js';
+import { isAllowedForKmsOnly, isKnownBeyondKms, KMS_ONLY_REFUSAL } from './kms-only.js';
 import { serializeRequest, type Idempotency } from './idempotency.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/network/server.js';
@@ -240,8 +240,8 @@ export class Connection {
   #perform(request: ClientRequest, call: Call): Result | Promise<Result> {
     const { action, params } = request;
     this.#options.check();
+    if (this.#options.isKmsOnly && !isAllowedForKmsOnly(action)) this.#refuseBeyondKms(action);
     if (!isKmsAction(action)) {
-      if (this.#options.isKmsOnly) this.#refuseBeyondKms(action);
       if (action === 'Subscribe') return this.#subscribe(params);
       if (isHsmSessionAction(action)) return this.#performForUser(action, request, call);
       if (isFaultAction(action)) return this.#performFault(request);
@@ -252,14 +252,12 @@ export class Connection {
       : this.#performKms(request, call);
   }
 
-  #refuseBeyondKms(action: string): void {
-    const isKnown = action === 'Subscribe' || isHsmSessionAction(action) || isFaultAction(action);
-    // KMS answers an unknown action
-    if (!isKnown) return;
+  #refuseBeyondKms(action: string): never {
+    if (!isKnownBeyondKms(action)) throw new KeyspanError('UnknownOperationException');
     const { events, socket } = this.#options;
-    const code = 'AccessDeniedException';
+    const { code, message } = KMS_ONLY_REFUSAL;
     events.refusalEvent({ door: 'websocket', peer: getPeerAddress(socket), code });
-    throw new KeyspanError(code, KMS_ONLY_REFUSAL);
+    throw new KeyspanError(code, message);
   }
 
   get #isGuest(): boolean {

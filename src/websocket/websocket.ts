@@ -25,7 +25,8 @@ import {
 } from '../protocol/keyspan/cloudhsm-client.js';
 import { ApplicationStreams, pickRelayedHeaders, type FindStream } from './application-streams.js';
 import { getChain } from './client-certificate.js';
-import { readCertifiedCaller, KMS_ONLY_REFUSAL } from './client-principal.js';
+import { readCertifiedCaller } from './client-principal.js';
+import { KMS_ONLY_REFUSAL } from './kms-only.js';
 import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
 import { isSigned, signedCaller, type AuthenticatedCaller } from './signed-upgrade.js';
 import { badRequest, refuse, unauthorized, unavailable, type Refusal } from './refusal.js';
@@ -43,7 +44,6 @@ const STREAM_LOST: Refusal = {
   code: 'NotFoundException',
   message: 'The stream has ended, and cannot be resumed.',
 };
-const KMS_ONLY = { status: 403, code: 'AccessDeniedException', message: KMS_ONLY_REFUSAL } as const;
 const NO_CREDENTIALS = unauthorized(
   'Present a certificate from keyspan cert issue, or sign the request with an access key.',
 );
@@ -153,9 +153,9 @@ export class WebSocketEndpoint {
     const caller = this.#authenticate(request, socket, region);
     if ('status' in caller) return refuse(socket, caller);
     if (caller.isKmsOnly) {
-      const { code } = KMS_ONLY;
+      const { code } = KMS_ONLY_REFUSAL;
       this.#options.events.refusalEvent({ door: 'websocket', peer: socket.remoteAddress, code });
-      return refuse(socket, KMS_ONLY);
+      return refuse(socket, KMS_ONLY_REFUSAL);
     }
     const cloudHsm = header === undefined ? undefined : readCloudHsmSettings(String(header));
     if (header !== undefined && !cloudHsm) {

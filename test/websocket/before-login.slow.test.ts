@@ -75,6 +75,7 @@ const FAULT = {
 /** Each row has one outcome for each of `CLIENTS`, in their order. */
 const unlessKmsOnly = (outcome: string) => [outcome, outcome, outcome, outcome, DENIED];
 const ANY_ROOT = ['ok', DENIED, 'ok', DENIED, DENIED];
+const UNKNOWN = Object.keys(CLIENTS).map(() => 'UnknownOperationException');
 const TABLE: [action: string, params: object, outcomes: string[]][] = [
   ...READING.map((action) => [action, {}, unlessKmsOnly('ok')]),
   ['Subscribe', { Events: ['hsm'] }, unlessKmsOnly('ok')],
@@ -84,6 +85,7 @@ const TABLE: [action: string, params: object, outcomes: string[]][] = [
   ['AddFault', FAULT, ANY_ROOT],
   ['ListFaults', {}, ANY_ROOT],
   ['ClearFaults', {}, ANY_ROOT],
+  ...['Dance', 'constructor', 'encrypt'].map((action) => [action, {}, UNKNOWN]),
   ['GenerateRandom', { NumberOfBytes: 1 }, ['ok', DENIED, 'ok', DENIED, 'ok']],
 ];
 
@@ -116,6 +118,16 @@ test('the table has every action of HSM users, except the activation below', () 
   const missing = Object.keys(HSM_SESSION_ACTIONS).filter((action) => !tested.has(action));
   expect(missing).toEqual(['ClusterActivate']);
 });
+
+test.each(Object.keys(KMS_ACTIONS) as KmsAction[])(
+  '--kms-only does not limit %s',
+  async (action) => {
+    const params = minimalParams(action);
+    expect(await attempt('the root with --kms-only', action, params)).toBe(
+      await attempt("the installation's root", action, params),
+    );
+  },
+);
 
 describe('an initialized cluster', () => {
   async function initialize(): Promise<string> {
@@ -181,4 +193,17 @@ test('a certificate with --kms-only gets no PKCS #11 stream', async () => {
   await expect(openPkcs11Stream({ endpoints, ca, certificate, privateKey })).rejects.toThrow(
     'reaches only KMS',
   );
+});
+
+test.each([
+  [false, ['endpoints']],
+  [true, []],
+])('with kmsOnly %s, the header keyspan-follow brings the events %j', async (kmsOnly, events) => {
+  const { daemon } = account;
+  const request = { principal: `${OWN}:root`, kmsOnly };
+  const issued = await callOperator(daemon.home, 'IssueCertificate', request);
+  const socket = await daemon.socket({ ...issued, headers: { 'keyspan-follow': 'endpoints' } });
+  // the first event would arrive before this response
+  await socket.call('ListKeys');
+  expect(socket.received.flatMap(({ event }) => event ?? [])).toEqual(events);
 });
