@@ -126,7 +126,7 @@ export class ConfiguredCluster {
     this.#log.write('debug', `The HSMs of ${cluster.id} listen at ${endpoints.join(', ')}`);
     const identity = await chooseIdentity(link, mtls);
     const access = { ...link.sources, ...identity, endpoints, ca: await findCa(cluster.id) };
-    const connection = await this.#keepTrying(() => open(access));
+    const connection = await this.#keepTrying(open, access);
     this.#log.write('info', `Connected to ${cluster.id}${mtls ? ' with mutual TLS' : ''}`);
     return connection;
   }
@@ -157,12 +157,16 @@ export class ConfiguredCluster {
   }
 
   /** ENIs begin to listen a moment after their cluster is initialized or their HSM restarts. */
-  async #keepTrying<T>(open: () => Promise<T>): Promise<T> {
+  async #keepTrying<T>(open: (access: Access) => Promise<T>, access: Access): Promise<T> {
     const deadline = deadlineIn(this.settings.retries ? LIMITS.client_eni_wait_ms : 0);
     const beforeRetry = (): Promise<void> => pause(LIMITS.client_backoff_first_ms);
-    return await retry(open, { when: isNotListening, deadline, beforeRetry }).catch(
+    const attempt = {
+      caFile: this.#config.hsm_ca_file,
+      usesAccessKey: access.credentials !== undefined,
+    };
+    return await retry(() => open(access), { when: isNotListening, deadline, beforeRetry }).catch(
       (error: unknown) => {
-        throw this.#fail(...explainFailure(error, this.#config.hsm_ca_file));
+        throw this.#fail(...explainFailure(error, attempt));
       },
     );
   }

@@ -17,6 +17,12 @@ interface Failure {
   readonly cause?: { readonly code?: string };
 }
 
+interface Attempt {
+  readonly caFile: string;
+  /** false if a client folder's certificate names the caller, whose limits a key would not have */
+  readonly usesAccessKey: boolean;
+}
+
 export function isNotListening(error: unknown): boolean {
   const { cause } = error as Failure;
   return cause instanceof UnexpectedResponse
@@ -33,7 +39,10 @@ function findRefusal(error: unknown): ServiceError | undefined {
 }
 
 /** Finds AWS's message for a failed connection to an ENI, and the reason that the log adds. */
-export function explainFailure(error: unknown, caFile: string): [message: string, reason: string] {
+export function explainFailure(
+  error: unknown,
+  { caFile, usesAccessKey }: Attempt,
+): [message: string, reason: string] {
   const { message, cause: { code: cause = '' } = {} } = error as Failure;
   if (cause === 'ECONNRESET' || cause === 'EPIPE') return [DISCONNECTED, CLOSED];
   const refusal = findRefusal(error);
@@ -48,6 +57,6 @@ export function explainFailure(error: unknown, caFile: string): [message: string
     return advise(`${caFile} must be the CA with which the cluster was initialized.`);
   }
   if (isNotListening(error)) return advise(NOT_LISTENING);
-  if (refusal?.code.endsWith('Exception')) return advise(UNAUTHORIZED);
+  if (usesAccessKey && refusal?.code.endsWith('Exception')) return advise(UNAUTHORIZED);
   return [UNREACHABLE, message];
 }

@@ -36,6 +36,9 @@ const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'foreign-installation':
     'The client folder may belong to another installation, or to one that has since been deleted ' +
     "and created again. Issue a new folder on the daemon's machine.",
+  'kms-only':
+    'If this client needs more than KMS, `keyspan cert issue` can give it a folder without the ' +
+    'limit. Such a client can lock HSM users.',
   'unknown-alias': '`keyspan key list` shows the aliases of all regions.',
   'key-store-outage': SEE_KEY_STORE,
   'pending-deletion': '`keyspan key delete KEY --cancel` keeps the key.',
@@ -88,7 +91,8 @@ function findSpecificHint(code: string, detail: ErrorDetail): string | undefined
   switch (detail.kind) {
     case 'client-certificate':
       return detail.isWithdrawn
-        ? '`keyspan cert issue --principal ARN --out DIR` issues another.'
+        ? '`keyspan cert issue --principal ARN --out DIR` issues another. ' +
+            'Add --kms-only if the client needs only KMS.'
         : undefined;
     case 'unusable-key':
       return detail.scope === 'key-store' ? SEE_KEY_STORE : undefined;

@@ -30,6 +30,7 @@ export function define(program: Command): void {
     .handleLazily(async () => (await import('./issue-certificate.js')).issueCertificate);
   cert
     .add('list', 'list the client certificates')
+    .option('--revoked-principals', 'list the principals of `cert revoke --principal` instead')
     .handleLazily(async () => (await import('./client-certificates.js')).listCertificates);
   cert
     .add('revoke', 'revoke a client certificate for good, also on its open connections')

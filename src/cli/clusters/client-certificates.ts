@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
@@ -10,8 +11,12 @@ import { findHome } from '../../home/find-home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
+import { inlineSh } from '../../core/text/shell-words.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
-import type { ClientCertificateStatus } from '../../protocol/keyspan/credential-actions.js';
+import type {
+  ClientCertificateStatus,
+  RevokedPrincipal,
+} from '../../protocol/keyspan/credential-actions.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult, table } from '../../terminal/output.js';
 
@@ -19,9 +24,14 @@ const NONE =
   'No client certificates are listed. Those from Keyspan 0.8.0 or earlier appear only once they ' +
   'are revoked.';
 
-export async function listCertificates(options: SharedOptions): Promise<number> {
+interface ListOptions extends SharedOptions {
+  readonly revokedPrincipals?: boolean;
+}
+
+export async function listCertificates(options: ListOptions): Promise<number> {
   const listed = await callOperator(findHome(options.home), 'CertificateList');
   const { certificates, revokedPrincipals = [] } = listed;
+  if (options.revokedPrincipals) return printRevokedPrincipals(options, revokedPrincipals);
   const rows = certificates.map((certificate) => [
     certificate.serial,
     certificate.state,
@@ -36,6 +46,16 @@ export async function listCertificates(options: SharedOptions): Promise<number> 
     ),
   ];
   return printResult(options, certificates, lines.join('\n'));
+}
+
+function printRevokedPrincipals(
+  options: SharedOptions,
+  principals: readonly RevokedPrincipal[],
+): number {
+  const rows = principals.map(({ principal, revokedAt }) => [revokedAt, principal]);
+  const text =
+    rows.length > 0 ? table(['REVOKED', 'PRINCIPAL'], rows) : 'No principal has been revoked.';
+  return printResult(options, principals, text);
 }
 
 function describeOwner({ principal, principalExists, kmsOnly }: ClientCertificateStatus): string {
@@ -74,11 +94,17 @@ async function revokePrincipal(options: SharedOptions, given: string): Promise<n
   const revoked = await callLongRunning(home, 'PrincipalRevoke', { principal: given, spared });
   const { principal, certificates, principalExists } = revoked;
   removeRoleCertificates(home, (path) => mayBelongTo(path, principal));
+  const isOwnSpared = isHomesPrincipal(home, principal);
+  const exception = isOwnSpared ? ", except a home's own" : '';
   const lines = [
     ...certificates.map(({ serial }) => line`Revoked the certificate ${serial}.`),
-    line`No certificate that has been issued for ${principal} works any more.`,
+    line`No certificate that has been issued for ${principal} works any more${exception}.`,
   ];
   const code = printResult(options, revoked, lines.join('\n'));
+  if (isOwnSpared) {
+    const revoke = inlineSh`keyspan cert revoke ${home.clientCertificate}`;
+    note(`This home's certificate and its copies still work. To replace it, run ${revoke}.`);
+  }
   note("This does not affect the principal's access keys, or the passwords of HSM users.");
   if (!principalExists && certificates.length === 0) {
     note('Warning: IAM has no such principal, and no listed certificate was valid. Check the ARN.');
@@ -86,11 +112,20 @@ async function revokePrincipal(options: SharedOptions, given: string): Promise<n
   return code;
 }
 
+/** A home's own certificate is the root's. As in a revocation, the partition does not matter. */
+function isHomesPrincipal(home: Home, principal: string): boolean {
+  const arn = parseArn(principal);
+  if (arn?.resource !== 'root') return false;
+  return readNames(home.clientCertificate)?.includes(`:iam::${arn.account}:root`) ?? false;
+}
+
+const readNames = (path: string): string | undefined =>
+  tryOr(() => new X509Certificate(readFileSync(path)).subjectAltName, undefined);
+
 /** A match too many only makes `--as` issue a certificate again. */
 function mayBelongTo(path: string, principal: string): boolean {
-  const names = tryOr(() => new X509Certificate(readFileSync(path)).subjectAltName, undefined);
   const name = principal.split(/[:/]/).at(-1) ?? '';
-  return names?.toLowerCase().includes(name.toLowerCase()) ?? false;
+  return readNames(path)?.toLowerCase().includes(name.toLowerCase()) ?? false;
 }
 
 /** OpenSSL prints a serial number as `serial=4A0F…` or as `4a:0f:…`. */

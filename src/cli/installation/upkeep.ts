@@ -31,11 +31,13 @@ const isAboutToExpire = ({ state, notBefore, notAfter }: ClientCertificateStatus
   state === 'valid' &&
   isExpiring({ notBeforeMs: Date.parse(notBefore), notAfterMs: Date.parse(notAfter) });
 
-function describeExpiring({ serial, principal, notAfter }: ClientCertificateStatus): Finding {
+function describeExpiring(certificate: ClientCertificateStatus): Finding {
+  const { serial, principal, notAfter, kmsOnly } = certificate;
+  const limit = kmsOnly ? ', with --kms-only' : '';
   const revoke = sh`keyspan cert revoke ${serial}`;
   return warning(
     line`the client certificate ${serial} of ${principal} expires at ${notAfter}`,
-    `Issue its folder again. When the client has the new one, run: ${revoke}`,
+    `Issue its folder again${limit}. When the client has the new one, run: ${revoke}`,
   );
 }
 

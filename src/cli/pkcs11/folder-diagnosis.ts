@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readClientFolder, type ClientFolder } from '../../client/remote/client-folder.js';
 import { downloadAddresses } from '../../client/remote/public-files.js';
-import { isExpiring } from '../../core/client-certificate-format.js';
+import { isExpiring, KMS_ONLY_URI } from '../../core/client-certificate-format.js';
 import { CLIENT_DIR } from '../../core/home-paths.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
 import { findHint, referToDaemonMachine } from '../../terminal/error-text.js';
@@ -26,11 +26,13 @@ export async function diagnoseClientFolder(path: string): Promise<Finding[]> {
 }
 
 function checkExpiry({ certificate }: ClientFolder): Finding[] {
-  const { validFrom, validTo } = new X509Certificate(certificate);
+  const { validFrom, validTo, subjectAltName } = new X509Certificate(certificate);
   const validity = { notBeforeMs: Date.parse(validFrom), notAfterMs: Date.parse(validTo) };
   if (!isExpiring(validity)) return [];
   const what = `the client certificate expires at ${new Date(validTo).toISOString()}`;
-  return [warning(what, "Get a new folder from keyspan cert issue on the daemon's machine.")];
+  const advice = "Get a new folder from keyspan cert issue on the daemon's machine.";
+  const isKmsOnly = subjectAltName?.includes(KMS_ONLY_URI);
+  return [warning(what, isKmsOnly ? `${advice} Give --kms-only again.` : advice)];
 }
 
 async function checkConnection({ cluster, tunnel }: ClientFolder): Promise<Finding> {

@@ -17,6 +17,8 @@ type PlainKind =
   | 'injected'
   /** a client on another machine has used an access key whose secret everybody knows */
   | 'known-secret'
+  /** the client's certificate reaches only KMS */
+  | 'kms-only'
   | 'unknown-hsm'
   | 'unknown-cluster'
   | 'no-default-cluster'

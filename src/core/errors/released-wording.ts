@@ -39,6 +39,7 @@ const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
   [/^HsmBusy: an HSM holds at most /, { kind: 'hsm-full' }],
   [/^HsmDataInvalid: the data or its authentication tag is wrong$/, { kind: 'undecryptable' }],
   [/KEYSPAN_TIMEOUT_FACTOR\.$/, { kind: 'timeout' }],
+  [/This certificate reaches only KMS\./, { kind: 'kms-only' }],
   [/client certificate/, { kind: 'client-certificate', isWithdrawn: false }],
 ];
 
