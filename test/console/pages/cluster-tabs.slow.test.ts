@@ -28,3 +28,25 @@ test("an idle cluster's tab shows nothing of another cluster's requests", async 
   await tab.sees('None since the console was opened.');
   expect(await tab.page.locator('.topology .source').innerText()).toBe('Clients');
 });
+
+test('the heading is green only while all HSMs of the cluster are active', async () => {
+  const { tab, run, listHsms, heading } = suite;
+  const [first = '', ...others] = await listHsms();
+  const expectBadge = (tone: string, words: string) =>
+    expect
+      .poll(() => heading().locator(`.mark.${tone}`).allInnerTexts(), { timeout: 10_000 })
+      .toEqual([words]);
+  await tab.go('cluster');
+  await run([first, ...others].map((id) => `keyspan hsm start ${id}`).join('\n'));
+  await expectBadge('ok', 'ACTIVE');
+  await run(`keyspan hsm kill ${first}`);
+  await expectBadge('warn', 'ACTIVE, but degraded');
+  await run(others.map((id) => `keyspan hsm kill ${id}`).join('\n'));
+  await expectBadge('bad', 'ACTIVE, but unavailable');
+  const id = (await run('keyspan cluster create --initialize --hsms 1 2> /dev/null')).trim();
+  await tab.go(`initialization?cluster=${id}`);
+  await expectBadge('ok', 'ACTIVE');
+  await run(`keyspan hsm kill a --cluster ${id}`);
+  await expectBadge('bad', 'ACTIVE, but unavailable');
+  await tab.sees('The cluster is ACTIVE, but unavailable.', tab.page.locator('.notice.bad'));
+});

@@ -3,8 +3,9 @@ import type { LiveCluster, LiveFrame } from '../../../protocol/console/frames.js
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
 import { Empty, Notice, Page } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
-import { Mark, Status } from '../components/status.js';
+import { Mark } from '../components/status.js';
 import { FailedStores } from '../components/failed-stores.js';
+import { ClusterState } from '../components/cluster-state.js';
 import { ClusterTabs } from '../components/cluster-tabs.js';
 import { describeCluster } from '../state/cluster-name.js';
 import { frame } from '../state/live.js';
@@ -96,12 +97,12 @@ function Outage(props: { cluster: LiveCluster; troubles: readonly KeyTrouble[] |
   return <Finding tone="bad" title={`${id} has no active HSM.`} remedy={remedy} />;
 }
 
-const Badges = ({ cluster: { id, state, mtlsEnforced } }: { cluster: LiveCluster }) => (
+const Badges = ({ cluster }: { cluster: LiveCluster }) => (
   <>
-    <Status state={state} />
-    {mtlsEnforced && (
+    <ClusterState cluster={cluster} />
+    {cluster.mtlsEnforced && (
       <Mark tone="yes">
-        <a href={link('users', { cluster: id })}>Mutual TLS enforced</a>
+        <a href={link('users', { cluster: cluster.id })}>Mutual TLS enforced</a>
       </Mark>
     )}
   </>

@@ -1,6 +1,6 @@
 import { Page } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
-import { Status } from '../components/status.js';
+import { ClusterState } from '../components/cluster-state.js';
 import { ClusterTabs } from '../components/cluster-tabs.js';
 import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
@@ -21,7 +21,7 @@ export function InitializationPage() {
   return (
     <Page
       title="Initialization"
-      badge={cluster && <Status state={cluster.state} />}
+      badge={cluster && <ClusterState cluster={cluster} />}
       summary={summary}
     >
       <ClusterTabs

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import type { CertificateReport } from '../../../protocol/console/api.js';
+import { judgeCluster } from '../components/cluster-state.js';
 import { Command } from '../components/command.js';
 import { Notice } from '../components/layout.js';
 import { Shape } from '../components/status.js';
@@ -98,8 +99,8 @@ export function Steps({ cluster }: { cluster: Cluster | undefined }) {
         ))}
       </ol>
       {cluster && done === STEPS.length && (
-        <Notice tone="ok" role="status">
-          <strong>The cluster is {cluster.state}.</strong> Next,{' '}
+        <Notice tone={judgeCluster(cluster).tone} role="status">
+          <strong>The cluster is {judgeCluster(cluster).text}.</strong> Next,{' '}
           <a href={link('cluster', { id: cluster.id })}>add an HSM in a second zone</a> and{' '}
           <a href={link('key-stores')}>connect a key store</a>.
         </Notice>
