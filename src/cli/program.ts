@@ -71,7 +71,7 @@ async function addDiagnosis(error: Error, home: string | undefined): Promise<voi
   const detail = findDetail(error);
   if (detail?.kind === 'proxy-failure') {
     const { explainProxyError } = await import('./key-stores/proxy-hint.js');
-    await explainProxyError(error, home);
+    await explainProxyError(error, detail.advice, home);
   } else if (detail?.kind === 'unusable-key') {
     const { explainKeyError } = await import('./kms/trouble-hint.js');
     await explainKeyError(error, detail, home);

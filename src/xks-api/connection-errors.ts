@@ -16,6 +16,8 @@ export type ConnectionProblem =
   | 'cipher-suites'
   | 'not-listening'
   | 'unknown-host'
+  /** the proxy closed the connection instead of answering */
+  | 'hang-up'
   | 'other';
 
 type Reason = readonly [pattern: RegExp, problem: ConnectionProblem, text: string];
@@ -54,7 +56,7 @@ const REASONS: readonly Reason[] = [
   [/^ECONNREFUSED/, 'not-listening', 'nothing is listening there (ECONNREFUSED)'],
   [/^(?:ENOTFOUND|EAI_AGAIN)/, 'unknown-host', '%'],
   [/before secure TLS/, 'other', 'it closed the connection during the TLS handshake'],
-  [/^(?:ECONNRESET|EPIPE)/, 'other', 'it closed the connection before its response was complete'],
+  [/^(?:ECONNRESET|EPIPE)/, 'hang-up', 'it closed the connection before its response was complete'],
   [/^HPE_/, 'other', 'its response is not valid HTTP/1.1 (%)'],
   // the reason stands between OpenSSL's routine and its source file
   [/SSL routines/, 'other', 'the TLS handshake failed (%)'],

@@ -18,9 +18,13 @@ export type ConnectionFault =
 
 export type XksFault = XksErrorName | ConnectionFault;
 
-/** What exactly went wrong, for `xks check` to choose its advice by. */
+/** What exactly went wrong, to choose the advice by. */
 export type FailureDetail =
   | { readonly kind: 'connection'; readonly problem: ConnectionProblem }
+  /** the proxy reports that all of its key managers are unavailable */
+  | { readonly kind: 'no-key-manager' }
+  /** the response is longer than KMS reads */
+  | { readonly kind: 'too-long' }
   /** a binary field of the answer is not in standard Base64 */
   | { readonly kind: 'not-base64' }
   /** a top-level field of the answer is missing, or is invalid in another way */

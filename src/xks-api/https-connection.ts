@@ -13,7 +13,7 @@ import { LIMITS } from '../core/limits.js';
 import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import type { AllowedAddresses } from './allowed-addresses.js';
 import { explainConnectionError } from './connection-errors.js';
-import { XksFailure, type ConnectionFault } from './failure.js';
+import { XksFailure, type ConnectionFault, type FailureDetail } from './failure.js';
 
 /**
  * A proxy must support at least one of these ciphers ("API content type"). The names are OpenSSL's.
@@ -24,6 +24,9 @@ const CIPHERS = [
   'ECDHE-RSA-AES256-GCM-SHA384',
   'ECDHE-ECDSA-AES256-GCM-SHA384',
 ].join(':');
+
+/** The time ran out before any handshake had succeeded. */
+const NEVER_CONNECTED: FailureDetail = { kind: 'connection', problem: 'other' };
 
 /** How KMS connects to proxies. */
 export interface ConnectionSettings {
@@ -111,7 +114,9 @@ export class HttpsConnection implements Disposable {
     if (first !== 'stale') return first;
     const second = await this.#attempt(request, deadline);
     if (second !== 'stale') return second;
-    throw new XksFailure('Unreachable', `${this.host} closed two connections without responding`);
+    throw new XksFailure('Unreachable', `${this.host} closed two connections without responding`, {
+      detail: { kind: 'connection', problem: 'hang-up' },
+    });
   }
 
   get #hostname(): string {
@@ -134,9 +139,10 @@ export class HttpsConnection implements Disposable {
         headers: { ...headers, host: this.host, 'content-length': body.length },
       });
       const expire = (): void => {
-        const fault = progress.whenLate(this.#established > 0);
-        const message = `${this.host} ${progress.explainDelay(this.#established > 0)}`;
-        reject(new XksFailure(fault, message, { isLate: true }));
+        const isReached = this.#established > 0;
+        const message = `${this.host} ${progress.explainDelay(isReached)}`;
+        const detail = isReached ? undefined : NEVER_CONNECTED;
+        reject(new XksFailure(progress.whenLate(isReached), message, { isLate: true, detail }));
         if (progress.isSent) timer = setTimeout(end, LIMITS.key_store_late_ms).unref();
         else end();
       };
@@ -252,6 +258,7 @@ async function readResponse(response: IncomingMessage): Promise<HttpResponse> {
       throw new XksFailure(
         'Malformed',
         `the response is longer than ${LIMITS.key_store_answer_max_bytes} bytes`,
+        { detail: { kind: 'too-long' } },
       );
     }
     chunks.push(chunk);

@@ -65,6 +65,7 @@ export function buildDecrypt(
 export function requireAvailable({ ekmFleetDetails }: XksResponses['GetHealthStatus']): void {
   if (ekmFleetDetails.some(({ healthStatus }) => healthStatus !== 'UNAVAILABLE')) return;
   throw new XksFailure('Unreachable', 'the proxy reports that all key managers are unavailable', {
+    detail: { kind: 'no-key-manager' },
     awsMessage:
       'The external key store proxy is in an unhealthy state. If you see this message ' +
       'repeatedly, notify your external key store proxy administrator.',

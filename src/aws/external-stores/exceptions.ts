@@ -2,6 +2,7 @@ import type { ErrorCode } from '../../core/errors.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { ConnectionErrorCode } from '../../core/key-stores/connection-failure.js';
 import { XksFailure, type XksFault } from '../../xks-api/failure.js';
+import { adviseOnProxy } from './store-advice.js';
 
 /** What KMS returns when a proxy fails, unless the failure is transient. */
 interface Consequence {
@@ -166,7 +167,11 @@ export type NeededBy = 'store' | 'key' | 'cryptography';
 export function toException(error: unknown, by: NeededBy): unknown {
   if (!(error instanceof XksFailure)) return error;
   const message = error.awsMessage ?? CONSEQUENCES[error.fault].message;
-  const detail = { kind: 'proxy-failure', isUnreachable: OUT_OF_REACH.has(error.fault) } as const;
+  const detail = {
+    kind: 'proxy-failure',
+    isUnreachable: OUT_OF_REACH.has(error.fault),
+    ...(by === 'store' && { advice: adviseOnProxy(error) }),
+  } as const;
   return new ExplainedError(chooseCode(error, by), error.message, message, detail);
 }
 

@@ -7,10 +7,11 @@ import type {
   ProxyHealth,
   ProxyTracePage,
 } from '../../protocol/keyspan/key-stores.js';
-import type { XksFault } from '../../xks-api/failure.js';
+import type { XksFailure, XksFault } from '../../xks-api/failure.js';
 import { buildHealth, type RequestMetadata } from '../../xks-api/kms-requests.js';
 import type { Exchange, ProxyClient } from '../../xks-api/proxy-client.js';
 import type { XksResponses } from '../../xks-api/responses.js';
+import { adviseOnProxy } from './store-advice.js';
 
 /** These say that the whole proxy is in trouble, and not just one key or caller. */
 const OF_PROXY: ReadonlySet<XksFault> = new Set([
@@ -30,7 +31,7 @@ export class ProxyMonitor {
   #count = 0;
   #client: ProxyClient | undefined;
   #described: XksResponses['GetHealthStatus'] | undefined;
-  #trouble: string | undefined;
+  #trouble: XksFailure | undefined;
   #checkedAt = -Infinity;
   #checking: Promise<unknown> | undefined;
   #logged = { health: 'ACTIVE', reason: '', until: 0 };
@@ -48,7 +49,8 @@ export class ProxyMonitor {
     const validTo = this.#client?.certificate?.valid_to;
     return {
       state,
-      reason: this.#trouble ?? (degraded.join(', ') || undefined),
+      reason: this.#trouble?.message ?? (degraded.join(', ') || undefined),
+      advice: this.#trouble && adviseOnProxy(this.#trouble),
       model,
       managers: this.#trouble ? [] : managers,
       certificateExpires: validTo && new Date(validTo).toISOString(),
@@ -86,7 +88,7 @@ export class ProxyMonitor {
     if (isHealth) this.#checkedAt = deadlineIn(0);
     if (isHealth && answer) this.#described = answer as XksResponses['GetHealthStatus'];
     if (!failure) this.#trouble = undefined;
-    else if (isHealth || OF_PROXY.has(failure.fault)) this.#trouble = failure.message;
+    else if (isHealth || OF_PROXY.has(failure.fault)) this.#trouble = failure;
     this.#report(exchange);
   }
 

@@ -2,6 +2,7 @@ import { line, printable } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import {
   describeProxyTrouble,
+  diagnoseProxy,
   findRepair,
   type KeyStoreSummary,
 } from '../../protocol/keyspan/key-stores.js';
@@ -37,7 +38,8 @@ export function describeTrouble(store: KeyStoreSummary): string[] {
   // as on AWS, a store stays CONNECTED whatever happens to its proxy or cluster
   if (ofProxy.length > 0) {
     const trace = indent([sh`keyspan key-store trace ${store.id}`]);
-    return ['', line`The key store ${name} is ${state}. ${ofProxy.join()}`, ...trace];
+    const advice = diagnoseProxy(store)?.advice ?? [];
+    return ['', line`The key store ${name} is ${state}. ${ofProxy.join()}`, advice, trace].flat();
   }
   return formatTroubles(store.troubles);
 }

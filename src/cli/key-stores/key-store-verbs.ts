@@ -6,7 +6,7 @@ import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { StoreComparison } from '../../protocol/keyspan/key-actions.js';
-import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
 import { AwsSteps } from '../clusters/aws-steps.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { formatKeyTable } from '../kms/key-text.js';
@@ -45,7 +45,8 @@ export async function listKeyStores(options: SharedOptions): Promise<number> {
     return EXIT.ok;
   }
   const troubles = keyStores.flatMap((store) => describeTrouble(store));
-  return printResult(options, keyStores, [keyStoreTable(keyStores), ...troubles].join('\n'));
+  const listed = keyStores.map((store) => ({ ...store, repair: findRepair(store) }));
+  return printResult(options, listed, [keyStoreTable(keyStores), ...troubles].join('\n'));
 }
 
 export async function showKeyStore(options: StoreOptions): Promise<number> {
@@ -70,7 +71,8 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
     ...describeTrouble({ ...store, troubles }),
     ...describeComparison(comparison),
   ];
-  return printResult(options, { ...store, keys, ...comparison }, lines.join('\n'));
+  const shown = { ...store, repair: findRepair(store), keys, ...comparison };
+  return printResult(options, shown, lines.join('\n'));
 }
 
 async function compareWithCluster(home: Home, id: string): Promise<StoreComparison> {

@@ -84,8 +84,8 @@ export type ErrorDetail =
   | { readonly kind: PlainKind }
   | UnusableKey
   | { readonly kind: 'unavailable'; readonly cause: UnavailableCause }
-  /** the proxy of an external key store has failed */
-  | { readonly kind: 'proxy-failure'; readonly isUnreachable: boolean }
+  /** the proxy of an external key store has failed; `advice` if its health check has */
+  | { readonly kind: 'proxy-failure'; readonly isUnreachable: boolean; readonly advice?: string }
   /** `isWithdrawn` if the certificate was valid once, and has expired or been revoked */
   | { readonly kind: 'client-certificate'; readonly isWithdrawn: boolean }
   /** AWS has something that Keyspan lacks. The action is absent if the request's own is meant */

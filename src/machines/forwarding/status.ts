@@ -96,11 +96,11 @@ export async function completeStatus(
   const seen = (await asked?.catch(() => undefined)) as InstallationStatus | undefined;
   if (!seen) return describeMachines(own, machine);
   const { cluster, clusters, keyTroubles } = seen;
-  // a proxy's health stays as this machine sees it
-  const keyStores = own.keyStores?.map((store) => ({
-    ...store,
-    troubles: seen.keyStores?.find(({ id }) => id === store.id)?.troubles,
-  }));
+  const keyStores = own.keyStores?.map((store) => {
+    const { troubles, health } = seen.keyStores?.find(({ id }) => id === store.id) ?? {};
+    // a proxy's health stays as this machine sees it, but only the leader tries to connect
+    return { ...store, troubles, ...(store.state === 'FAILED' && { health }) };
+  });
   const state = own.state === 'READY' ? seen.state : own.state;
   const shared = {
     clusters,

@@ -29,6 +29,8 @@ export interface ProxyHealth {
   readonly state: 'ACTIVE' | 'DEGRADED' | 'UNAVAILABLE';
   /** absent if it is active */
   readonly reason?: string | undefined;
+  /** how to repair the proxy; only if it is unavailable */
+  readonly advice?: string | undefined;
   /** these two are the proxy's own words */
   readonly model?: string | undefined;
   readonly managers: readonly Readonly<Record<'id' | 'model' | 'healthStatus', string>>[];
@@ -68,9 +70,16 @@ export interface ProxyTracePage {
   readonly dropped: number;
 }
 
+/** For an external store, INVALID_CREDENTIALS has nothing to do with `kmsuser`. */
+const hasFailedAtProxy = ({ proxy, error = '' }: KeyStoreSummary): boolean =>
+  proxy !== undefined && (error === 'INVALID_CREDENTIALS' || error.startsWith('XKS_PROXY_'));
+
 /** @returns undefined if the store's proxy is healthy, or if it has none */
-export function describeProxyTrouble({ state, health }: KeyStoreSummary): string | undefined {
+export function describeProxyTrouble(store: KeyStoreSummary): string | undefined {
+  const { state, health } = store;
   if (health?.reason === undefined) return undefined;
+  // the attempt did not get as far as the proxy, so the health is that of an earlier one
+  if (state === 'FAILED' && !hasFailedAtProxy(store)) return undefined;
   if (state !== 'CONNECTED') return `The reason: ${health.reason}.`;
   const word = health.state === 'DEGRADED' ? 'degraded' : 'unhealthy';
   return `The proxy is ${word}: ${health.reason}.`;
@@ -80,16 +89,20 @@ export function describeProxyTrouble({ state, health }: KeyStoreSummary): string
 export function diagnoseProxy(store: KeyStoreSummary): KeyTrouble | undefined {
   if (store.state !== 'CONNECTED' || store.health?.state !== 'UNAVAILABLE') return undefined;
   const unusable = `The keys of the key store ${store.name} cannot be used.`;
+  const { advice = 'Repair the proxy.' } = store.health;
   return {
     cause: 'proxy-unavailable',
     keyStore: store.id,
     reason: printable([unusable, describeProxyTrouble(store)].join(' ')),
-    advice: 'Start or repair the proxy. The keys work again as soon as it responds.',
+    advice: `${advice} The keys work again as soon as the proxy does.`,
     commands: [sh`keyspan key-store show ${store.id}`],
   };
 }
 
-/** The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). */
+/**
+ * The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). The
+ * codes of a proxy have several causes each, so their advice comes with the proxy's health.
+ */
 const ADVICE: Readonly<Record<string, string>> = {
   INVALID_CREDENTIALS:
     "The store's password is not that of kmsuser on every active HSM. Set a new one for both. " +
@@ -112,23 +125,6 @@ const ADVICE: Readonly<Record<string, string>> = {
     'and move the store to it.',
   INSUFFICIENT_FREE_ADDRESSES_IN_SUBNET:
     'A subnet of the cluster has no free address for KMS. Free one, and then reconnect.',
-  XKS_PROXY_ACCESS_DENIED:
-    "The proxy denied the request. Correct the proxy's policy, and then reconnect.",
-  XKS_PROXY_INVALID_CONFIGURATION:
-    'The proxy does not serve this path. Correct the path with ' +
-    'UpdateCustomKeyStore, and then reconnect.',
-  XKS_PROXY_INVALID_RESPONSE:
-    'The response does not follow the XKS proxy API. Find the fault with keyspan xks ' +
-    'check, and then reconnect.',
-  XKS_PROXY_INVALID_TLS_CONFIGURATION:
-    "KMS and the proxy cannot agree on TLS. To trust the proxy's certificate, reconnect with " +
-    '--ca FILE, or set keyStoreCa.',
-  XKS_PROXY_NOT_REACHABLE:
-    'Nothing is listening, or the setting keyStoreAddresses does not allow the address. ' +
-    'Start the proxy, and then reconnect.',
-  XKS_PROXY_TIMED_OUT:
-    'The proxy did not respond in time. Speed it up or raise ' +
-    'keyStoreTimeoutMs, and then reconnect.',
   XKS_VPC_ENDPOINT_SERVICE_NOT_FOUND:
     'The VPC endpoint service was deleted, or its allowed principals lack ' +
     'cks.kms.REGION.amazonaws.com. Correct that, and then reconnect.',
@@ -139,19 +135,14 @@ const ADVICE: Readonly<Record<string, string>> = {
 const UNKNOWN =
   'The log of the daemon has the reason: run keyspan logs. Remove the cause, and then reconnect.';
 
-/** For an external store, INVALID_CREDENTIALS has nothing to do with `kmsuser`. */
-const WRONG_PROXY_CREDENTIAL =
-  'The proxy rejected the signature. Give the store a valid credential with ' +
-  "UpdateCustomKeyStore, or correct the proxy's clock, and then reconnect.";
+/** The daemon remembers why a proxy failed only until it stops. */
+const FORGOTTEN = 'Reconnect. If the proxy still fails, the error will say why.';
 
 const USER_CHANGES: Readonly<Record<string, 'create' | 'change-password'>> = {
   INVALID_CREDENTIALS: 'change-password',
   USER_LOCKED_OUT: 'change-password',
   USER_NOT_FOUND: 'create',
 };
-
-/** @param error a ConnectionErrorCode */
-export const adviseOn = (error: string): string => ADVICE[error] ?? UNKNOWN;
 
 /** The change of `kmsuser` that repairs an error, if there is one. */
 export const findKmsUserChange = (error: string): 'create' | 'change-password' | undefined =>
@@ -171,11 +162,12 @@ export const findTrouble = (
 
 /** @returns undefined unless the store has failed */
 export function findRepair(store: KeyStoreSummary): AdviceStep | undefined {
-  const [{ id, proxy }, error] = [store, findCause(store)];
+  const [{ id, health }, error] = [store, findCause(store)];
   if (error === undefined) return undefined;
-  const [text, connect] = [adviseOn(error), sh`keyspan key-store connect ${id}`];
-  if (proxy !== undefined && error === 'INVALID_CREDENTIALS') {
-    return { text: WRONG_PROXY_CREDENTIAL, commands: [connect] };
+  const [text, connect] = [ADVICE[error] ?? UNKNOWN, sh`keyspan key-store connect ${id}`];
+  if (hasFailedAtProxy(store)) {
+    const advice = health?.advice ? `${health.advice} Then reconnect.` : FORGOTTEN;
+    return { text: advice, commands: [connect] };
   }
   if (findKmsUserChange(error))
     return { text, commands: [sh`keyspan key-store connect ${id} --reset-password`] };

@@ -1,17 +1,9 @@
 // Chooses what to say of a violation. A clause's own advice applies only if the proxy did what the
 // clause looks for: a crash during `altered-tag` does not show that the proxy ignores the tag.
 import { shortenErrorName, XKS_ERRORS } from '../../xks-api/errors.js';
+import { CONNECTION_FIXES, findAnswerFix, FIXES } from '../../xks-api/fixes.js';
 import type { XksOperation } from '../../xks-api/operations.js';
-import {
-  ANSWER_FIXES,
-  ANSWER_FORMATS,
-  CAUSES,
-  CLAUSE_ADVICE,
-  CONNECTION_FIXES,
-  ERROR_ADVICE,
-  FIELD_FIXES,
-  OPERATION_NEEDS,
-} from './advice/causes.js';
+import { CAUSES, CLAUSE_ADVICE, ERROR_ADVICE, OPERATION_NEEDS } from './advice/causes.js';
 import { INVALID_REQUESTS } from './advice/invalid-requests.js';
 import { VALID_REQUESTS } from './advice/valid-requests.js';
 import type { Advice, Evidence, Observation } from './outcomes.js';
@@ -21,8 +13,9 @@ type Observed<Kind> = Extract<Observation, { kind: Kind }>;
 /** These send Decrypt another key's ciphertext, which fails even if the key is not checked. */
 const KEY_CLAUSES = new Set(['unknown-key', 'disabled-key', 'unusable-key']);
 
-function explainConnection({ detail }: Evidence): Advice {
-  if (detail?.kind !== 'connection') return CAUSES.noConnection;
+function explainConnection({ detail, advice }: Evidence): Advice {
+  // without such a detail, the connection was made and the answer was late or unreadable
+  if (detail?.kind !== 'connection') return advice ?? CAUSES.noConnection;
   return { ...CAUSES.noConnection, fix: CONNECTION_FIXES[detail.problem] };
 }
 
@@ -69,16 +62,11 @@ function explainRefusal(
   const known = ERROR_ADVICE.get(errorName);
   if (known) return { ...known, why };
   if (errorName) {
-    const fix =
-      "Find the cause of this error in the proxy's log, and check that the proxy can use " +
-      'its key manager.';
     const title = `The proxy answers valid requests with ${shortenErrorName(errorName)}`;
-    return { title, why, fix };
+    return { title, why, fix: FIXES.otherError };
   }
-  const fix =
-    "Check that the URL and the credential's XksProxyUriPath lead to the proxy, and that it " +
-    'serves POST on this path. If so, find the cause in its log.';
-  return { title: `Valid requests get the status ${status}, without an XKS error`, why, fix };
+  const title = `Valid requests get the status ${status}, without an XKS error`;
+  return { title, why, fix: FIXES.namelessError };
 }
 
 function explainPlaintext(id: string): Advice {
@@ -88,16 +76,11 @@ function explainPlaintext(id: string): Advice {
   return { title, why: CAUSES.wrongPlaintext.why, fix: own.fix };
 }
 
-function findAnswerFix({ detail }: Evidence): string | undefined {
-  if (!detail) return undefined;
-  return detail.kind === 'invalid-field' ? FIELD_FIXES[detail.field] : ANSWER_FIXES[detail.kind];
-}
-
 function explainMalformed(id: string, operation: XksOperation, evidence: Evidence): Advice {
   const own = VALID_REQUESTS[id];
   const title = `The proxy's answer to ${operation} is malformed`;
   const why = `KMS rejects such an answer. ${OPERATION_NEEDS[operation]}`;
-  const fix = findAnswerFix(evidence) ?? ANSWER_FORMATS[operation];
+  const fix = findAnswerFix(operation, evidence.detail);
   if (!own) return { title, why, fix };
   return { title: `${title} for ${own.subject}`, why, fix: own.fix };
 }

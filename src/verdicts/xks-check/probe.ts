@@ -219,6 +219,7 @@ export class Probe implements Disposable {
       symptom: 'timeout',
       exchange,
       expected: `an answer within 250 ms. The check waited ${LIMITS.xks_check_patience_ms} ms`,
+      detail: failure.detail,
       advice: CAUSES.timeout,
     });
   }

@@ -1,4 +1,9 @@
-import { findRepair, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
+import { printable } from '../../../core/text/printable-text.js';
+import {
+  describeProxyTrouble,
+  findRepair,
+  type KeyStoreSummary,
+} from '../../../protocol/keyspan/key-stores.js';
 import { Command } from './command.js';
 import { Notice } from './layout.js';
 import { link } from '../state/route.js';
@@ -22,7 +27,8 @@ function FailedStore({ store }: { store: KeyStoreSummary }) {
           <strong>
             The key store {name} has FAILED with {error}.
           </strong>{' '}
-          {repair.text} <a href={link('key-stores', { id })}>Repair {name}</a>
+          {printable(describeProxyTrouble(store) ?? '')} {repair.text}{' '}
+          <a href={link('key-stores', { id })}>Repair {name}</a>
         </p>
         <Command text={repair.commands.join('\n')} />
       </div>

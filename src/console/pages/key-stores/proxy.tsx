@@ -2,6 +2,7 @@ import { shortenArn } from '../../../core/arn.js';
 import { printable } from '../../../core/text/printable-text.js';
 import {
   describeProxyTrouble,
+  diagnoseProxy,
   type KeyStoreSummary,
   type ProxyExchange,
 } from '../../../protocol/keyspan/key-stores.js';
@@ -19,7 +20,12 @@ export const ProxyState = ({ store: { state, health } }: { store: KeyStoreSummar
 
 export function ProxyTrouble({ store }: { store: KeyStoreSummary }) {
   const trouble = describeProxyTrouble(store);
-  return trouble === undefined ? null : <Notice tone="warn">{printable(trouble)}</Notice>;
+  if (trouble === undefined) return null;
+  return (
+    <Notice tone="warn">
+      {printable(trouble)} {diagnoseProxy(store)?.advice}
+    </Notice>
+  );
 }
 
 const COLUMNS: readonly Column<ProxyExchange>[] = [

@@ -1,6 +1,5 @@
 // What to say of the faults that do not depend on the kind of request.
-import type { ConnectionProblem } from '../../../xks-api/connection-errors.js';
-import type { FailureDetail } from '../../../xks-api/failure.js';
+import { CONNECTION_FIXES, FIXES } from '../../../xks-api/fixes.js';
 import type { XksOperation } from '../../../xks-api/operations.js';
 import type { Advice } from '../outcomes.js';
 
@@ -9,68 +8,6 @@ export const OPERATION_NEEDS: Readonly<Record<XksOperation, string>> = {
   GetKeyMetadata: 'KMS cannot create a KMS key unless GetKeyMetadata succeeds.',
   Encrypt: "KMS's Encrypt and GenerateDataKey fail whenever the proxy's Encrypt does.",
   Decrypt: "KMS cannot decrypt its callers' data unless the proxy's Decrypt succeeds.",
-};
-
-export const ANSWER_FORMATS: Readonly<Record<XksOperation, string>> = {
-  GetHealthStatus:
-    'Return JSON with xksProxyFleetSize (a number from 1), xksProxyVendor, xksProxyModel, ' +
-    'ekmVendor, and 1 to 10 ekmFleetDetails, each with id, model and healthStatus (ACTIVE, ' +
-    'DEGRADED or UNAVAILABLE).',
-  GetKeyMetadata:
-    'Return JSON with keySpec (AES_256), keyUsage (a list of at most 10 names) and ' +
-    'keyStatus (ENABLED or DISABLED).',
-  Encrypt:
-    'Return JSON with ciphertext (as long as the plaintext, without the tag), ' +
-    'initializationVector (12 or 16 bytes), authenticationTag (16 bytes), ' +
-    'ciphertextDataIntegrityValue (32 bytes, if requested) and at most 20 bytes of ' +
-    'ciphertextMetadata, all in standard Base64 with padding.',
-  Decrypt: 'Return JSON with plaintext, in standard Base64 with padding.',
-};
-
-/** By the kind of fault in a malformed answer. */
-export const ANSWER_FIXES: Partial<Record<FailureDetail['kind'], string>> = {
-  'not-base64':
-    'Encode binary fields in standard Base64 with padding, on one line. Base64url is not allowed.',
-  'appended-tag':
-    'If the key manager appends the tag, cut those last 16 bytes off ciphertext, and return ' +
-    'them only in authenticationTag.',
-  'wrong-length':
-    'Encrypt the decoded bytes of plaintext without converting them to a string. Return ' +
-    'only the encrypted bytes in ciphertext, without a tag, an IV or padding.',
-};
-
-/** By the invalid field of a malformed answer. */
-export const FIELD_FIXES: Readonly<Record<string, string>> = {
-  authenticationTag:
-    "Set AES-GCM's tag length to 16 bytes (128 bits), and return the tag in " +
-    'authenticationTag, in Base64.',
-  initializationVector:
-    'Encrypt with an IV of 12 or 16 bytes, and return it in initializationVector, in Base64.',
-  ciphertextMetadata:
-    'Return at most 20 bytes in ciphertextMetadata, in Base64, or leave the field out.',
-  ciphertextDataIntegrityValue:
-    'Return the 32 bytes of the SHA-256 hash in Base64, and not in hex.',
-  xksProxyFleetSize: 'Return xksProxyFleetSize as a JSON number of at least 1, without quotes.',
-};
-
-const CHECK_ADDRESS = "Start the proxy, or correct the URL's host and port.";
-
-export const CONNECTION_FIXES: Readonly<Record<ConnectionProblem, string>> = {
-  'untrusted-certificate':
-    'Let the proxy send its whole certificate chain. If its CA is private, run the check ' +
-    'with --ca FILE. AWS itself trusts only public CAs.',
-  'wrong-host': "Use a host that the certificate names, or issue a certificate for the URL's host.",
-  'certificate-dates':
-    "Give the proxy a certificate that is valid today, and check this machine's clock.",
-  'plain-http': 'Serve HTTPS on this port, or put a TLS terminator in front of the proxy.',
-  'tls-version': 'Enable TLS 1.2 or 1.3 in the proxy.',
-  'cipher-suites': 'Enable one of these cipher suites, and do not require a client certificate.',
-  'client-certificate': 'Turn off mutual TLS in the proxy and in its load balancer.',
-  'not-listening': CHECK_ADDRESS,
-  'unknown-host': CHECK_ADDRESS,
-  other:
-    "Check the URL, any firewall and the proxy's log. The proxy must answer in HTTP/1.1 " +
-    'over TLS 1.2 or later.',
 };
 
 const NO_CALLS =
@@ -108,17 +45,12 @@ export const CAUSES = {
   brokenResponse: {
     title: "The proxy's HTTP response cannot be read",
     why: "KMS fails a call if it cannot read the proxy's answer.",
-    fix:
-      'Send a complete HTTP/1.1 response with a correct Content-Length, and only the ' +
-      "operation's JSON as its body. If the response is too long, leave out what KMS does " +
-      'not read.',
+    fix: FIXES.brokenResponse,
   },
   timeout: {
     title: 'The proxy leaves a request unanswered',
     why: TIME_LIMIT,
-    fix:
-      'Answer every request, also after an exception, and send Content-Length. Serve several ' +
-      'connections at once.',
+    fix: FIXES.timeout,
   },
   slow: {
     title: 'The proxy takes more than 250 ms to answer',
@@ -148,9 +80,7 @@ export const CAUSES = {
   deniedHealth: {
     title: 'The proxy denies access to GetHealthStatus',
     why: OPERATION_NEEDS.GetHealthStatus,
-    fix:
-      "Exempt /health from the proxy's authorization, because this request names no caller. " +
-      'Verify only its signature.',
+    fix: FIXES.deniedHealth,
   },
   wrongPlaintext: {
     title: 'Decrypt does not return the data that was encrypted',
@@ -175,10 +105,7 @@ export const ERROR_ADVICE: ReadonlyMap<string, Omit<Advice, 'why'>> = new Map([
     'AuthenticationFailedException',
     {
       title: 'The proxy refuses a request that is correctly signed with --credential',
-      fix:
-        'Give the proxy and --credential the same access key id and secret. If they match, ' +
-        "check --region, the proxy's clock, and that it verifies signatures for the service " +
-        'kms-xks-proxy.',
+      fix: `${FIXES.signature} The check signs for the region in --region.`,
     },
   ],
   [
@@ -194,9 +121,7 @@ export const ERROR_ADVICE: ReadonlyMap<string, Omit<Advice, 'why'>> = new Map([
     'InvalidUriPathException',
     {
       title: 'The proxy does not serve the path of an operation',
-      fix:
-        "Set XksProxyUriPath in the credential's file to the proxy's path. Below that path, " +
-        'serve /health, /keys/ID/metadata, /keys/ID/encrypt and /keys/ID/decrypt.',
+      fix: `${FIXES.path} The check reads XksProxyUriPath from the credential's file.`,
     },
   ],
   [
@@ -233,17 +158,14 @@ export const ERROR_ADVICE: ReadonlyMap<string, Omit<Advice, 'why'>> = new Map([
     'ValidationException',
     {
       title: 'The proxy calls a valid request invalid',
-      fix:
-        "Relax the proxy's validation, so that it requires no field that this request lacks. " +
-        'For example, GetKeyMetadata may have no kmsKeyArn, and GetHealthStatus has no ' +
-        'awsPrincipalArn.',
+      fix: FIXES.validation,
     },
   ],
   [
     'ThrottlingException',
     {
       title: 'The proxy keeps throttling a single request',
-      fix: "Raise the proxy's rate limit, or run the check when the proxy has less load.",
+      fix: FIXES.throttling,
     },
   ],
 ]);
@@ -253,7 +175,7 @@ export const CLAUSE_ADVICE: Readonly<Record<string, Advice>> = {
   health: {
     title: 'The proxy reports that all of its key managers are unavailable',
     why: 'KMS treats the proxy as unhealthy, and cannot connect a key store to it.',
-    fix: "Restore the proxy's connection to a key manager, and report its healthStatus as ACTIVE.",
+    fix: FIXES.noKeyManager,
   },
   'key-metadata': {
     title: 'The proxy describes the external key as one that KMS cannot use',

@@ -1,0 +1,17 @@
+import type { XksFailure, XksFault } from '../../xks-api/failure.js';
+import { findProxyFix } from '../../xks-api/fixes.js';
+
+/** What can be changed on the side of KMS. */
+const OWN_CHANGES: Partial<Record<XksFault, string>> = {
+  AuthenticationFailedException: 'UpdateCustomKeyStore gives an existing store another credential.',
+  InvalidUriPathException: 'UpdateCustomKeyStore gives an existing store another path.',
+  TimedOut: 'If the proxy is only slow, speed it up or raise keyStoreTimeoutMs.',
+};
+
+/** The fix that `xks check` gives for a failure of the whole proxy, and what a key store adds. */
+export function adviseOnProxy(failure: XksFailure): string {
+  // the check allows every address
+  if (failure.fault === 'AddressRefused')
+    return 'Add the address to the setting keyStoreAddresses.';
+  return [findProxyFix(failure), OWN_CHANGES[failure.fault]].filter(Boolean).join(' ');
+}
