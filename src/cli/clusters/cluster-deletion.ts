@@ -3,18 +3,22 @@ import { sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { deleteWithHsms } from '../../cluster-setup/cluster-steps.js';
-import type { SharedOptions } from '../../terminal/global-options.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { EXIT, note } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
 import { AwsSteps, explainInterrupt } from './aws-steps.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
+import { findNamedCluster, type NamedClusterOptions } from './named-cluster.js';
 
 export async function deleteCluster(
-  options: SharedOptions & { readonly id: string; readonly yes?: boolean },
+  options: NamedClusterOptions & { readonly yes?: boolean },
 ): Promise<number> {
-  const { id } = options;
+  const id = findNamedCluster(options);
+  if (id === undefined) {
+    const error = new KeyspanError('KeyspanUsage', 'Give the id of the cluster to delete.');
+    throw withHint(error, '`keyspan cluster list` shows the clusters.');
+  }
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
   const cluster = findCluster(status, id);

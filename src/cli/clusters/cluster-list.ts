@@ -9,20 +9,23 @@ import { listClusters } from '../../installation/cluster-selection.js';
 const EMPTY = `There are no clusters yet. Create one with:
   keyspan cluster create --initialize`;
 
+const describeUse = (keyStoreName: string | undefined): string =>
+  keyStoreName === undefined ? '' : `For the key store ${keyStoreName}.`;
+
 export async function printClusters(options: SharedOptions): Promise<number> {
   const status = await callOperator(findHome(options.home), 'Status');
-  const clusters = listClusters(status).map((one) => ({ ...one, own: one === status.cluster }));
-  const describeUse = (id: string): string => {
-    const store = status.keyStores?.find(({ cluster }) => cluster === id);
-    return store ? `For the key store ${store.name}.` : '';
-  };
-  const rows = clusters.map(({ id, state, region, account, hsms, own, nextStep }) => [
+  const clusters = listClusters(status).map((cluster) => {
+    const store = status.keyStores?.find((candidate) => candidate.cluster === cluster.id);
+    const own = cluster === status.cluster;
+    return { ...cluster, own, keyStore: store?.id, keyStoreName: store?.name };
+  });
+  const rows = clusters.map(({ id, state, region, account, hsms, own, nextStep, keyStoreName }) => [
     id,
     state,
     `${hsms.filter((hsm) => hsm.state === 'ACTIVE').length}/${hsms.length}`,
     region,
     account,
-    own ? 'The default cluster, for KMS.' : (nextStep?.text ?? describeUse(id)),
+    own ? 'The default cluster, for KMS.' : (nextStep?.text ?? describeUse(keyStoreName)),
   ]);
   if (options.json) printJson(clusters);
   else if (rows.length === 0) note(EMPTY);

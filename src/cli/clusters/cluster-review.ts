@@ -24,6 +24,7 @@ import {
   writeReport,
 } from '../../verdicts/runner/report-file.js';
 import { findUsual } from './cluster-show.js';
+import { findNamedCluster } from './named-cluster.js';
 
 type Words = 'target' | 'cluster' | 'save' | 'at' | 'report' | 'junit' | 'baseline';
 
@@ -88,9 +89,9 @@ async function gather(
       refuse(line`--save needs a cluster, and ${target} is not the id of one.`);
     return { ...readFolder(target), cluster: chosen };
   }
-  if (chosen !== undefined && chosen !== target) refuse('--cluster names another cluster.');
+  const named = findNamedCluster({ id: target, cluster: chosen });
   const home = findHome(given);
-  const cluster = target ?? findUsual(await callOperator(home, 'Status')).id;
+  const cluster = named ?? findUsual(await callOperator(home, 'Status')).id;
   const { files } = await callLongRunning(home, 'ClusterEvidence', { cluster });
   if (save !== undefined) {
     saveFolder(save, files);

@@ -6,18 +6,17 @@ import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/o
 import { findCluster } from '../../installation/cluster-selection.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
-import type { SharedOptions } from '../../terminal/global-options.js';
 import { printResult, table } from '../../terminal/output.js';
 import { formatClusterHeading, hsmTable } from '../status-text.js';
 import { CERTIFICATE_TITLES, judgeCertificate } from './certificate-findings.js';
 import { noteNextSteps } from './cluster-list.js';
+import { findNamedCluster, type NamedClusterOptions } from './named-cluster.js';
 
-export async function showCluster(
-  options: SharedOptions & { readonly id?: string | undefined },
-): Promise<number> {
+export async function showCluster(options: NamedClusterOptions): Promise<number> {
+  const id = findNamedCluster(options);
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
-  const cluster = options.id === undefined ? findUsual(status) : findCluster(status, options.id);
+  const cluster = id === undefined ? findUsual(status) : findCluster(status, id);
   const { certificates } = await callOperator(home, 'ClusterCertificates', { cluster: cluster.id });
   const findings = certificates.flatMap((one) => judgeCertificate(cluster.id, one));
   const paragraphs = [

@@ -21,12 +21,14 @@ export function define(program: Command): void {
   cluster
     .add('show', "show a cluster's HSMs and certificates, and when those expire")
     .argument('[id]', 'cluster-…; otherwise the default cluster, or the only one')
+    .addOption(clusterOption('the same as the argument'))
     .handleLazily(async () => (await import('./cluster-show.js')).showCluster);
   defineReview(cluster);
   defineCreate(cluster);
   cluster
     .add('delete', "delete a cluster's HSMs, and then the cluster; its backups stay")
-    .argument('<id>', 'cluster-…')
+    .argument('[id]', 'cluster-…; there is no default')
+    .addOption(clusterOption('the same as the argument'))
     .asksFirst()
     .handleLazily(async () => (await import('./cluster-deletion.js')).deleteCluster);
   cluster

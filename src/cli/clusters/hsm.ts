@@ -59,9 +59,10 @@ async function listHsms(options: ClusterOptions): Promise<number> {
   const status: InstallationStatus = await callOperator(findHome(options.home), 'Status');
   const { cluster: id } = options;
   const all = id === undefined ? listClusters(status) : [findCluster(status, id)];
-  const hsms = all.flatMap((cluster) => cluster.hsms);
-  const rows = all.flatMap((one) => one.hsms.map((hsm) => ({ ...hsm, cluster: one.id })));
-  const code = printResult(options, hsms, hsmTable(rows));
+  const hsms = all.flatMap((cluster) =>
+    cluster.hsms.map((hsm) => ({ ...hsm, cluster: cluster.id, recovery: cluster.recovery })),
+  );
+  const code = printResult(options, hsms, hsmTable(hsms));
   if (!options.json) for (const text of all.flatMap(formatOutage)) note(text);
   return code;
 }

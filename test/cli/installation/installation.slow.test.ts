@@ -145,7 +145,9 @@ describe('a daemon of an older version', () => {
 
 describe('hsm', () => {
   test('list', async () => {
-    expect(json(await run(['hsm', 'list', '--json']))).toEqual(await daemon.hsms());
+    const { cluster } = await daemon.status();
+    const hsms = cluster.hsms.map((hsm) => ({ ...hsm, cluster: cluster.id }));
+    expect(json(await run(['hsm', 'list', '--json']))).toEqual(hsms);
   });
 
   const expectAudited = (...verbs: string[]) =>
