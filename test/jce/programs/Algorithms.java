@@ -148,8 +148,9 @@ public final class Algorithms {
     KeyPair own =
         Check.generatePair(
             "EC",
-            Check.attributes(KeyAttribute.EC_PARAMS, EcParams.EC_CURVE_PRIME521),
+            Check.attributes(KeyAttribute.EC_PARAMS, EcParams.EC_CURVE_SECP521),
             Check.attributes(KeyAttribute.DERIVE, true));
+    Check.equal(EcParams.EC_CURVE_SECP521, EcParams.EC_CURVE_PRIME521);
     KeyAgreement jdk = KeyAgreement.getInstance("ECDH", "SunEC");
     jdk.init(peer.getPrivate());
     jdk.doPhase(own.getPublic(), true);

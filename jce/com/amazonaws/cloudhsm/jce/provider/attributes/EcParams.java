@@ -15,6 +15,9 @@ public final class EcParams {
   public static final byte[] EC_CURVE_PRIME384 = Der.hex(Protocol.CURVE_SECP384R1);
 
   /** P-521 */
+  public static final byte[] EC_CURVE_SECP521 = Der.hex(Protocol.CURVE_SECP521R1);
+
+  /** P-521, under a name that AWS's provider is not known to have. Use EC_CURVE_SECP521. */
   public static final byte[] EC_CURVE_PRIME521 = Der.hex(Protocol.CURVE_SECP521R1);
 
   /** secp256k1 */
