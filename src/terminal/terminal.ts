@@ -1,7 +1,11 @@
 import { createInterface, type Interface } from 'node:readline';
 import { Writable } from 'node:stream';
+import { LIMITS } from '../core/limits.js';
 import { InputError } from '../core/text/input-text.js';
 import { TextInput } from './text-input.js';
+
+/** The user has discarded a command with Ctrl-C. */
+export const CANCELLED = Symbol('cancelled');
 
 /**
  * Reads typed or piped lines from standard input. Prompts go to standard error, because standard
@@ -10,14 +14,17 @@ import { TextInput } from './text-input.js';
 export class Terminal implements Disposable {
   readonly #input = process.stdin;
   readonly #screen = process.stderr;
-  /** while set, typed text is neither echoed nor saved */
+  /** while set, typed text is not echoed */
   #isSecret = false;
   #reader: { lines: Interface; next: AsyncIterator<string> } | undefined;
   /** decodes piped input; typed text is always UTF-8 */
   #piped: TextInput | undefined;
-  /** typed lines, newest first, excluding secrets and answers to questions */
+  /** the commands that were passed to `addToHistory`, newest first */
   #history: readonly string[] = [];
-  #isQuestion = false;
+  /** readline's own list, from which the arrow keys recall lines */
+  #recalled: string[] = [];
+  /** set while a further line of a command is read */
+  #continuation: { isCancelled: boolean } | undefined;
   /** saves the history, if saving is enabled */
   #keep: ((lines: readonly string[]) => void) | undefined;
 
@@ -37,6 +44,17 @@ export class Terminal implements Disposable {
     this.#keep = history.keep;
   }
 
+  /** No line enters the history by itself, because it may be a secret or a part of a command. */
+  addToHistory(command: string): void {
+    if (command.trim() === '' || command === this.#history[0]) return;
+    this.#history = [command, ...this.#history].slice(0, LIMITS.cli_history_max_lines);
+    this.#resetRecalled();
+  }
+
+  #resetRecalled(): void {
+    this.#recalled.splice(0, Infinity, ...this.#history);
+  }
+
   /**
    * Reads the next line, or undefined at the end of input. The prompt is shown only on a terminal.
    * @throws InputError if the input cannot be decoded
@@ -54,14 +72,21 @@ export class Terminal implements Disposable {
     return undefined;
   }
 
-  /** Asks a question. Returns undefined at the end of input. */
-  async question(text: string): Promise<string | undefined> {
-    this.#isQuestion = true;
+  /** Like `line`, for a further line of a command. Ctrl-C discards the whole command. */
+  async continuation(prompt: string): Promise<string | typeof CANCELLED | undefined> {
+    const continuation = { isCancelled: false };
+    this.#continuation = continuation;
     try {
-      return await this.line(`${text} `);
+      const line = await this.line(prompt);
+      return continuation.isCancelled ? CANCELLED : line;
     } finally {
-      this.#isQuestion = false;
+      this.#continuation = undefined;
     }
+  }
+
+  /** Asks a question. Returns undefined at the end of input. */
+  question(text: string): Promise<string | undefined> {
+    return this.line(`${text} `);
   }
 
   /**
@@ -101,15 +126,19 @@ export class Terminal implements Disposable {
     const input = this.#piped ?? this.#input;
     const lines = createInterface({ input, output, terminal, history });
     lines.on('history', (entered: string[]) => {
-      if (this.#isSecret || this.#isQuestion) entered.shift();
-      this.#history = [...entered];
+      this.#recalled = entered;
+      this.#resetRecalled();
     });
     // as in a shell, Ctrl-C discards the typed text; on an empty line it ends the session, like
     // Ctrl-D
     lines.on('SIGINT', () => {
-      if (lines.line === '') return lines.close();
+      if (lines.line === '' && !this.#continuation) return lines.close();
       lines.write('', { ctrl: true, name: 'e' });
       lines.write('', { ctrl: true, name: 'u' });
+      if (!this.#continuation) return;
+      this.#continuation.isCancelled = true;
+      // ends the wait for the line
+      lines.write('\n');
     });
     return { lines, next: lines[Symbol.asyncIterator]() };
   }

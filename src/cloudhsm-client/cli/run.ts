@@ -2,6 +2,7 @@ import { ServiceError } from '../../client/service-error.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { note, print, handleUncaughtErrors, exitOnOutputError } from '../../terminal/output.js';
 import { printAnswer, getErrorMessage } from './output.js';
+import { readCommands } from './command-reader.js';
 import type { ClusterOptions } from './context.js';
 import { readHistory, writeHistory } from './history.js';
 import { runLine } from './program.js';
@@ -52,12 +53,14 @@ async function runInteractive(
   if (path)
     terminal.remember({ lines: readHistory(path), keep: (lines) => writeHistory(path, lines) });
   const context = { session, terminal };
-  for (;;) {
-    const line = await terminal.line(formatPrompt(session));
-    if (line === undefined) return;
+  for await (const command of readCommands(terminal, () => formatPrompt(session))) {
+    if ('failure' in command) {
+      printAnswer(command);
+      continue;
+    }
     let words: readonly string[] = [];
     try {
-      words = splitWords(line);
+      words = splitWords(command.text);
       if (words.length === 0) continue;
       const outcome = await runLine(words, { context, single: false });
       if ('quit' in outcome) return;

@@ -3,6 +3,12 @@ import { KeyspanError } from '../../core/errors.js';
 /** A quoted part, an escaped character, white space, plain text, or anything else. */
 const PART = /'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"|\\([\s\S])|(\s+)|([^\s'"\\]+)|([\s\S])/g;
 
+/** Complete parts, perhaps an open double quote, and then a backslash that escapes nothing. */
+const CONTINUED = /^(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^'"\\])*(?:"(?:[^"\\]|\\.)*)?\\$/s;
+
+/** Whether a line ends in a backslash that is neither escaped nor in single quotes. */
+export const isContinued = (line: string): boolean => line.endsWith('\\') && CONTINUED.test(line);
+
 /**
  * Splits a line into words with shell quoting, without any expansion.
  * @throws KeyspanError KeyspanUsage when a quote is not closed

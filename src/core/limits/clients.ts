@@ -60,6 +60,8 @@ export const CLIENT_LIMITS = {
   cli_sessions_max: 64,
   cli_session_idle_ms: 1_800_000,
   cli_activations_waiting_max: 16,
+  /** of a command that is continued with backslashes */
+  cli_command_max_lines: 256,
   cli_history_max_lines: 500,
   /** nesting of lists and objects in users' JSON and YAML */
   input_nesting_max: 64,

@@ -2,6 +2,7 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { cloneCluster } from '../../support/cluster/cloned-cluster.js';
+import { cloudhsmCli } from '../../support/daemon/command.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 
@@ -44,6 +45,39 @@ test('the history survives a session, without passwords', async () => {
     [prompt, 'quit\n'],
   );
   expect(screen).not.toContain(password);
+});
+
+test('a continued command is one entry of the history, unless it has a password', async () => {
+  await talk(
+    [prompt, 'user \\\n'],
+    ['> ', 'list\n'],
+    ['"users": [', ''],
+    // pasted, so all lines arrive before the first one is read
+    [prompt, `${login} --password \\\n${password}\n`],
+    ['"error_code": 0', ''],
+    [prompt, 'quit\n'],
+  );
+  expect(readFileSync(history(), 'utf8')).toBe('quit\nuser list\n');
+});
+
+test.each(['', 'half'])('Ctrl-C discards a continued command after %j', async (typed) => {
+  const { screen } = await talk(
+    [prompt, 'bogus \\\n'],
+    ['> ', `${typed}${CTRL_C}`],
+    [prompt, 'user list\n'],
+    ['"users": [', ''],
+    [prompt, 'quit\n'],
+  );
+  expect(screen).not.toContain('"error_code": 1');
+  expect(readFileSync(history(), 'utf8')).toBe('quit\nuser list\n');
+});
+
+test('a backslash continues a line from a pipe, also with CRLF and before a password', async () => {
+  const lines = ['login \\', '  --username crypto_user \\', '  --role crypto-user', password];
+  const input = Buffer.from([...lines, 'logout \\', ''].join('\r\n'));
+  const { code, stdout } = await cloudhsmCli(['interactive'], { home, input });
+  expect(code).toBe(0);
+  expect(stdout.toString()).toMatch(/"username": "crypto_user".*the command was not run/s);
 });
 
 test('a single command with a prompt does not change the history', async () => {
