@@ -1,4 +1,6 @@
-import { aliasArn, keyArn, parseArn, rootArn } from '../../../core/arn.js';
+// AWS managed keys. Each belongs to an account and a service, and is created on first use through
+// that service. Its policy cannot be changed, and does not allow any other change to the key.
+import { aliasArn, keyArn, parseArn } from '../../../core/arn.js';
 import { joinParts } from '../../../core/commit.js';
 import { newKmsKeyId } from '../../../core/ids.js';
 import { evaluate } from '../../../auth/policies/evaluate.js';
@@ -7,7 +9,11 @@ import { retryOnConflict } from '../../../store/change.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { policiesOn, toAccessRequest } from '../access/authorize.js';
 import type { PageRequest } from '../cache/record-cache.js';
-import { formatPolicy } from '../formats/policy-text.js';
+import {
+  formatManagedPolicy,
+  MANAGED_SERVICES,
+  type ManagedService,
+} from '../formats/managed-policies.js';
 import { addMaterial } from '../keys/materials.js';
 import { createKeyPart } from '../records/due-keys.js';
 import {
@@ -19,48 +25,10 @@ import {
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { enabledAt } from '../keys/rotation-schedule.js';
 
-/**
- * AWS managed keys. Each belongs to an account and a service, and is created on first use through
- * that service. Its policy cannot be changed, and does not allow any other change to the key.
- */
-interface ManagedService {
-  /** its alias, without `alias/aws/` */
-  readonly name: string;
-  /** its name in kms:ViaService, before the region */
-  readonly service: string;
-  /** its name in descriptions */
-  readonly title: string;
-}
-
-const managedService = (name: string, title: string, service = name): ManagedService => ({
-  name,
-  service,
-  title,
-});
-
-const SERVICES: readonly ManagedService[] = [
-  managedService('acm', 'ACM'),
-  managedService('backup', 'Backup'),
-  managedService('dynamodb', 'DynamoDB'),
-  managedService('ebs', 'EBS', 'ec2'),
-  managedService('elasticfilesystem', 'EFS'),
-  managedService('es', 'Elasticsearch'),
-  managedService('fsx', 'FSx'),
-  managedService('glue', 'Glue'),
-  managedService('kinesis', 'Kinesis'),
-  managedService('lambda', 'Lambda'),
-  managedService('rds', 'RDS'),
-  managedService('redshift', 'Redshift'),
-  managedService('s3', 'S3'),
-  managedService('secretsmanager', 'Secrets Manager'),
-  managedService('sns', 'SNS'),
-  managedService('sqs', 'SQS'),
-  managedService('ssm', 'SSM'),
-];
 const PREFIX = 'alias/aws/';
 /** AWS uses a fixed period (developer guide, rotating AWS managed keys) */
 const ROTATION_DAYS = 365;
-const BY_ALIAS = new Map(SERVICES.map((one) => [PREFIX + one.name, one]));
+const BY_ALIAS = new Map(MANAGED_SERVICES.map((service) => [PREFIX + service.name, service]));
 
 /**
  * An alias for ListAliases. Without `record`, its key has not been created yet, so it has no
@@ -121,9 +89,11 @@ function parseAliasName({ caller }: KmsRequest, given: string): string | undefin
   return isOwn ? arn.resource : undefined;
 }
 
-const isForService = ({ action, caller }: KmsRequest, { service }: ManagedService): boolean =>
-  action === 'DescribeKey' ||
-  caller.origin?.viaService === `${service}.${caller.region}.amazonaws.com`;
+function isForService({ action, caller }: KmsRequest, service: ManagedService): boolean {
+  if (action === 'DescribeKey') return true;
+  const { via = [service.name] } = service;
+  return via.some((name) => caller.origin?.viaService === `${name}.${caller.region}.amazonaws.com`);
+}
 
 /**
  * Whether the key's policy would allow the request, so that unauthorized requests create no keys.
@@ -133,7 +103,7 @@ function mayUse(kms: KmsContext, { action, caller }: KmsRequest, service: Manage
   if (action !== 'DescribeKey') return true;
   const { account } = caller.principal;
   const { region } = caller;
-  const document = cachedPolicy(buildPolicy({ account, region, service }), 'key');
+  const document = cachedPolicy(formatManagedPolicy(service, { account, region }), 'key');
   const permission = 'kms:DescribeKey';
   const access = { kms, caller, action: permission, key: undefined, details: {} };
   const request = toAccessRequest(access, keyArn(region, account, newKmsKeyId()));
@@ -197,55 +167,11 @@ function buildKeyRecord(
     origin: 'AWS_KMS',
     state: 'Enabled',
     createdAt,
-    policy: buildPolicy(place),
+    policy: formatManagedPolicy(service, place),
     multiRegion: false,
     onDemandRotations: 0,
     tags: [],
     manager: 'AWS',
     rotation: enabledAt(createdAt, ROTATION_DAYS),
   };
-}
-
-/** The policy of AWS managed keys (developer guide, AWS managed keys). */
-function buildPolicy(place: {
-  readonly account: string;
-  readonly region: string;
-  readonly service: ManagedService;
-}): string {
-  const { account, region, service } = place;
-  return formatPolicy({
-    Version: '2012-10-17',
-    Id: `auto-${service.name}-1`,
-    Statement: [
-      {
-        Sid:
-          `Allow access through ${service.title} for all principals in the account that are ` +
-          `authorized to use ${service.title}`,
-        Effect: 'Allow',
-        Principal: { AWS: '*' },
-        Action: [
-          'kms:Encrypt',
-          'kms:Decrypt',
-          'kms:ReEncrypt*',
-          'kms:GenerateDataKey*',
-          'kms:CreateGrant',
-          'kms:DescribeKey',
-        ],
-        Resource: '*',
-        Condition: {
-          StringEquals: {
-            'kms:CallerAccount': account,
-            'kms:ViaService': `${service.service}.${region}.amazonaws.com`,
-          },
-        },
-      },
-      {
-        Sid: 'Allow direct access to key metadata to the account',
-        Effect: 'Allow',
-        Principal: { AWS: rootArn(account) },
-        Action: ['kms:Describe*', 'kms:Get*', 'kms:List*', 'kms:RevokeGrant'],
-        Resource: '*',
-      },
-    ],
-  });
 }

@@ -1,7 +1,7 @@
 import { isAccount, rootArn } from '../../../core/arn.js';
 
 type Json = string | readonly Json[] | JsonObject;
-interface JsonObject {
+export interface JsonObject {
   readonly [name: string]: Json;
 }
 

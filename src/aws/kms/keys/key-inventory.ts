@@ -152,6 +152,14 @@ export class KeyInventory {
     return findKey(this.#records, { caller, action: 'DescribeKey' }, name).key;
   }
 
+  /** Describes the key that the ARN of a key or an alias names, without the HSMs that hold it. */
+  describeByArn(arn: string): KeyDetails | undefined {
+    const { account = '', region = '', resource = '' } = parseArn(arn) ?? {};
+    const alias = this.#records.effectiveAlias(account, region, resource);
+    const key = alias ? this.#records.findAliasTarget(alias) : this.findByArn(arn);
+    return key && this.describe(key, () => []);
+  }
+
   describe(key: StoredKey, findHolders: FindHolders): KeyDetails {
     const { rotation } = key;
     const max = LIMITS.shown_grants_max;

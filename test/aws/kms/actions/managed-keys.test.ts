@@ -134,6 +134,75 @@ describe('an alias of an AWS managed key', () => {
   });
 });
 
+describe("each service's policy", () => {
+  const ALL = 'Encrypt GenerateDataKey CreateGrant';
+  const METADATA = 'GetKeyPolicy GetKeyRotationStatus ListResourceTags ListKeyPolicies';
+  const PARAMS = {
+    Encrypt: { Plaintext },
+    GenerateDataKey: { KeySpec: 'AES_256' },
+    CreateGrant: { GranteePrincipal: ROOT.principal.arn, Operations: ['GenerateDataKey'] },
+  };
+
+  async function listAllowed(at: KmsFixture, KeyId: string, actions: string, caller: KmsCaller) {
+    const allowed: string[] = [];
+    for (const action of actions.split(' ') as (keyof typeof PARAMS)[]) {
+      try {
+        await at.call(action, { KeyId, ...structuredClone(PARAMS[action]) }, caller);
+        allowed.push(action);
+      } catch (error) {
+        expect(error).toMatchObject({ code: 'AccessDeniedException' });
+      }
+    }
+    return allowed.join(' ');
+  }
+
+  test.each([
+    ['acm', 'acm', 'auto-acm-4', ''],
+    ['backup', 'backup', 'auto-backup-1', 'GenerateDataKey CreateGrant'],
+    ['dynamodb', 'dynamodb', 'auto-dynamodb-3', ALL],
+    ['ebs', 'ec2', 'auto-ebs-2', ALL],
+    ['elasticfilesystem', 'elasticfilesystem', 'auto-elasticfilesystem-1', ALL],
+    ['es', 'es', 'auto-es-2', ALL],
+    ['fsx', 'fsx', 'auto-fsx-1', ALL],
+    ['glue', 'glue', 'auto-glue-1', ALL],
+    ['kinesis', 'kinesis', 'auto-kinesis-1', 'Encrypt GenerateDataKey'],
+    ['lambda', 'lambda', 'auto-awslambda', ALL],
+    ['rds', 'rds', 'auto-rds-2', ALL],
+    ['redshift', 'redshift', 'auto-redshift-3', ALL],
+    ['redshift', 'redshift-serverless', 'auto-redshift-3', ALL],
+    ['s3', 's3', 'auto-s3-2', 'Encrypt GenerateDataKey'],
+    ['secretsmanager', 'secretsmanager', 'auto-secretsmanager-2', ALL],
+    ['sns', 'sns', 'auto-sns-2', 'GenerateDataKey CreateGrant'],
+    ['sqs', 'sqs', 'auto-sqs-1', ALL],
+    ['ssm', 'ssm', 'auto-ssm-1', 'Encrypt GenerateDataKey'],
+  ])('aws/%s through %s', async (name, service, Id, allowed) => {
+    await using at = await KmsFixture.open();
+    const { Arn } = (await at.call('DescribeKey', { KeyId: `alias/aws/${name}` })).KeyMetadata;
+    const { Policy } = await at.call('GetKeyPolicy', { KeyId: Arn });
+    expect(JSON.parse(Policy)).toMatchObject({ Id });
+    expect(parsePolicy(Policy, 'key').statements).not.toEqual([]);
+    expect(await listAllowed(at, Arn, ALL, ROOT)).toBe('');
+    expect(await listAllowed(at, Arn, ALL, via(ALICE, service))).toBe(allowed);
+    expect(await listAllowed(at, Arn, ALL, via(OTHER_ROOT, service))).toBe('');
+    const readable = name === 'acm' ? 'GetKeyPolicy' : METADATA;
+    expect(await listAllowed(at, Arn, METADATA, ROOT)).toBe(readable);
+  });
+
+  test('aws/acm allows the grants that ACM creates, and the operator sees all of it', async () => {
+    await using at = await KmsFixture.open();
+    const { Arn } = (await at.call('DescribeKey', { KeyId: 'alias/aws/acm' }, ALICE)).KeyMetadata;
+    const grant = { ...PARAMS.CreateGrant, KeyId: Arn };
+    for (const Operations of [['Decrypt'], ['Encrypt', 'ReEncryptFrom', 'ReEncryptTo']]) {
+      await at.call('CreateGrant', { ...grant, Operations }, via(ALICE, 'acm'));
+    }
+    expect(at.kms.inventory.describeByArn(Arn)).toMatchObject({
+      tags: {},
+      rotation: { periodDays: 365 },
+      grants: [expect.anything(), expect.anything()],
+    });
+  });
+});
+
 describe('refused changes', () => {
   const Policy = makePolicy();
   test.each<[Parameters<KmsFixture['refused']>[0], object]>([
