@@ -36,6 +36,16 @@ const CLIENT = { kind: 'request', error: 'an error of the client' } as const;
 const MEASURED =
   '[measurements](https://github.com/RadiumGu/pix-proxy-samples/blob/HEAD/README-CloudHSM.md)';
 
+const LOG_KEY = {
+  kind: 'request',
+  advice:
+    'In the key policy, allow kms:Encrypt, kms:Decrypt, kms:ReEncryptFrom, kms:ReEncryptTo, ' +
+    'kms:GenerateDataKey, kms:GenerateDataKeyWithoutPlaintext and kms:DescribeKey to the service ' +
+    'logs.REGION.amazonaws.com. A condition on kms:EncryptionContext:aws:logs:arn must match an ' +
+    "ARN that ends in the group's name.",
+} as const;
+const LOG_KEY_GUIDE = 'CloudWatch Logs guide, "Encrypt log data in CloudWatch Logs using AWS KMS"';
+
 const CERTAIN_RULES = {
   'key-policy-principal': {
     ...MISSING,
@@ -196,6 +206,16 @@ const CERTAIN_RULES = {
     reason: 'AWS has no default mode for this HSM type, whereas Keyspan assumes FIPS',
     advice: 'Pass Mode to CreateCluster, with the value FIPS or NON_FIPS.',
     source: '[measurements](https://github.com/RadiumGu/pix-proxy-samples)',
+  },
+  'log-group-key': {
+    ...LOG_KEY,
+    title: 'a log group with a KMS key that CloudWatch Logs cannot use',
+    problem: 'CloudWatch Logs refuses a KMS key that it cannot use',
+    error: 'AccessDeniedException or InvalidParameterException',
+    reason: "Logs needs an enabled symmetric key in the group's region, whose policy admits Logs",
+    source:
+      `${issue('hashicorp/terraform-provider-aws', 29_282)}; ${LOG_KEY_GUIDE}. ` +
+      'The error is inferred unless the policy is the cause or the key is disabled',
   },
   'missing-wait': {
     kind: 'request',
@@ -374,6 +394,14 @@ const UNCERTAIN_RULES = {
     reason: 'a client finds no endpoint for a region that does not exist',
     advice: "Check the region's spelling.",
     source: "inferred from botocore's list of regions",
+  },
+  'log-group-key-access': {
+    ...LOG_KEY,
+    outcome,
+    title: 'a log group with a KMS key that CloudWatch Logs may not be allowed to use',
+    problem: 'CloudWatch Logs may be unable to use the KMS key of a log group',
+    reason: 'AWS does not say which actions Logs tries, or which other condition keys it sets',
+    source: LOG_KEY_GUIDE,
   },
   'kmsuser-password': {
     kind: 'request',

@@ -1,11 +1,13 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import type { ClusterHsm } from '../../cluster/records/cluster-records.js';
 import type { AccountRegion } from '../../cluster/records/subnets.js';
+import type { Call } from '../../core/call.js';
 import { isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { missingAction } from '../codecs/missing-action.js';
 import { getPlan, parseStructure } from '../codecs/parser.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
+import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import {
   authorize,
   type AccessParts,
@@ -24,6 +26,8 @@ export interface LogParts extends AccessParts {
   readonly hosts: () => LogHosts;
   /** the HSMs that the clusters of an account and region have, or once had */
   readonly listHsms: (scope: AccountRegion) => Promise<readonly ClusterHsm[]>;
+  /** finds a KMS key by its ARN, or by that of an alias */
+  readonly describeKey: (arn: string) => KeyDetails | undefined;
 }
 
 /** An action, with its fields from AWS's model. */
@@ -36,7 +40,7 @@ export interface LogAction<P = never> {
     params: P,
     caller: AwsCaller,
   ) => Permission[] | Promise<Permission[]>;
-  readonly run: (parts: LogParts, params: P, caller: AwsCaller) => Promise<object>;
+  readonly run: (parts: LogParts, params: P, caller: AwsCaller, call: Call) => Promise<object>;
 }
 export type LogActions = Readonly<Record<string, LogAction>>;
 
@@ -58,6 +62,7 @@ interface Request extends ServiceRequest {
   /** typed `never` so that the action's functions, whose fields parsed them, accept them */
   readonly params: never;
   readonly caller: AwsCaller;
+  readonly call: Call;
 }
 
 export function createLogService(
@@ -75,15 +80,16 @@ export function createLogService(
       parse: (arrival, given) => ({
         ...parse(definition, arrival.action, given),
         caller: arrival.caller,
+        call: arrival.call,
       }),
       authorize: async ({ declared, params, caller }) =>
         authorize(options, await declared.permissions(options, params, caller), caller),
-      run: async ({ declared, params, caller }) => {
+      run: async ({ declared, params, caller, call }) => {
         if (running >= LIMITS.log_requests_max) {
           throw new KeyspanError('ThrottlingException', 'Rate exceeded');
         }
         running += 1;
-        return await declared.run(options, params, caller).finally(() => (running -= 1));
+        return await declared.run(options, params, caller, call).finally(() => (running -= 1));
       },
     },
     options,
@@ -94,7 +100,7 @@ function parse(
   { title, actions, invalid }: LogService,
   name: string,
   given: unknown,
-): Omit<Request, 'caller'> {
+): Omit<Request, 'caller' | 'call'> {
   const declared = Object.hasOwn(actions, name) ? actions[name] : undefined;
   if (!declared) {
     const known = Object.keys(actions).join(', ');

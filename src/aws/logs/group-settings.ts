@@ -14,6 +14,7 @@ import {
 import type { AwsCaller } from '../endpoint/service.js';
 import { action, type LogAction, type LogActions, type LogParts } from './action.js';
 import { permitCreation, permitOnGroup } from './group-access.js';
+import { checkKey, type GroupChange } from './group-key.js';
 import {
   changeRecord,
   findRecord,
@@ -73,8 +74,8 @@ async function findImplied(parts: LogParts, name: string, caller: AwsCaller) {
   return streams.length > 0 ? newRecord(parts, name) : undefined;
 }
 
-function checkKey(arn: string | undefined): string | undefined {
-  if (arn === undefined || /^arn:[\w-]+:kms:[\w-]+:\d{12}:(?:key|alias)\/./.test(arn)) return arn;
+function requireKeyArn(arn: string): void {
+  if (/^arn:[\w-]+:kms:[\w-]+:\d{12}:(?:key|alias)\/./.test(arn)) return;
   throw invalidParameter('Specified KMS Key Id is not in ARN format.');
 }
 
@@ -95,16 +96,20 @@ const removeTags = (group: GroupRecord, keys: readonly string[]): GroupRecord =>
 const change = <Request extends Fields>(
   name: string,
   request: Request,
-  to: (group: GroupRecord, params: ParamsOf<Request>) => GroupRecord | undefined,
+  to: (
+    group: GroupRecord,
+    params: ParamsOf<Request>,
+    context: GroupChange,
+  ) => GroupRecord | undefined,
 ): Record<string, LogAction> => ({
   [name]: {
     request,
     permissions: permit(name),
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, call) => {
       const place = { caller, name: getName(params, caller) };
       const implied = await findImplied(parts, place.name, caller);
       await changeRecord(parts.store, place, (group = implied) => {
-        if (group) return to(group, params);
+        if (group) return to(group, params, { parts, caller, call });
         throw noSuchGroup();
       });
       return {};
@@ -136,19 +141,20 @@ export const SETTING_ACTIONS: LogActions = {
       deletionProtectionEnabled: BOOLEAN,
     },
     permissions: permitCreation,
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, call) => {
       const { tags = [], ...settings } = params;
-      const { logGroupName: name } = settings;
+      const { logGroupName: name, kmsKeyId } = settings;
       if (name.startsWith('aws/')) throw invalidParameter('A name cannot begin with aws/.');
-      checkKey(params.kmsKeyId);
+      if (kmsKeyId !== undefined) requireKeyArn(kmsKeyId);
       if ((await listRecords(parts.store, caller)).length >= LIMITS.log_groups_max)
         throw new KeyspanError('LimitExceededException', 'There are too many log groups.');
       // On AWS, Terraform creates a cluster's group minutes before the first HSM writes to it. Here
       // the HSM may be first, so only a record makes a group exist.
       await changeRecord(parts.store, { caller, name }, (group) => {
-        if (!group) return addTags({ ...newRecord(parts, name), ...settings }, tags);
         const message = 'The specified log group already exists';
-        throw new KeyspanError('ResourceAlreadyExistsException', message);
+        if (group) throw new KeyspanError('ResourceAlreadyExistsException', message);
+        if (kmsKeyId !== undefined) checkKey({ parts, caller, call }, name, kmsKeyId);
+        return addTags({ ...newRecord(parts, name), ...settings }, tags);
       });
       return {};
     },
@@ -174,10 +180,15 @@ export const SETTING_ACTIONS: LogActions = {
     },
   ),
   ...change('DeleteRetentionPolicy', BY_NAME, (one) => ({ ...one, retentionInDays: undefined })),
-  ...change('AssociateKmsKey', { ...BY_EITHER, kmsKeyId: required(KMS_KEY) }, (group, params) => ({
-    ...group,
-    kmsKeyId: checkKey(params.kmsKeyId),
-  })),
+  ...change(
+    'AssociateKmsKey',
+    { ...BY_EITHER, kmsKeyId: required(KMS_KEY) },
+    (group, { kmsKeyId }, context) => {
+      requireKeyArn(kmsKeyId);
+      checkKey(context, group.logGroupName, kmsKeyId);
+      return { ...group, kmsKeyId };
+    },
+  ),
   ...change('DisassociateKmsKey', BY_EITHER, (group) => ({ ...group, kmsKeyId: undefined })),
   ...change('TagResource', { ...BY_ARN, tags: required(TAGS) }, (one, { tags }) =>
     addTags(one, tags),

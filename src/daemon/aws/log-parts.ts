@@ -19,6 +19,7 @@ export function createLogParts(
     real: () => clock.real(),
     events,
     log,
+    describeKey: (arn) => options.kms.inventory.describeByArn(arn),
     hosts: () => options.listLogHosts?.(local) ?? new Map([['local', local]]),
     listHsms: async (scope) => {
       // these are read first, so that an HSM that leaves meanwhile is in both lists, not in neither
