@@ -1,8 +1,10 @@
 import { InvalidArgumentError, Option } from 'commander';
+import { isRegion } from '../core/arn.js';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
 import { DefaultClusterOption } from './clusters/default-cluster.js';
 import type { Command } from './command.js';
 import { EXTRA_SERVICES, OPTIONAL_SERVICES } from '../installation/service-endpoints.js';
+import { checked } from '../terminal/option-values.js';
 
 /** The `--as` option of commands that call AWS APIs. */
 export const caller = (): Option =>
@@ -18,11 +20,15 @@ export const clusterOption = (help?: string): Option =>
 
 /** The `--cluster` option of commands that call KMS through a cluster's HSMs. */
 export const entryOption = (): Option =>
-  clusterOption("connect to this cluster's HSMs, and use its region");
+  clusterOption("connect to this cluster's HSMs, whose region is then the default");
 
 /** The `--key` option of commands that use a KMS key, where `app` means `alias/app`. */
 export const keyOption = (help = 'key id, ARN or alias, with or without alias/'): Option =>
   new Option('--key <id>', help).argParser(toKeyReference);
+
+/** The `--region` option of commands that use a KMS key. */
+export const regionOption = (help = "the key's region, unless its ARN names it"): Option =>
+  new Option('--region <region>', help).argParser(checked(isRegion, 'a region'));
 
 /** The options of `env` and `run` for working beside another emulator. */
 export const withRouting = (command: Command): Command =>

@@ -1,16 +1,19 @@
 import { readFile } from 'node:fs/promises';
-import type { ConnectOptions, KeyspanClient, KmsActions } from '../client/client.js';
+import type { ConnectOptions, KeyspanClient } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import { CLIENT_DIR, findClientFolderPath, type Home } from '../core/home-paths.js';
 import { findHome } from '../home/find-home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { callOperator } from './operator-client.js';
 import { getCredentialSource, type CallerOptions } from './caller.js';
-import { openInput } from '../terminal/file-stream.js';
-import { withProgress } from '../terminal/progress.js';
 import { LIMITS } from '../core/limits.js';
 
-type ConnectionKind = Pick<ConnectOptions, 'subprotocol' | 'isSetUp'>;
+export type ConnectionKind = Pick<ConnectOptions, 'subprotocol' | 'isSetUp'>;
+
+interface EntryOptions extends CallerOptions {
+  /** the region of KMS requests; by default the cluster's */
+  readonly region?: string | undefined;
+}
 
 /**
  * Connects with the client folder, if there is one. Otherwise it connects to a home's cluster,
@@ -19,7 +22,7 @@ type ConnectionKind = Pick<ConnectOptions, 'subprotocol' | 'isSetUp'>;
  * the certificates cannot be read, KeyspanUsage for an unknown caller
  */
 export async function connectToCluster(
-  options: CallerOptions,
+  options: EntryOptions,
   how: ConnectionKind,
 ): Promise<KeyspanClient> {
   const folder = findClientFolderPath(options.home);
@@ -35,7 +38,7 @@ export async function connectToCluster(
     import('../client/client.js'),
   ]);
   return await client.KeyspanClient.connect({
-    endpoints: named?.websocket ?? orderEndpoints(status),
+    endpoints: selectRegion(named?.websocket ?? orderEndpoints(status), options.region),
     ca: named?.trustAnchor ?? ca,
     ...(credentials ? { credentials } : certificate),
     ...how,
@@ -45,7 +48,7 @@ export async function connectToCluster(
 
 async function connectWithFolder(
   path: string,
-  { as, cluster, region }: CallerOptions & { readonly region?: string },
+  { as, cluster, region }: EntryOptions,
   how: ConnectionKind,
 ): Promise<KeyspanClient> {
   if (as !== undefined) {
@@ -55,30 +58,20 @@ async function connectWithFolder(
   const { readClientFolder } = await import('../client/remote/client-folder.js');
   const { findFolderAccess } = await import('../client/remote/cluster-access.js');
   const client = await import('../client/client.js');
-  const folder = { ...readClientFolder(path), ...(region !== undefined && { region }) };
+  const access = await findFolderAccess(readClientFolder(path), cluster);
   return await client.KeyspanClient.connect({
-    ...(await findFolderAccess(folder, cluster)),
+    ...access,
+    endpoints: selectRegion(access.endpoints, region),
     ...how,
     // behind a load balancer, the next attempt may reach a machine that has an ENI
     connectTimeoutMs: LIMITS.client_eni_wait_ms,
   });
 }
 
-/**
- * Runs `work` with a KMS client and the contents of a file.
- * @throws any error from `connectToCluster`, `openInput` or `work`
- */
-export async function sendFile<T>(
-  options: CallerOptions & { readonly file: string },
-  work: (kms: KmsActions, content: AsyncIterable<Uint8Array>) => Promise<T>,
-): Promise<T> {
-  const input = await openInput(options.file);
-  const client = await connectToCluster(options, { isSetUp: true });
-  try {
-    return await work(client.kms, withProgress(input.stream, input.totalBytes));
-  } finally {
-    await client.close();
-  }
+/** Every ENI serves KMS in all regions. The path selects one for the whole connection. */
+function selectRegion(endpoints: readonly string[], region: string | undefined): readonly string[] {
+  if (region === undefined) return endpoints;
+  return endpoints.map((endpoint) => new URL(`/v1/${region}`, endpoint).href);
 }
 
 async function readPems(

@@ -39,6 +39,10 @@ export function keyHandlers(parts: KeyParts) {
       const trouble = await parts.recovery.losses.diagnose(() => diagnoseKmsKey(parts, found));
       return { ...details, trouble };
     },
+    CiphertextLocate: async ({ ciphertext, cluster }) => ({
+      regions: kms.inventory.locateCiphertext(ciphertext),
+      defaultRegion: clusters.get(cluster ?? '')?.record.region ?? parts.region,
+    }),
     KeyStoreCompare: ({ id }) => comparer.compare(id),
     KeyStoreCheck: async ({ id, cluster }) => {
       await kms.checkKeyStore(id, cluster);

@@ -8,16 +8,16 @@ import { findCaller, type CallerParts } from './operator-caller.js';
 
 /**
  * Explains how policies would decide a request that reached the AWS endpoint from this machine.
- * @param region the region of keys that are not named by ARN
+ * @param defaultRegion applies if the question names no region, and its key is no ARN
  */
 export function policyHandlers(
   { kms, s3 }: { readonly kms: Kms; readonly s3: { load(): Promise<S3> } },
   parts: CallerParts,
-  region: string,
+  defaultRegion: string,
 ) {
   return {
     PolicyExplain: async (question) => {
-      const { principal: given, accessKey } = question;
+      const { principal: given, accessKey, region = defaultRegion } = question;
       // an ARN need not exist in IAM, because a client certificate can name any principal
       const principal = given.startsWith('arn:')
         ? parts.callers.sessions.asCaller(parsePrincipal(given))

@@ -1,11 +1,14 @@
-import { describeMaterial, secretLengths } from '../cluster/sessions/vault-key-specs.js';
-import { parseBase64, parseHex } from '../core/bytes.js';
+import {
+  decodeSecret,
+  describeMaterial,
+  hasSecretLength,
+  readPairMaterial,
+  secretLengths,
+  type SecretKeySpec,
+} from '../core/text/input-material.js';
 import { explainInput } from '../core/text/input-text.js';
-import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../core/vault.js';
-import { readPairMaterial } from '../aws/kms/formats/custom-tags.js';
+import { isPairSpec, type PairSpec, type VaultKeySpec } from '../core/vault.js';
 import { SchemaError, type Schema } from '../protocol/schema.js';
-
-const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 
 /**
  * The schema for a key's material. It yields the format that vaults accept, which the caller wipes.
@@ -15,16 +18,11 @@ export const materialSchema = (spec: VaultKeySpec): Schema<Uint8Array> =>
   isPairSpec(spec) ? privateKey(spec) : secret(spec);
 
 const secret =
-  (spec: HmacSpec | 'AES_256'): Schema<Uint8Array> =>
+  (spec: SecretKeySpec): Schema<Uint8Array> =>
   (value) => {
-    // `base64` and `xxd -p` break long lines
-    const given = typeof value === 'string' ? value.replaceAll(/\s/g, '') : '';
-    const { min, max } = secretLengths(spec);
-    const base64 = parseBase64(given);
-    // base64 can consist of hex digits too: it counts as base64 if that gives the usual length
-    const bytes = HEX.test(given) && base64?.length !== min ? parseHex(given) : base64;
+    const bytes = decodeSecret(typeof value === 'string' ? value : '', secretLengths(spec).min);
+    if (bytes && hasSecretLength(bytes, spec)) return bytes;
     const found = bytes?.length ?? 0;
-    if (bytes && found >= min && found <= max) return bytes;
     // YAML parses a hex string without letters as a number
     const hint = typeof value === 'number' ? ', in quotes' : found ? `, but has ${found}` : '';
     throw new SchemaError(`must be ${describeMaterial(spec)} in base64 or hex${hint}`);

@@ -6,6 +6,7 @@ const SEE_STATUS = 'Check `keyspan status`.';
 const SEE_NEXT_STEP = '`keyspan status` shows its next step.';
 const SEE_KEY_STORE = '`keyspan status` and `keyspan audit tail` show why.';
 const SEE_LOGS = '`keyspan logs` shows the failure.';
+const NAME_REGION = 'For a key in another region, give its ARN or --region.';
 const SEE_MACHINES = '`keyspan status` shows the machines and their leader.';
 
 const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
@@ -39,7 +40,7 @@ const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'kms-only':
     'If this client needs more than KMS, `keyspan cert issue` can give it a folder without the ' +
     'limit. Such a client can lock HSM users.',
-  'unknown-alias': '`keyspan key list` shows the aliases of all regions.',
+  'unknown-alias': `\`keyspan key list\` shows the aliases of all regions. ${NAME_REGION}`,
   'key-store-outage': SEE_KEY_STORE,
   'pending-deletion': '`keyspan key delete KEY --cancel` keeps the key.',
   'reason-in-audit': '`keyspan audit tail --errors` shows why.',
@@ -62,7 +63,7 @@ const BY_CODE: readonly (readonly [RegExp, string])[] = [
     '`keyspan audit tail --denied` shows why, and what would allow it. ' +
       referToTroubleshooting('AccessDenied'),
   ],
-  [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
+  [/^NotFoundException/, `\`keyspan key list\` shows the keys. ${NAME_REGION}`],
   [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
   [
     /^UnknownOperationException/,

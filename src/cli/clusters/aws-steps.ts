@@ -48,16 +48,6 @@ const pollMs = backoff({
   maxMs: LIMITS.cli_state_poll_max_ms,
 });
 
-/** Until it is disposed, Ctrl-C prints what is left behind, and then ends the process. */
-export function explainInterrupt(message: string): Disposable {
-  const leave = (): void => {
-    note(`\nInterrupted. ${message}`);
-    process.kill(process.pid, 'SIGINT');
-  };
-  process.once('SIGINT', leave);
-  return { [Symbol.dispose]: () => void process.off('SIGINT', leave) };
-}
-
 /** The AWS requests of one command, made by an account's root and shown as they are made. */
 export class AwsSteps implements ClusterSteps {
   readonly home: Home;

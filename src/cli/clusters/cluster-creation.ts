@@ -11,7 +11,8 @@ import { callLongRunning, callOperator } from '../../installation/operator-clien
 import { withHint } from '../../terminal/error-text.js';
 import { note } from '../../terminal/output.js';
 import { readNewPasswordFile } from '../../terminal/passwords.js';
-import { AwsSteps, explainInterrupt } from './aws-steps.js';
+import { explainInterrupt } from '../../terminal/interrupt.js';
+import { AwsSteps } from './aws-steps.js';
 import { noteNextSteps } from './cluster-list.js';
 import { findCluster } from '../../installation/cluster-selection.js';
 

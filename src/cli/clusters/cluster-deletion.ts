@@ -7,7 +7,8 @@ import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { EXIT, note } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
-import { AwsSteps, explainInterrupt } from './aws-steps.js';
+import { explainInterrupt } from '../../terminal/interrupt.js';
+import { AwsSteps } from './aws-steps.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 import { findNamedCluster, type NamedClusterOptions } from './named-cluster.js';
 

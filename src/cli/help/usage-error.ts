@@ -28,8 +28,12 @@ export async function reportUsageError(
     const group = findCommand(await loadProgram(), listPath(command)) ?? command;
     hint = explainGuess(group, command.args);
   }
-  printUsageError(message, hint);
+  printUsageError(hidePem(message), hint);
 }
+
+/** A key that is given instead of its file looks like an unknown option, which would be quoted. */
+const hidePem = (message: string): string =>
+  message.replace(/(-----BEGIN [A-Z0-9 ]+-----)[^']*/, '$1…');
 
 /**
  * Prints the help of the command that `words` name. Commander's own `help` reads only one word, and

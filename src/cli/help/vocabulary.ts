@@ -60,7 +60,6 @@ export const PHRASES: readonly (readonly [typed: string, ...meant: string[]])[] 
   ['policy show|policy get|policy set|policy put', 'key policy'],
   ['key update|key edit|key set', 'key description', 'key tag', 'key policy'],
   ['key tags', 'key tag'],
-  ['key import', 'token import', 'call ImportKeyMaterial'],
   ['key restore|key undelete', 'key delete KEY --cancel'],
   ['aliases|list-aliases|key aliases|key alias list|key alias ls', 'key list'],
   ['restore', 'cluster create --from-backup ID', 'snapshot restore'],

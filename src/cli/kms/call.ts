@@ -1,31 +1,33 @@
-import { Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
-import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
-import type { CallerOptions } from '../../installation/caller.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
 import { readParams } from '../files/call-params.js';
-import { caller, entryOption } from '../shared-options.js';
+import { caller, entryOption, regionOption } from '../shared-options.js';
 import { withHint } from '../../terminal/error-text.js';
-import { checked } from '../../terminal/option-values.js';
 import { EXIT, note, printJson } from '../../terminal/output.js';
 import { suggestAction, formatActionHelp } from './action-help.js';
+import {
+  chooseRegion,
+  describeConflict,
+  findCiphertextRegion,
+  type RegionOptions,
+} from './key-region.js';
 import { callKms } from './key-verbs.js';
+import { connectToKms } from './kms-connection.js';
 import { findClientFolderPath } from '../../core/home-paths.js';
 
-interface CallOptions extends CallerOptions {
+interface CallOptions extends RegionOptions {
   readonly action: string;
   readonly params: string;
   readonly debug?: boolean;
-  readonly region?: string;
 }
 
 export function define(program: Command): void {
   program
-    .add('call', 'call a KMS operation: keyspan call DescribeKey \'{"KeyId": "alias/a"}\'')
+    .add('call', 'call a KMS operation: keyspan call DescribeKey \'{"KeyId": "alias/app"}\'')
     .argument('<action>', 'name of the operation in the KMS API')
     .argument(
       '[params]',
@@ -39,37 +41,73 @@ export function define(program: Command): void {
     .addOption(caller())
     .addOption(entryOption())
     .addOption(
-      new Option('--region <region>', "call KMS in this region instead of the cluster's")
-        .argParser(checked(isRegion, 'a region'))
-        .conflicts(['cluster', 'debug']),
+      regionOption("by default that of the key's ARN or ciphertext, or else the cluster's"),
     )
     .handle(call);
 }
 
-/** Calls one operation. Blobs are base64 in both directions, as in the AWS CLI. */
+type Params = Readonly<Record<string, unknown>>;
+
+const KEY_FIELDS = ['KeyId', 'TargetKeyId', 'SourceKeyId', 'DestinationKeyId'];
+const JSON_PROTOCOL = { subprotocol: 'keyspan.v1.json' } as const;
+
+/**
+ * Calls one operation. Blobs are base64 in both directions, as in the AWS CLI. With `--region`, the
+ * request goes there even if its key is elsewhere, to show what KMS answers.
+ */
 async function call(options: CallOptions): Promise<number> {
-  const { action, region } = options;
+  const { action } = options;
   const params = readParams(action, options.params);
+  const key = findNamedKey(params);
   try {
-    // an HSM's address belongs to one region, but the tunnel and the operator socket reach all
-    if (region === undefined || findClientFolderPath(options.home))
-      await callThroughHsm(options, params);
-    else printJson(await callKms({ ...options, isDirect: true }, action as KmsAction, params));
+    const region = options.region ?? (await findRegion({ ...options, key }, params));
+    if (options.debug) await callAndNameHsm({ ...options, region }, params);
+    else printJson(await send(options, region, params));
     return EXIT.ok;
   } catch (error) {
-    throw withHint(error, findHint(error, action));
+    const isMissing = error instanceof ServiceError && error.code === 'NotFoundException';
+    const conflict = isMissing ? describeConflict({ ...options, key }) : undefined;
+    throw withHint(error, conflict ?? findHint(error, action));
   }
 }
 
-async function callThroughHsm(
+/** The key that says most about the request's region: an ARN, or else an alias. */
+function findNamedKey(params: Params): string | undefined {
+  const keys = KEY_FIELDS.map((field) => params[field]).filter((key) => typeof key === 'string');
+  return keys.find((key) => key.startsWith('arn:')) ?? keys.find((key) => key.startsWith('alias/'));
+}
+
+async function findRegion(options: RegionOptions, params: Params): Promise<string | undefined> {
+  const { CiphertextBlob: blob } = params;
+  const named = chooseRegion(options);
+  if (named !== undefined || typeof blob !== 'string') return named;
+  return await findCiphertextRegion(options, blob);
+}
+
+async function send(
   options: CallOptions,
-  params: Record<string, unknown>,
-): Promise<void> {
-  const client = await connectToCluster(options, { subprotocol: 'keyspan.v1.json' });
+  region: string | undefined,
+  params: Params,
+): Promise<Params> {
+  const { action, cluster, home } = options;
+  const needsHsm = cluster !== undefined || findClientFolderPath(home) !== undefined;
+  if (options.region !== undefined && !needsHsm) {
+    return await callKms({ ...options, isDirect: true }, action as KmsAction, params);
+  }
+  const connection = await connectToKms({ ...options, region }, JSON_PROTOCOL);
+  try {
+    return (await connection.call(action, params)).result;
+  } finally {
+    await connection.close();
+  }
+}
+
+async function callAndNameHsm(options: CallOptions, params: Params): Promise<void> {
+  const client = await connectToCluster(options, JSON_PROTOCOL);
   try {
     const { result, hsm } = await client.call(options.action, params);
     printJson(result);
-    if (options.debug) note(`served by ${hsm ?? 'no HSM'} through ${client.endpoint ?? '-'}`);
+    note(`served by ${hsm ?? 'no HSM'} through ${client.endpoint ?? '-'}`);
   } finally {
     await client.close();
   }

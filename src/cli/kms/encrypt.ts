@@ -1,13 +1,13 @@
 import { encryptStream } from '../../client/envelope/envelope.js';
-import type { CallerOptions } from '../../installation/caller.js';
-import { sendFile } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
-import { caller, entryOption, keyOption } from '../shared-options.js';
+import { caller, entryOption, keyOption, regionOption } from '../shared-options.js';
 import { onePair } from '../../terminal/option-values.js';
 import { EXIT, printJson } from '../../terminal/output.js';
 import { isStandardOutput, refuseTerminal, writeOutput } from '../../terminal/file-stream.js';
+import type { RegionOptions } from './key-region.js';
+import { sendFile } from './kms-connection.js';
 
-export interface EncryptOptions extends CallerOptions {
+export interface EncryptOptions extends RegionOptions {
   readonly file: string;
   readonly output?: string;
   readonly key: string;
@@ -26,6 +26,7 @@ export function define(program: Command): void {
       onePair,
       {},
     )
+    .addOption(regionOption())
     .addOption(caller())
     .addOption(entryOption())
     .handle(encrypt);

@@ -1,3 +1,4 @@
+import { shortenArn } from '../../core/arn.js';
 import { line } from '../../core/text/printable-text.js';
 import { printResult } from '../../terminal/output.js';
 import { callKms, findKey, type KeyOptions, type PlaceOptions } from './key-verbs.js';
@@ -16,8 +17,10 @@ export async function addAlias({ name, ...options }: KeyOptions & AliasName): Pr
   return printResult(options, key, line`${name} now names the key ${id}.`);
 }
 
-export async function removeAlias({ name, ...options }: PlaceOptions & AliasName): Promise<number> {
-  const { arn, id, region, account } = await findKey({ ...options, key: name });
+/** @param options.name may also be the alias's ARN */
+export async function removeAlias(options: PlaceOptions & AliasName): Promise<number> {
+  const { arn, id, region, account } = await findKey({ ...options, key: options.name });
+  const name = shortenArn(options.name);
   await callKms({ ...options, region, account }, 'DeleteAlias', { AliasName: name });
   const key = await findKey({ ...options, key: arn });
   return printResult(options, key, line`Removed ${name}. The key ${id} is unchanged.`);

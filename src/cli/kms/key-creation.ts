@@ -5,6 +5,7 @@ import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { createNamedKey, type KeyCreator } from '../../protocol/aws/key-creation.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';
+import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import { ENVIRONMENT } from '../../installation/caller.js';
 import { readPolicyFile } from '../files/policy-file.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -14,7 +15,7 @@ import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
 import { findMembers, findRoot, type MemberOptions } from './key-settings.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type PlaceOptions } from './key-verbs.js';
-import { changeMembers, formatRootPolicy } from './usual-policy.js';
+import { changeMembers, formatRootPolicy, type KeyTraits } from './usual-policy.js';
 
 export interface CreateOptions extends MemberOptions {
   readonly spec?: KeySpec;
@@ -34,37 +35,54 @@ export interface CreateOptions extends MemberOptions {
 /** Creates a key with its aliases. In a pipe it prints only the id: KEY=$(keyspan key create). */
 export async function createKey(given: CreateOptions): Promise<number> {
   const options = { ...(await locateKeyStore(given)), ...given };
-  const aliases = [...new Set(options.alias)];
+  const params = {
+    ...(await buildKeyParams(options)),
+    XksKeyId: options.xksKey,
+    ...(await findKeyStore(options)),
+  };
+  const arn = await createNamedKey(describeCreator(options), params, [...new Set(options.alias)]);
+  return printKey(options, 'Created', await findKey({ ...options, key: arn }));
+}
+
+/** In a pipe it prints only the id. */
+export function printKey(options: PlaceOptions, outcome: string, key: KeyDetails): number {
+  const kind = `${key.spec}, ${formatUsage(key.usage)}`;
+  const text = line`${outcome} ${nameKey(key)} (${kind}): ${key.arn}`;
+  return printResult(options, key, process.stdout.isTTY ? text : key.id);
+}
+
+/** The parameters of CreateKey, except those for key stores. */
+export async function buildKeyParams(options: CreateOptions, origin?: 'EXTERNAL'): Promise<object> {
   const tags = Object.entries(options.tag ?? {}).map(([TagKey, TagValue]) => ({
     TagKey,
     TagValue,
   }));
   const kind = chooseKeyKind(options);
-  const params = {
+  const traits = {
+    spec: kind.KeySpec,
+    usage: kind.KeyUsage,
+    origin: origin ?? 'AWS_KMS',
+    multiRegion: options.multiRegion === true,
+  };
+  return {
     ...kind,
+    Origin: origin,
     Description: options.description,
     Tags: tags.length > 0 ? tags : undefined,
-    Policy: await choosePolicy(options, kind),
+    Policy: await choosePolicy(options, traits),
     MultiRegion: options.multiRegion,
-    XksKeyId: options.xksKey,
-    ...(await findKeyStore(options)),
   };
-  const arn = await createNamedKey(describeCreator(options), params, aliases);
-  const key = await findKey({ ...options, key: arn });
-  const text = line`Created ${nameKey(key)} (${key.spec}, ${formatUsage(key.usage)}): ${key.arn}`;
-  return printResult(options, key, process.stdout.isTTY ? text : key.id);
 }
 
 async function choosePolicy(
   options: CreateOptions,
-  { KeySpec: spec, KeyUsage: usage }: ReturnType<typeof chooseKeyKind>,
+  traits: KeyTraits,
 ): Promise<string | undefined> {
   const given = options.policy === undefined ? undefined : readPolicyFile(options.policy);
   if (!options.admin && !options.user) return given;
   const account =
     findAccount(options) ?? (await callOperator(findHome(options.home), 'Status')).account;
   const members = await findMembers({ ...options, account });
-  const traits = { spec, usage, origin: 'AWS_KMS', multiRegion: options.multiRegion === true };
   const base = given ?? formatRootPolicy(await findRoot(options, account));
   return members && changeMembers(base, traits, members);
 }
@@ -102,7 +120,7 @@ async function findKeyStore(options: CreateOptions): Promise<object> {
   return { CustomKeyStoreId: store?.['CustomKeyStoreId'], Origin };
 }
 
-function describeCreator(options: CreateOptions): KeyCreator {
+export function describeCreator(options: CreateOptions): KeyCreator {
   const account = findAccount(options);
   const hint = 'Add it with `keyspan key alias add KEY NAME`, or use `keyspan key delete KEY`.';
   return {

@@ -16,6 +16,8 @@ export type UsageName = keyof typeof USAGES;
 export const formatUsage = (usage: string): string =>
   Object.entries(USAGES).find(([, one]) => one.usage === usage)?.[0] ?? usage;
 
+export const isImportable = (spec: string): boolean => /^(?:SYMMETRIC|HMAC|RSA|ECC)_/.test(spec);
+
 const USUAL_USAGES: readonly (readonly [RegExp, UsageName])[] = [
   [/^SYMMETRIC/, 'encrypt'],
   [/^(?:ECC|ML_DSA)/, 'sign'],

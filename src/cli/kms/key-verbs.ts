@@ -10,11 +10,12 @@ import { callOperator, callLongRunning } from '../../installation/operator-clien
 import { nameCaller, type CallerOptions } from '../../installation/caller.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { refreshHealth } from '../../installation/proxy-health.js';
+import { chooseRegion, requireSameAccount } from './key-region.js';
 import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
 
 /** Where keys are looked for. */
 export interface PlaceOptions extends CallerOptions {
-  readonly region?: string;
+  readonly region?: string | undefined;
   readonly account?: string;
 }
 
@@ -49,8 +50,13 @@ export async function listKeys(options: ListOptions): Promise<number> {
   return EXIT.ok;
 }
 
-export const findKey = ({ home, key, region, account }: KeyOptions): Promise<KeyDetails> =>
-  callOperator(findHome(home), 'KeyShow', { key, region, account });
+/** @throws KeyspanError KeyspanUsage if `--region` or `--account` contradicts the key's ARN */
+export async function findKey(options: KeyOptions): Promise<KeyDetails> {
+  const { home, key, account } = options;
+  const region = chooseRegion(options);
+  requireSameAccount(key, account);
+  return await callOperator(findHome(home), 'KeyShow', { key, region, account });
+}
 
 export async function showKey(options: KeyOptions): Promise<number> {
   const key = await addProxyTrouble(findHome(options.home), await findKey(options));
@@ -126,9 +132,11 @@ export function deleteKey(
     return changeKey(options, ['CancelKeyDeletion'], ({ state }) => `is kept, and is now ${state}`);
   }
   const params = { PendingWindowInDays: options.days };
-  return changeKey(options, ['ScheduleKeyDeletion', params], ({ deletionDate, id }) => {
+  return changeKey(options, ['ScheduleKeyDeletion', params], (key) => {
+    const { deletionDate } = key;
     const when = deletionDate ? `on ${formatDate(deletionDate)}` : 'after its replicas';
-    const cancel = inlineSh`keyspan key delete ${id} --cancel`;
+    // related multi-Region keys have the same id
+    const cancel = inlineSh`keyspan key delete ${key.multiRegion ? key.arn : key.id} --cancel`;
     return `will be deleted ${when}. To keep it, run ${cancel}`;
   });
 }

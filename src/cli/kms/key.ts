@@ -1,12 +1,12 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { isAccount, isRegion } from '../../core/arn.js';
+import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { ALIAS_RULE, toAliasName } from '../../protocol/aws/key-creation.js';
 import { KEY_SPECS } from '../../protocol/aws/kms-fields.js';
 import type { Command } from '../command.js';
-import { caller } from '../shared-options.js';
+import { caller, regionOption } from '../shared-options.js';
 import { checked, each, integer, onePair } from '../../terminal/option-values.js';
-import { formatUsage, USAGES } from './key-kinds.js';
+import { formatUsage, isImportable, USAGES } from './key-kinds.js';
 
 const load = (): Promise<typeof import('./key-verbs.js')> => import('./key-verbs.js');
 
@@ -28,6 +28,7 @@ export function define(program: Command): void {
     .argument('[search]', 'part of an id, ARN, alias or description')
     .handleLazily(async () => (await load()).listKeys);
   addCreate(group);
+  addImport(group);
   const onKey = (verb: string, handler: Handler, help: string): Command =>
     withKey(group.add(verb, help)).handleLazily(async () => (await load())[handler]);
   onKey(
@@ -112,15 +113,16 @@ function addAliasVerbs(group: Command): void {
     .addOption(caller())
     .handleLazily(async () => (await import('./key-aliases.js')).addAlias);
   withPlace(group.add('remove', 'remove an alias, and keep its key'), "the alias's")
-    .argument('<name>', name, parseAlias)
+    .argument('<name>', `${name}, or its ARN`, (text) =>
+      /^arn:.*:alias\//.test(text) ? text : parseAlias(text),
+    )
     .addOption(caller())
     .handleLazily(async () => (await import('./key-aliases.js')).removeAlias);
 }
 
-function addCreate(group: Command): void {
-  const specs = KEY_SPECS.filter((spec) => spec !== 'SM2');
-  const create = group
-    .add('create', 'create a key; in a pipe, print only its id')
+/** The options that describe a new key. */
+function withNewKey(command: Command, specs: readonly string[]): Command {
+  command
     .addOption(
       oneOf('--spec <spec>', 'the type of key', specs, (text) =>
         text.toUpperCase().replaceAll('-', '_'),
@@ -131,23 +133,51 @@ function addCreate(group: Command): void {
     .option('--description <text>', 'its description')
     .option('--tag <name=value>', 'a tag; repeatable', onePair, {})
     .option('--policy <file>', "its key policy; by default the account's IAM policies decide");
-  withMembers(create)
-    .option('--multi-region', 'make it a multi-Region primary key')
+  return withMembers(command).option('--multi-region', 'make it a multi-Region primary key');
+}
+
+function addCreate(group: Command): void {
+  const specs = KEY_SPECS.filter((spec) => spec !== 'SM2');
+  withNewKey(group.add('create', 'create a key; in a pipe, print only its id'), specs)
     .option('--key-store <name>', 'the name or id of a custom key store to create it in')
     .option('--xks-key <id>', 'its key in an external key store')
-    .option(
-      '--region <region>',
-      "by default the installation's, or the key store's",
-      checked(isRegion, 'a region'),
-    )
+    .addOption(regionOption("by default the installation's, or the key store's"))
     .addOption(caller())
     .addHelpText('after', KINDS)
     .handleLazily(async () => (await import('./key-creation.js')).createKey);
 }
 
+const IMPORTS = `
+The file has a secret key as bytes, hex or base64, or an RSA or elliptic-curve
+private key in PEM or DER. A private key sets --spec. The material never expires.
+  openssl rand -out secret.bin 32
+  keyspan key import secret.bin --alias own
+  openssl genrsa -out private.pem 2048
+  keyspan key import private.pem --usage sign --alias own-signer
+To import it into a key that is in the state PendingImport:
+  keyspan key import secret.bin --key KEY_ID`;
+
+const NEW_KEY_OPTIONS = 'spec usage alias description tag policy admin user multiRegion'.split(' ');
+
+function addImport(group: Command): void {
+  const command = group
+    .add('import', 'import your own material, into a new key or one that waits for it')
+    .argument('<file>', 'the material; - is standard input')
+    .addOption(
+      new Option('--key <key>', 'the id, ARN or alias of a key that waits for it').conflicts(
+        NEW_KEY_OPTIONS,
+      ),
+    );
+  withNewKey(command, KEY_SPECS.filter(isImportable))
+    .addOption(regionOption("the key's region; by default the installation's"))
+    .addOption(caller())
+    .addHelpText('after', IMPORTS)
+    .handleLazily(async () => (await import('./key-import.js')).importKey);
+}
+
 const withPlace = (command: Command, whose: string): Command =>
   command
-    .option('--region <region>', `${whose} region`, checked(isRegion, 'a region'))
+    .addOption(regionOption(`${whose} region`))
     .option('--account <id>', `${whose} account`, checked(isAccount, 'twelve digits'));
 
 const withKey = (command: Command): Command =>

@@ -9,16 +9,17 @@ import type {
 } from '../../protocol/aws/policy-explanation.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { formatDenial } from '../../terminal/denials.js';
-import { nameCaller, type CallerOptions } from '../../installation/caller.js';
+import { nameCaller } from '../../installation/caller.js';
 import type { Command } from '../command.js';
 import { readPolicyFile } from '../files/policy-file.js';
-import { keyOption } from '../shared-options.js';
+import { keyOption, regionOption } from '../shared-options.js';
 import { withHint } from '../../terminal/error-text.js';
 import { onePair, severalPairs } from '../../terminal/option-values.js';
 import { EXIT, print, printJson } from '../../terminal/output.js';
 import { suggestAction } from './action-help.js';
+import { chooseRegion, type RegionOptions } from './key-region.js';
 
-export interface ExplainOptions extends CallerOptions {
+export interface ExplainOptions extends RegionOptions {
   readonly principal?: string;
   readonly action: string;
   readonly resource?: string;
@@ -51,6 +52,7 @@ export function define(program: Command): void {
         'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
       ),
     )
+    .addOption(regionOption("the request's region, unless the key's ARN names it"))
     .option('--key-policy <file>', "decide as if this were the key's policy, without saving it")
     .option(
       '--context <name=value>',
@@ -85,6 +87,7 @@ async function explainPolicy(options: ExplainOptions, command: Command): Promise
     action,
     resource: options.resource,
     key,
+    region: chooseRegion(options),
     keyPolicy: options.keyPolicy === undefined ? undefined : readPolicyFile(options.keyPolicy),
     encryptionContext: context,
     conditions: condition,

@@ -5,9 +5,8 @@ import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readSignature } from '../../core/text/input-pem.js';
 import { SIGNING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
-import { sendFile } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
-import { entryOption, keyOption, caller } from '../shared-options.js';
+import { entryOption, keyOption, caller, regionOption } from '../shared-options.js';
 import { EXIT, printJson, printResult } from '../../terminal/output.js';
 import {
   inputName,
@@ -15,6 +14,7 @@ import {
   refuseTerminal,
   writeOutput,
 } from '../../terminal/file-stream.js';
+import { sendFile } from './kms-connection.js';
 import { readSignedFile, type SignedFileOptions } from './signed-file.js';
 
 export interface SignOptions extends SignedFileOptions {
@@ -34,6 +34,7 @@ export function define(program: Command): void {
     .addOption(keyOption().makeOptionMandatory())
     .option('-o, --out <file>', 'file for the signature; by default standard output')
     .addOption(algorithm())
+    .addOption(regionOption())
     .addOption(entryOption())
     .addHelpText('after', DEFAULTS)
     .handle(sign);
@@ -44,6 +45,7 @@ export function define(program: Command): void {
     .requiredOption('--signature <file>', 'file with the signature')
     .addOption(keyOption().makeOptionMandatory())
     .addOption(algorithm())
+    .addOption(regionOption())
     .addOption(entryOption())
     .addHelpText('after', DEFAULTS)
     .handle(verify);

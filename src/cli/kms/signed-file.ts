@@ -4,12 +4,12 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { muHash } from '../../core/cryptography/post-quantum.js';
 import { extractPublicKeyBits } from '../../core/cryptography/spki.js';
-import type { CallerOptions } from '../../installation/caller.js';
+import type { RegionOptions } from './key-region.js';
 
 type SignRequest = KmsRequest<'Sign'>;
 type Algorithm = SignRequest['SigningAlgorithm'];
 
-export interface SignedFileOptions extends CallerOptions {
+export interface SignedFileOptions extends RegionOptions {
   readonly file: string;
   readonly key: string;
   readonly algorithm?: Algorithm;

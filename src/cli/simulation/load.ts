@@ -1,7 +1,10 @@
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
+import { findKey } from '../kms/key-verbs.js';
+import { regionOption } from '../shared-options.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { printResult } from '../../terminal/output.js';
@@ -21,18 +24,27 @@ export function define(program: Command): void {
       integer(1, LIMITS.load_duration_max_s),
     )
     .option('--key <key>', 'call Encrypt with this key, instead of GenerateRandom')
+    .addOption(regionOption())
     .handle(startLoad);
   load.add('stop', 'stop the requests, and show how many failed').handle(stopLoad);
 }
 
-async function startLoad(
-  options: SharedOptions & {
-    readonly rate?: number;
-    readonly seconds?: number;
-    readonly key?: string;
-  },
-): Promise<number> {
-  const { rate, seconds, key } = options;
+interface LoadOptions extends SharedOptions {
+  readonly rate?: number;
+  readonly seconds?: number;
+  readonly key?: string;
+  readonly region?: string;
+}
+
+async function selectKey({ key, ...options }: LoadOptions): Promise<string | undefined> {
+  if (options.region === undefined) return key;
+  if (key === undefined) throw new KeyspanError('KeyspanUsage', '--region needs --key.');
+  return (await findKey({ ...options, key })).arn;
+}
+
+async function startLoad(options: LoadOptions): Promise<number> {
+  const { rate, seconds } = options;
+  const key = await selectKey(options);
   const load = await callOperator(findHome(options.home), 'LoadStart', { rate, seconds, key });
   const text = `Sending ${load.rate} ${load.action} requests per second for ${load.seconds} s.`;
   return printResult(options, load, text);

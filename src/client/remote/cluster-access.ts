@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
-import { formatClusterUrl, type ClientFolder } from './client-folder.js';
+import { formatClusterUrl, readClientFolder, type ClientFolder } from './client-folder.js';
 import { downloadAddresses, downloadTrustAnchor } from './public-files.js';
 
 /** Certificates and the key are in PEM. */
@@ -33,6 +33,28 @@ export async function findFolderAccess(
   }
   const { region, ca } = id === folder.cluster ? folder : await lookUpCluster(folder, id);
   return { endpoints: [formatClusterUrl({ id, region })], tunnel, ca, certificate, privateKey };
+}
+
+/**
+ * Chooses the cluster through which a client folder calls KMS if there is no default cluster: an
+ * initialized one, preferably of that region.
+ * @param given by default the installation's region
+ * @returns undefined if there is a default cluster, or no other
+ * @throws KeyspanError KeyspanConfig, KeyspanConnection
+ */
+export async function findKmsEntry(
+  path: string,
+  given: string | undefined,
+): Promise<{ readonly cluster: string; readonly region: string } | undefined> {
+  const folder = readClientFolder(path);
+  if (folder.cluster !== undefined) return undefined;
+  const region = given ?? folder.region;
+  const { hsms } = await downloadAddresses(folder.tunnel);
+  const preferred = hsms.filter((hsm) => hsm.region === region);
+  for (const cluster of new Set([...preferred, ...hsms].map((hsm) => hsm.cluster))) {
+    if ((await downloadTrustAnchor(folder, cluster)) !== undefined) return { cluster, region };
+  }
+  return undefined;
 }
 
 async function lookUpCluster(

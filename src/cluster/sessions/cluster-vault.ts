@@ -16,6 +16,7 @@ import type {
   VaultKeySpec,
   WrappedKey,
 } from '../../core/vault.js';
+import { describeMaterial, hasSecretLength } from '../../core/text/input-material.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import { KMS_PURPOSE } from '../keys/key-ledger.js';
@@ -23,12 +24,10 @@ import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
 import {
   buildKeyAttributes,
-  describeMaterial,
   isHmac,
   KMS_LABEL,
   PAIRS,
   deriveReference,
-  secretLengths,
   SECRETS,
   unwrapTarget,
 } from './vault-key-specs.js';
@@ -111,10 +110,7 @@ export class ClusterVault
     const content = isHmac(spec)
       ? ({ kind: 'secret-key', type: 'generic-secret', value: material } as const)
       : ({ kind: 'private-key', value: material } as const);
-    if (isHmac(spec)) {
-      const { min, max } = secretLengths(spec);
-      if (material.length < min || material.length > max) throw wrongMaterial(spec);
-    }
+    if (isHmac(spec) && !hasSecretLength(material, spec)) throw wrongMaterial(spec);
     const fields = { key: buildKeyAttributes(keyId, purpose), content, stamp };
     const made = await this.options.session.run('object-create', fields, call);
     if (made.public && detectPairSpec(made.public) !== spec) throw wrongMaterial(spec);

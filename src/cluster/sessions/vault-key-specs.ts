@@ -6,7 +6,7 @@ import {
   type ParameterSet,
 } from '../../core/cryptography/post-quantum.js';
 import { EC_CURVES } from '../../core/cryptography/spki.js';
-import { LIMITS } from '../../core/limits.js';
+import { secretLengths } from '../../core/text/input-material.js';
 import type { EcSpec, HmacSpec, KeyPurpose, PairSpec, VaultKeySpec } from '../../core/vault.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { AnyPairSpec, SecretSpec } from '../../protocol/hsm/mechanisms.js';
@@ -42,19 +42,6 @@ export const SECRETS: Readonly<Record<HmacSpec, SecretSpec>> = {
 export const isHmac = (spec: VaultKeySpec): spec is HmacSpec => Object.hasOwn(SECRETS, spec);
 
 const AES_256_BYTES = 32;
-
-/** How many bytes the imported material of a secret key may have. */
-export function secretLengths(spec: HmacSpec | 'AES_256'): { min: number; max: number } {
-  if (spec === 'AES_256') return { min: AES_256_BYTES, max: AES_256_BYTES };
-  return { min: SECRETS[spec].length, max: LIMITS.kms_hmac_material_max_bytes };
-}
-
-/** The material that a key of this spec takes, for messages. */
-export function describeMaterial(spec: VaultKeySpec): string {
-  if (spec !== 'AES_256' && !isHmac(spec)) return `a private key of spec ${spec}, PKCS #8 in DER`;
-  const { min, max } = secretLengths(spec);
-  return min === max ? `${min} bytes` : `${min} to ${max} bytes`;
-}
 
 /** The key type and length that the HSM must verify when it unwraps a key. */
 export function unwrapTarget(

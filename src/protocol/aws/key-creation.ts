@@ -29,13 +29,7 @@ export async function createNamedKey(
   params: object,
   aliases: readonly string[],
 ): Promise<string> {
-  for (const alias of aliases) {
-    const used = await findKey(alias).catch((error: { code?: unknown }) => {
-      if (error.code !== 'NotFoundException') throw error;
-    });
-    if (!used) continue;
-    throw new KeyspanError('AlreadyExistsException', `${alias} already names ${used.arn}.`);
-  }
+  await requireFreeAliases(findKey, aliases);
   const created = (await callKms('CreateKey', params)) as { KeyMetadata: { Arn: string } };
   const arn = created.KeyMetadata.Arn;
   for (const [at, alias] of aliases.entries()) {
@@ -54,8 +48,22 @@ export async function createNamedKey(
   return arn;
 }
 
+/** @throws KeyspanError AlreadyExistsException */
+export async function requireFreeAliases(
+  findKey: KeyCreator['findKey'],
+  aliases: readonly string[],
+): Promise<void> {
+  for (const alias of aliases) {
+    const used = await findKey(alias).catch((error: { code?: unknown }) => {
+      if (error.code !== 'NotFoundException') throw error;
+    });
+    if (!used) continue;
+    throw new KeyspanError('AlreadyExistsException', `${alias} already names ${used.arn}.`);
+  }
+}
+
 /** Undoes a creation as far as KMS can. Returns false if the caller may not. */
-async function withdrawKey(
+export async function withdrawKey(
   callKms: KeyCreator['callKms'],
   arn: string,
   aliases: readonly string[],

@@ -1,3 +1,4 @@
+import { REGION } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { list, mapOf, object, optional, orElse, text, type Infer } from '../schema.js';
 
@@ -22,6 +23,8 @@ export const POLICY_QUESTION = object({
   resource: optional(text({ max: 2_048 })),
   /** id, ARN, or alias; absent for actions without a key */
   key: optional(text({ max: 2_048 })),
+  /** where a key is that no ARN names; by default the installation's region */
+  region: optional(text({ max: 32, pattern: REGION })),
   /** JSON; stands in for the key's policy, for this question only */
   keyPolicy: optional(text({ min: 0, max: LIMITS.kms_policy_max_bytes })),
   encryptionContext: orElse(mapOf(value), {}),

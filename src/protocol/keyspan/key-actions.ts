@@ -5,7 +5,18 @@ import { LIMITS } from '../../core/limits.js';
 import type { GrantConstraints } from '../aws/grant-constraints.js';
 import { OPERATOR_ACCESS_KEY } from '../aws/policy-explanation.js';
 import { action, returns } from '../action.js';
-import { anything, flag, id, int, object, oneOf, optional, orElse, text } from '../schema.js';
+import {
+  anything,
+  base64,
+  flag,
+  id,
+  int,
+  object,
+  oneOf,
+  optional,
+  orElse,
+  text,
+} from '../schema.js';
 
 /** The operator's actions on KMS keys. */
 const account = optional(id<string>((value): value is string => isAccount(value)));
@@ -45,6 +56,19 @@ export const KEY_ACTIONS = {
   KeyShow: action(object({ key: text({ max: 2_048 }), account, region }), returns<KeyDetails>(), {
     console: 'read',
   }),
+  /** finds the regions that have the key of a ciphertext, which is given in base64 */
+  CiphertextLocate: action(
+    object({
+      ciphertext: base64({ max: LIMITS.kms_ciphertext_max_bytes }),
+      cluster: optional(text({ max: 64 })),
+    }),
+    returns<{
+      /** those in which the key is enabled come first */
+      readonly regions: readonly string[];
+      /** the region of `cluster`, or else the installation's */
+      readonly defaultRegion: string;
+    }>(),
+  ),
   /** fails as UpdateCustomKeyStore would with this cluster once the store is disconnected */
   KeyStoreCheck: action(
     object({ id: text({ max: 64 }), cluster: text({ max: 64 }) }),

@@ -3,15 +3,9 @@ import { parseBase64 } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { isKmsKeyId, isMultiRegionKeyId, isStoredKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import { deriveSpki, detectPairSpec } from '../../../core/cryptography/spki.js';
-import { describeKey, readPrivateKey } from '../../../core/text/input-keys.js';
-import { explainInput, InputError } from '../../../core/text/input-text.js';
-import {
-  isPairSpec,
-  type HmacSpec,
-  type PairSpec,
-  type VaultKeySpec,
-} from '../../../core/vault.js';
+import { readPairMaterial } from '../../../core/text/input-material.js';
+import { explainInput } from '../../../core/text/input-text.js';
+import { isPairSpec, type HmacSpec, type VaultKeySpec } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 
 /** LocalStack's tags, with which CreateKey fixes the id and the material of a key. */
@@ -88,17 +82,6 @@ export function readCustomMaterial(
     () => readPairMaterial(bytes, spec),
     (reason) => refuse(MATERIAL_TAG, `must be a private key of spec ${spec}: ${reason}`),
   );
-}
-
-/**
- * Converts a user's private key to PKCS #8.
- * @throws InputError
- */
-export function readPairMaterial(input: string | Uint8Array, spec: PairSpec): Uint8Array {
-  const key = readPrivateKey(input);
-  const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
-  if (detectPairSpec(deriveSpki(pkcs8)) === spec) return pkcs8;
-  throw new InputError(`it is ${describeKey(key)}`);
 }
 
 /** LocalStack also takes the shorter AES keys. Those are stretched, as KMS has only AES-256. */

@@ -14,6 +14,7 @@ import {
 } from '../../../protocol/keyspan/key-actions.js';
 import type { Infer } from '../../../protocol/schema.js';
 import type { RecordCache } from '../cache/record-cache.js';
+import { parseCiphertext } from '../formats/ciphertext.js';
 import { algorithmFields } from '../formats/key-spec.js';
 import { describeConstraints } from '../grants/grant-constraints.js';
 import { simulatedMs, type StoredKey } from '../records/records.js';
@@ -89,6 +90,19 @@ export class KeyInventory {
     const [id, region = ''] = [lastPart(arn) as KmsKeyId, arn.split(':')[3]];
     const key = this.#records.key(this.#records.findKeyAccount(id) ?? '', region, id);
     return key?.arn === arn ? key : undefined;
+  }
+
+  /** The regions that have a ciphertext's key. Those in which it is enabled come first. */
+  locateCiphertext(blob: Uint8Array): string[] {
+    const id = parseCiphertext(blob, this.#records)?.keyId;
+    const account = id && this.#records.findKeyAccount(id);
+    if (!id || !account) return [];
+    const rank = ({ state }: StoredKey): number => (state === 'Enabled' ? 0 : 1);
+    return this.#records
+      .listRegions(account)
+      .flatMap((region) => this.#records.key(account, region, id) ?? [])
+      .sort((a, b) => rank(a) - rank(b))
+      .map(({ region }) => region);
   }
 
   /** Omits imported material that was deleted or has expired, as does `findMaterials`. */

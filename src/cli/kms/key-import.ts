@@ -1,0 +1,173 @@
+import { constants, publicEncrypt, randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ServiceError } from '../../client/service-error.js';
+import { parseArn, rootArn } from '../../core/arn.js';
+import { formatBase64, wipe } from '../../core/bytes.js';
+import { wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
+import { importPublicKey } from '../../core/cryptography/spki.js';
+import { deadlineIn } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { retry } from '../../core/tasks/retry.js';
+import { line } from '../../core/text/printable-text.js';
+import { inlineSh } from '../../core/text/shell-words.js';
+import { requireFreeAliases, withdrawKey } from '../../protocol/aws/key-creation.js';
+import type { KeySpec } from '../../protocol/aws/kms-fields.js';
+import type { KmsAction } from '../../protocol/aws/kms.js';
+import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
+import { withHint } from '../../terminal/error-text.js';
+import { explainInterrupt } from '../../terminal/interrupt.js';
+import {
+  decodeMaterial,
+  detectSpec,
+  readMaterialFile,
+  type MaterialFile,
+} from '../files/material-file.js';
+import { buildKeyParams, describeCreator, printKey, type CreateOptions } from './key-creation.js';
+import { chooseKeyKind, isImportable } from './key-kinds.js';
+import { nameKey } from './key-text.js';
+import { callKms, findKey, type KeyOptions } from './key-verbs.js';
+
+interface ImportOptions extends CreateOptions {
+  readonly file: string;
+  readonly key?: string;
+}
+
+interface Material {
+  readonly spec: KeySpec;
+  readonly bytes: Uint8Array;
+}
+
+type CallKms = (action: KmsAction, params: object) => ReturnType<typeof callKms>;
+
+const HIDDEN_KEY_POLL_MS = 200;
+
+/** Imports as AWS's clients do, so the material leaves this process only wrapped for the HSMs. */
+export async function importKey(options: ImportOptions): Promise<number> {
+  const { key } = options;
+  const file = await readMaterialFile(options.file);
+  try {
+    const arn = await (key === undefined
+      ? importIntoNewKey(options, file)
+      : importIntoWaitingKey({ ...options, key }, file));
+    return printKey(options, 'Imported', await findKey({ ...options, key: arn }));
+  } finally {
+    wipe(file.bytes);
+  }
+}
+
+function useMaterial(file: MaterialFile, spec: KeySpec): Material & Disposable {
+  if (!isImportable(spec)) {
+    throw new KeyspanError('KeyspanUsage', `Keys of spec ${spec} cannot be imported.`);
+  }
+  const bytes = decodeMaterial(file, spec);
+  return { spec, bytes, [Symbol.dispose]: () => wipe(bytes) };
+}
+
+async function importIntoWaitingKey(options: KeyOptions, file: MaterialFile): Promise<string> {
+  const key = await findKey(options);
+  requireWaiting(key);
+  using material = useMaterial(file, key.spec as KeySpec);
+  const caller = { ...options, region: key.region, account: key.account };
+  await importMaterial((action, params) => callKms(caller, action, params), key.arn, material);
+  return key.arn;
+}
+
+/** KMS would also take the material that a key already has, and forget when it expires. */
+function requireWaiting(key: KeyDetails): void {
+  if (key.state === 'PendingImport') return;
+  const reason = key.origin === 'EXTERNAL' ? `it is ${key.state}` : `its origin is ${key.origin}`;
+  const message = line`${nameKey(key)} does not wait for material: ${reason}.`;
+  const hint = 'Without --key, the material goes into a new key.';
+  throw withHint(new KeyspanError('KMSInvalidStateException', message), hint);
+}
+
+/** Checks all that it can before it creates the key, because KMS cannot delete a key at once. */
+async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Promise<string> {
+  const given = options.spec ?? detectSpec(file);
+  const { KeySpec: spec } = chooseKeyKind({ ...options, ...(given && { spec: given }) });
+  using material = useMaterial(file, spec);
+  const params = await buildKeyParams({ ...options, spec }, 'EXTERNAL');
+  const aliases = [...new Set(options.alias)];
+  await requireFreeAliases(describeCreator(options).findKey, aliases);
+  const created = await callKms(options, 'CreateKey', params);
+  const { Arn: arn } = created['KeyMetadata'] as { Arn: string };
+  const finish = inlineSh`keyspan key import ${options.file} --key ${arn}`;
+  using _ = explainInterrupt(`${arn} was created. To finish it, run ${finish}.`);
+  const call = callOnNewKey({ ...options, key: arn });
+  const added: string[] = [];
+  try {
+    // aliases come first, so that a key that must be withdrawn has no material
+    for (const alias of aliases) {
+      await call('CreateAlias', { AliasName: alias, TargetKeyId: arn });
+      added.push(alias);
+    }
+    await importMaterial(call, arn, material);
+    return arn;
+  } catch (error) {
+    const outcome = await withdraw({ ...options, key: arn }, added);
+    if (error instanceof Error) error.message = `${outcome} ${error.message}`.trimEnd();
+    throw error;
+  }
+}
+
+/** Waits while `kms.newKeyDelayMs` hides the key. */
+const callOnNewKey =
+  (options: KeyOptions): CallKms =>
+  (action, params) =>
+    retry(() => callKms(options, action, params), {
+      when: (error) =>
+        error instanceof ServiceError &&
+        error.code === 'NotFoundException' &&
+        action !== 'DeleteAlias',
+      deadline: deadlineIn(LIMITS.kms_consistency_delay_max_ms),
+      // this fails if the key is really gone
+      beforeRetry: () => Promise.all([findKey(options), sleep(HIDDEN_KEY_POLL_MS)]),
+    });
+
+/**
+ * Undoes a creation. The account's root steps in where the caller of `--as` may not.
+ * @returns a sentence about what is left
+ */
+async function withdraw(options: KeyOptions, aliases: readonly string[]): Promise<string> {
+  const { key: arn } = options;
+  const asCaller = callOnNewKey(options);
+  const asRoot = callOnNewKey({ ...options, as: rootArn(parseArn(arn)?.account ?? '') });
+  const call: CallKms = (action, params) =>
+    asCaller(action, params).catch(() => asRoot(action, params));
+  return (await withdrawKey(call, arn, aliases))
+    ? `The import failed, so the new key ${arn} is scheduled for deletion.`
+    : `The import failed, and the new key ${arn} could not be deleted.`;
+}
+
+async function importMaterial(call: CallKms, arn: string, material: Material): Promise<void> {
+  // a private key can be too long for RSA alone
+  const isPair = /^(?:RSA|ECC)_/.test(material.spec);
+  const { PublicKey, ImportToken } = await call('GetParametersForImport', {
+    KeyId: arn,
+    WrappingAlgorithm: isPair ? 'RSA_AES_KEY_WRAP_SHA_256' : 'RSAES_OAEP_SHA_256',
+    WrappingKeySpec: 'RSA_2048',
+  });
+  const wrap = isPair ? wrapWithRsaAndAes : wrapWithRsa;
+  const wrapped = wrap(material.bytes, Buffer.from(PublicKey as string, 'base64'));
+  await call('ImportKeyMaterial', {
+    KeyId: arn,
+    ImportToken,
+    EncryptedKeyMaterial: formatBase64(wrapped),
+    ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE',
+  });
+}
+
+function wrapWithRsa(secret: Uint8Array, spki: Uint8Array): Buffer {
+  const padding = constants.RSA_PKCS1_OAEP_PADDING;
+  return publicEncrypt({ key: importPublicKey(spki), padding, oaepHash: 'sha256' }, secret);
+}
+
+function wrapWithRsaAndAes(secret: Uint8Array, spki: Uint8Array): Buffer {
+  const aesKey = randomBytes(32);
+  try {
+    return Buffer.concat([wrapWithRsa(aesKey, spki), wrapPadded(aesKey, secret)]);
+  } finally {
+    wipe(aesKey);
+  }
+}

@@ -1,0 +1,126 @@
+import {
+  createHmac,
+  createPublicKey,
+  generateKeyPairSync,
+  randomBytes,
+  type KeyObject,
+} from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { beforeAll, describe, expect, test } from 'vitest';
+import type { KeySummary } from '../../../src/protocol/keyspan/key-actions.js';
+import { policy } from '../../support/aws/principals-fixture.js';
+import { query } from '../../support/aws/query-client.js';
+import { useCommands } from '../../support/daemon/everyday.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
+
+const { daemon, home, path, run, text, json, failure } = useCommands();
+// the import must wait for its own new key
+writeFileSync(daemon.home.config, 'kms: { newKeyDelayMs: 100 }');
+
+function file(content: string | Uint8Array, name = 'material'): string {
+  writeFileSync(path(name), content);
+  return path(name);
+}
+
+const listKeys = (): Promise<KeySummary[]> => json('key list');
+const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
+const pem = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' }).toString();
+const SECRET = randomBytes(32);
+
+describe('a new key', () => {
+  beforeAll(async () => {
+    const { aws } = (await daemon.status()).endpoints;
+    const permission = { PolicyName: 'keys', PolicyDocument: policy('kms:*') };
+    await query(aws, 'iam', 'CreateUser', { UserName: 'alice' });
+    await query(aws, 'iam', 'PutUserPolicy', { UserName: 'alice', ...permission });
+    await text(`key import ${file(SECRET)} --alias taken`);
+  });
+
+  test.each([
+    ['RSA_2048', rsaPair().privateKey],
+    ['ECC_NIST_P521', ec('P-521')],
+    ['ECC_SECG_P256K1', ec('secp256k1')],
+    ['ECC_NIST_EDWARDS25519', generateKeyPairSync('ed25519').privateKey],
+  ])('gets the spec %s from its private key', async (spec, key) => {
+    const imported = await json(`key import ${file(pem(key))} --usage sign`);
+    expect(imported).toMatchObject({ spec, origin: 'EXTERNAL', state: 'Enabled' });
+    const publicKey = createPublicKey(key).export({ format: 'pem', type: 'spki' });
+    expect(`${await text(`key public-key ${imported.id}`)}\n`).toBe(publicKey);
+  });
+
+  test('has the bytes of standard input, and its id is printed', async () => {
+    const args = ['key', 'import', '-', '--usage', 'mac'];
+    const KeyId = (await quickKeyspan(args, { home, input: SECRET })).stdout.toString().trim();
+    const request = { KeyId, Message: 'aGk=', MacAlgorithm: 'HMAC_SHA_256' };
+    const { Mac } = await json(`call GenerateMac ${JSON.stringify(request)}`);
+    expect(Mac).toBe(createHmac('sha256', SECRET).update('hi').digest('base64'));
+  });
+
+  test('takes the options of key create', async () => {
+    const options = '--alias own --description Mine --tag a=b --multi-region --region eu-west-1';
+    const key = await json(`key import ${file(SECRET)} ${options} --admin 123456789012`);
+    expect(key).toMatchObject({
+      spec: 'SYMMETRIC_DEFAULT',
+      aliases: ['alias/own'],
+      description: 'Mine',
+      tags: { a: 'b' },
+      multiRegion: true,
+      region: 'eu-west-1',
+      policy: expect.stringContaining('kms:ImportKeyMaterial'),
+    });
+  });
+
+  test.each([
+    ['a short secret', randomBytes(31), '', 'it has 31 bytes, but the key needs 32 bytes'],
+    ['RSA without a usage', pem(rsaPair().privateKey), '', 'RSA_2048 needs --usage'],
+    ['a usage that does not fit', pem(ec('P-256')), ' --usage mac', 'not compatible'],
+    ['a missing policy', SECRET, ' --policy none.json', 'none.json cannot be read'],
+    ['an alias in use', SECRET, ' --alias taken', 'alias/taken already names'],
+    ['a key and its options', SECRET, ' --key taken --alias b', 'cannot be used with'],
+  ])('is not created for %s', async (_name, content, options, message) => {
+    const before = await listKeys();
+    expect(await failure(`key import ${file(content)}${options}`)).toContain(message);
+    expect(await listKeys()).toEqual(before);
+  });
+
+  test.each(['CreateAlias', 'GetParametersForImport', 'ImportKeyMaterial'])(
+    'is withdrawn if %s is denied, although the caller may not delete it',
+    async (action) => {
+      const caller = 'arn:aws:iam::123456789012:user/alice';
+      const { Statement: allowed } = JSON.parse(policy('kms:*', { Principal: '*' }));
+      const Action = [action, 'DeleteAlias', 'ScheduleKeyDeletion'].map((name) => `kms:${name}`);
+      const denied = { Effect: 'Deny', Principal: { AWS: caller }, Action, Resource: '*' };
+      const document = { Version: '2012-10-17', Statement: [allowed, denied].flat() };
+      const options = `--policy ${file(JSON.stringify(document), 'policy')} --as alice`;
+      const error = await failure(`key import ${file(SECRET)} --alias gone ${options}`);
+      const [key] = await json(`key list ${/key\/\S+/.exec(error)?.[0]}`);
+      expect(error).toMatch(new RegExp(`^AccessDenied.* scheduled for deletion.* kms:${action} `));
+      expect(key).toMatchObject({ state: 'PendingDeletion', aliases: [] });
+    },
+  );
+});
+
+test('a key that waits again takes only the material that it had', async () => {
+  const id = await text(`key import ${file(SECRET)}`);
+  await text(`encrypt ${file('dear bob', 'letter')} --key ${id} -o ${path('sealed')}`);
+  expect(await failure(`key import ${file(SECRET)} --key ${id}`)).toContain('it is Enabled');
+  await text(`call DeleteImportedKeyMaterial {"KeyId":"${id}"}`);
+  expect(await failure(`key import ${file(randomBytes(32))} --key ${id}`)).toMatch(
+    /^IncorrectKeyMaterialException/,
+  );
+  expect(await text(`key import ${file(SECRET.toString('hex'))} --key ${id}`)).toBe(id);
+  expect(await text(`decrypt ${path('sealed')}`)).toBe('dear bob');
+});
+
+test('the material reaches no message and no log, even as an argument', async () => {
+  const privateKey = pem(ec('P-256'));
+  const secrets = [SECRET.toString('hex'), SECRET.toString('base64')];
+  const outputs = [await run(`key import ${file(SECRET)} --json`)];
+  for (const given of [...secrets, privateKey]) outputs.push(await run(['key', 'import', given]));
+  expect(outputs.map(({ code }) => code)).toEqual([0, 252, 252, 252]);
+  const logs = [await text('logs'), await text('audit tail -n 500 --json')];
+  const written = JSON.stringify([outputs, logs]);
+  const parts = [...secrets, privateKey.split('\n')[2] ?? ''];
+  expect(parts.filter((part) => written.includes(part))).toEqual([]);
+});
