@@ -22,7 +22,8 @@ describe('call --help', () => {
         '    TagValue  required; string',
         '',
         'Example:',
-        `  keyspan call TagResource '{"KeyId":"…","Tags":[{"TagKey":"…","TagValue":"…"}]}'`,
+        '  keyspan call TagResource ' +
+          `'{"KeyId":"KEY_ID","Tags":[{"TagKey":"team","TagValue":"mail"}]}'`,
         '',
       ].join('\n'),
     );

@@ -71,6 +71,9 @@ export function shortenHelp(command: Command, names: string): void {
   common.set(command, names.split(' '));
 }
 
+const formatPath = (command: Command): string =>
+  command.parent ? `${formatPath(command.parent)} ${command.name()}` : command.name();
+
 export const configureHelp = ({ showsAll }: { readonly showsAll: boolean }): HelpConfiguration => ({
   ...LAYOUT,
   formatHelp(command, helper) {
@@ -84,7 +87,7 @@ export const configureHelp = ({ showsAll }: { readonly showsAll: boolean }): Hel
       visibleOptions: () => shown,
       groupItems: (_: unknown, items: unknown[]) => new Map([['Options:', items]]),
     });
-    return `${format(short)}\nkeyspan ${command.name()} --help --all lists all options.\n`;
+    return `${format(short)}\n${formatPath(command)} --help --all lists all options.\n`;
   },
 });
 

@@ -2,6 +2,7 @@ import { sh } from '../../core/text/shell-words.js';
 import { findSimilarName } from '../../core/text/similar-name.js';
 import { isKmsAction, KMS_ACTIONS, type KmsAction } from '../../protocol/aws/kms.js';
 import type { Field, Fields, Shape } from '../../protocol/aws/shapes.js';
+import { ACTION_EXAMPLES, KEY_SOURCES } from '../help/action-examples.js';
 
 const ACTIONS = Object.keys(KMS_ACTIONS);
 const WIDTH = 100;
@@ -62,24 +63,11 @@ function describe(shape: Shape): string {
 }
 
 function formatExample(action: KmsAction): string {
-  const params = JSON.stringify(sampleFields(KMS_ACTIONS[action]));
-  const command =
-    params === '{}' ? sh`keyspan call ${action}` : sh`keyspan call ${action} ${params}`;
-  return `  ${command}`;
-}
-
-const sampleFields = (fields: Fields): object =>
-  Object.fromEntries(
-    Object.entries(fields)
-      .filter(([, field]) => field.required)
-      .map(([name, field]) => [name, sample(field)]),
-  );
-
-function sample(shape: Shape): unknown {
-  if (shape.kind === 'list') return [sample(shape.of)];
-  if (shape.kind === 'structure') return sampleFields(shape.members);
-  if (shape.kind === 'blob') return 'fileb://PATH';
-  return (shape.kind === 'string' && shape.values?.[0]) || '…';
+  const { params, key } = ACTION_EXAMPLES[action];
+  const json = JSON.stringify(params);
+  const command = json === '{}' ? sh`keyspan call ${action}` : sh`keyspan call ${action} ${json}`;
+  const source = key === undefined ? '' : `\nKEY_ID is the id of a key from: ${KEY_SOURCES[key]}`;
+  return `  ${command}${source}`;
 }
 
 /** Breaks text at spaces, and aligns the further lines with its start. */

@@ -8,7 +8,7 @@ const EXAMPLE = `
 Start Keyspan with --token, and then add more:
   keyspan up --detach --token first:1234
   keyspan token create second --pin 5678
-  keyspan token import first key.pem certificate.pem --label web
+  keyspan token import first key.pem certificate.pem --label web --pin 1234
   eval "$(keyspan env)"
   pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots`;
 
