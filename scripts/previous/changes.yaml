@@ -33,3 +33,8 @@ changes:
     failure: The review has passed.
     reason: wording
     why: A review now begins with its verdict, above the summary.
+  - file: test/cli/installation/installation.slow.test.ts
+    test: hsm > list
+    failure: to deeply equal
+    reason: corrected
+    why: The JSON lacked the cluster that the table shows. All other fields are unchanged.

@@ -25,6 +25,7 @@ import {
 } from '../files/material-file.js';
 import { buildKeyParams, describeCreator, printKey, type CreateOptions } from './key-creation.js';
 import { chooseKeyKind, isImportable } from './key-kinds.js';
+import { chooseRegion } from './key-region.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type KeyOptions } from './key-verbs.js';
 
@@ -65,7 +66,7 @@ function useMaterial(file: MaterialFile, spec: KeySpec): Material & Disposable {
 }
 
 async function importIntoWaitingKey(options: KeyOptions, file: MaterialFile): Promise<string> {
-  const key = await findKey(options);
+  const key = await findKey({ ...options, region: chooseRegion(options) });
   requireWaiting(key);
   using material = useMaterial(file, key.spec as KeySpec);
   const caller = { ...options, region: key.region, account: key.account };

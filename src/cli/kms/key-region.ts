@@ -7,6 +7,7 @@ import { line } from '../../core/text/printable-text.js';
 import { findHome } from '../../home/find-home.js';
 import type { CallerOptions } from '../../installation/caller.js';
 import { callOperator } from '../../installation/operator-client.js';
+import { note } from '../../terminal/output.js';
 
 export interface RegionOptions extends CallerOptions {
   readonly region?: string | undefined;
@@ -37,12 +38,17 @@ export function chooseRegion(options: RegionOptions): string | undefined {
   return options.region ?? parseRegion(options.key);
 }
 
-/** @throws KeyspanError KeyspanUsage if `--account` contradicts the key's ARN */
-export function requireSameAccount(key: string, account: string | undefined): void {
-  const own = parseArn(key)?.account;
-  if (!own || account === undefined || own === account) return;
-  const message = line`${key} belongs to ${own}, but --account names ${account}.`;
-  throw new KeyspanError('KeyspanUsage', message);
+/** For the verbs of `keyspan key`, in which scripts rely on an ARN to override both options. */
+export function warnOfIgnoredPlace(
+  key: string,
+  { region, account }: { readonly region?: string; readonly account?: string },
+): void {
+  const warn = (conflict: string): void => note(`Warning: ${conflict} The ARN decides.`);
+  const conflict = describeConflict({ key, region });
+  if (conflict) warn(conflict);
+  const owner = parseArn(key)?.account;
+  if (!owner || account === undefined || owner === account) return;
+  warn(line`${key} belongs to ${owner}, but --account names ${account}.`);
 }
 
 /**
@@ -50,7 +56,7 @@ export function requireSameAccount(key: string, account: string | undefined): vo
  * machine cannot ask.
  * @param ciphertext in base64
  * @returns undefined if the region of `chooseRegion` applies
- * @throws KeyspanError KeyspanUsage if the options name a region that does not have the key
+ * @throws KeyspanError KeyspanUsage if `--region` names a region that does not have the key
  */
 export async function findCiphertextRegion(
   options: RegionOptions,
@@ -68,8 +74,9 @@ export async function findCiphertextRegion(
     return undefined;
   }
   if (named === undefined) return found.regions[0];
-  const source = options.region === undefined ? "the key's ARN" : '--region';
+  // an ARN of another key is for KMS to refuse
+  if (options.region === undefined) return undefined;
   const places = found.regions.join(' and ');
-  const message = line`The ciphertext's key is in ${places}, but ${source} names ${named}.`;
+  const message = line`The ciphertext's key is in ${places}, but --region names ${named}.`;
   throw new KeyspanError('KeyspanUsage', message);
 }

@@ -10,7 +10,6 @@ import { callOperator, callLongRunning } from '../../installation/operator-clien
 import { nameCaller, type CallerOptions } from '../../installation/caller.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { refreshHealth } from '../../installation/proxy-health.js';
-import { chooseRegion, requireSameAccount } from './key-region.js';
 import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
 
 /** Where keys are looked for. */
@@ -50,13 +49,8 @@ export async function listKeys(options: ListOptions): Promise<number> {
   return EXIT.ok;
 }
 
-/** @throws KeyspanError KeyspanUsage if `--region` or `--account` contradicts the key's ARN */
-export async function findKey(options: KeyOptions): Promise<KeyDetails> {
-  const { home, key, account } = options;
-  const region = chooseRegion(options);
-  requireSameAccount(key, account);
-  return await callOperator(findHome(home), 'KeyShow', { key, region, account });
-}
+export const findKey = ({ home, key, region, account }: KeyOptions): Promise<KeyDetails> =>
+  callOperator(findHome(home), 'KeyShow', { key, region, account });
 
 export async function showKey(options: KeyOptions): Promise<number> {
   const key = await addProxyTrouble(findHome(options.home), await findKey(options));

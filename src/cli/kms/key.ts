@@ -178,7 +178,11 @@ function addImport(group: Command): void {
 const withPlace = (command: Command, whose: string): Command =>
   command
     .addOption(regionOption(`${whose} region`))
-    .option('--account <id>', `${whose} account`, checked(isAccount, 'twelve digits'));
+    .option('--account <id>', `${whose} account`, checked(isAccount, 'twelve digits'))
+    .hook('preAction', async (verb) => {
+      const { warnOfIgnoredPlace } = await import('./key-region.js');
+      warnOfIgnoredPlace(verb.args[0] ?? '', verb.opts());
+    });
 
 const withKey = (command: Command): Command =>
   withPlace(command, "the key's").argument('<key>', 'key id, ARN or alias, with or without alias/');

@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
+import { chooseRegion } from '../kms/key-region.js';
 import { findKey } from '../kms/key-verbs.js';
 import { regionOption } from '../shared-options.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
@@ -39,7 +40,8 @@ interface LoadOptions extends SharedOptions {
 async function selectKey({ key, ...options }: LoadOptions): Promise<string | undefined> {
   if (options.region === undefined) return key;
   if (key === undefined) throw new KeyspanError('KeyspanUsage', '--region needs --key.');
-  return (await findKey({ ...options, key })).arn;
+  const region = chooseRegion({ ...options, key });
+  return (await findKey({ ...options, key, region })).arn;
 }
 
 async function startLoad(options: LoadOptions): Promise<number> {

@@ -107,6 +107,18 @@ function formatLine(at: Installation, command: string, reference: string): strin
   return `${command} ${args}`;
 }
 
+async function undo(at: Installation, { after }: Row, key: KeySummary): Promise<void> {
+  for (const step of after?.split(';') ?? []) {
+    await at.text(step.replace('ARN', key.arn).replace('PLACE', formatPlace(key)));
+  }
+}
+
+/** `call` sends its request as it was typed. In the older verbs of `key`, the ARN decides. */
+function findConflictCode(command: string): number {
+  if (command === 'call') return 254;
+  return command.startsWith('key ') && command !== 'key import' ? 0 : 252;
+}
+
 const PLACES = [
   ['the default region', usual, createKeys, HOME_REGION],
   ['another region', usual, createKeys, FAR],
@@ -152,9 +164,7 @@ describe.each(PLACES)('a key in %s', (_place, at, create, region) => {
           expect.soft(code, `${line}: ${stderr}`).toBe(0);
           if (code !== 0) continue;
           expect.soft(stdout, line).toContain(row.shows ?? key.arn);
-          for (const step of row.after?.split(';') ?? []) {
-            await at.text(step.replace('ARN', key.arn).replace('PLACE', formatPlace(key)));
-          }
+          await undo(at, row, key);
         }
       }
 
@@ -175,18 +185,14 @@ describe.each(PLACES)('a key in %s', (_place, at, create, region) => {
     expect(opened).toMatchObject({ KeyId, Plaintext: 'aGk=' });
   });
 
-  test('is refused if --region contradicts its ARN', async () => {
+  test('is not used in silence if --region contradicts its ARN', async () => {
     const commands = Object.keys(ROWS).filter((command) => command !== WITHOUT_REGION);
-    for (const { command, key } of listUses(commands)) {
+    for (const { command, row, key } of listUses(commands)) {
       const line = `${formatLine(at, command, key.arn)} --region sa-east-1`;
       const { code, stderr } = await at.run(line);
-      // `call` sends its request as it was typed, and KMS refuses it
-      expect
-        .soft([code, stderr], line)
-        .toEqual([
-          command === 'call' ? 254 : 252,
-          expect.stringContaining(`is in ${region}, but --region names sa-east-1.`),
-        ]);
+      expect.soft(stderr, line).toContain(`is in ${region}, but --region names sa-east-1.`);
+      expect.soft(code, line).toBe(findConflictCode(command));
+      if (code === 0) await undo(at, row, key);
     }
   });
 });
@@ -216,12 +222,11 @@ describe('regions stay apart', () => {
 
   test('if an option contradicts the ciphertext or the account', async () => {
     await text(encrypt(far.arn));
-    for (const option of [`--region ${HOME_REGION}`, `--key ${near.arn}`]) {
-      expect(await failure(`${decrypt} ${option}`)).toMatch(
-        /^KeyspanUsage: The ciphertext's key is in eu-west-1, but .* names us-east-1/,
-      );
-    }
-    expect(await failure(`key show ${far.arn} --account 444455556666`)).toContain(
+    expect(await failure(`${decrypt} --region ${HOME_REGION}`)).toMatch(
+      /^KeyspanUsage: The ciphertext's key is in eu-west-1, but --region names us-east-1/,
+    );
+    expect((await run(`${decrypt} --key ${near.arn}`)).code).toBe(254);
+    expect((await run(`key show ${far.arn} --account 444455556666`)).stderr).toContain(
       'but --account names 444455556666',
     );
   });
