@@ -3,7 +3,7 @@
 // does not support TypeScript 7.
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { API, SymbolFlags } from 'typescript/unstable/sync';
+import { API, SymbolFlags } from 'typescript/sync';
 import { formatPage } from './api-page/markdown.mjs';
 import { ExportReader } from './api-page/read-exports.mjs';
 
@@ -40,7 +40,7 @@ async function findExports({ program, checker }, { name, source }) {
 const api = new API({ cwd: locate('') });
 try {
   const openProjects = [locate('scripts/tsconfig.library.json')];
-  const [project] = api.updateSnapshot({ openProjects }).getProjects();
+  const [project] = api.createSnapshot({ openProjects }).getProjects();
   const found = await Promise.all(MODULES.map((module) => findExports(project, module)));
   const reader = new ExportReader(project.checker, found.flat());
   const modules = MODULES.map(({ name }, at) => ({

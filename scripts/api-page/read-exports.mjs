@@ -1,6 +1,6 @@
 // Turns each export into an entry of the reference:
 // { name, kind, doc, code: lines of TypeScript, groups: lists of { code, doc } }.
-import { SymbolFlags } from 'typescript/unstable/sync';
+import { SymbolFlags } from 'typescript/sync';
 import { formatName, isBuiltIn, TypePrinter } from './type-printer.mjs';
 
 /** A type with more members has only their names listed. */

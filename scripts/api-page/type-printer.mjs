@@ -1,6 +1,6 @@
 // Prints types for readers. The compiler's own text is unreadable for types that are inferred from
 // schemas, and may name types that the package does not export.
-import { SignatureKind, SymbolFlags } from 'typescript/unstable/sync';
+import { SignatureKind, SymbolFlags } from 'typescript/sync';
 
 const WELL_KNOWN =
   'AbortSignal AsyncDisposable AsyncGenerator Date Pick Promise Readonly Record Uint8Array';
