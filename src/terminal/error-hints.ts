@@ -77,6 +77,10 @@ const BY_CODE: readonly (readonly [RegExp, string])[] = [
     'Check that the file, the key and --algorithm are the ones that signed.',
   ],
   [/^HsmMtlsRequired/, 'Use the cloudhsm-cli of `keyspan cloudhsm-client`, with a certificate.'],
+  [
+    /^CloudHsmClusterInvalidConfiguration/,
+    'If the cluster has too few HSMs, add one with `keyspan hsm add --cluster ID`.',
+  ],
   [/^CloudHsmInvalidRequest/, SEE_NEXT_STEP],
   [/^(?:KeyspanConnection|KeyspanDeadline|Dependency|KeyUnavail)/, SEE_STATUS],
   [/^(?:InternalFailure|KMSInternal)/, 'Check `keyspan logs`; KEYSPAN_DEBUG=1 adds a stack trace.'],

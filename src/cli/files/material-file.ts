@@ -1,12 +1,12 @@
 // The file of `keyspan key import`. It has the formats of a seed's material, or a secret's bytes.
-import type { KeyObject } from 'node:crypto';
+import { createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { detectPairSpec, deriveSpki } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { ByteReader } from '../../core/streams/byte-reader.js';
-import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
+import { describeKey, readPrivateKey, readPublicKey } from '../../core/text/input-keys.js';
 import {
   decodeSecret,
   describeMaterial,
@@ -84,15 +84,30 @@ export function detectSpec({ name, bytes }: MaterialFile): PairSpec | undefined 
 export function decodeMaterial({ name, bytes }: MaterialFile, keySpec: KeySpec): Uint8Array {
   const spec = (keySpec === 'SYMMETRIC_DEFAULT' ? 'AES_256' : keySpec) as VaultKeySpec;
   return explainInput(
-    () => (isPairSpec(spec) ? readPairMaterial(bytes, spec) : readSecret(bytes, spec)),
+    () => (isPairSpec(spec) ? readPair(bytes, spec) : readSecret(bytes, spec)),
     (reason) => usage(line`${name} is no material for a key of spec ${keySpec}: ${reason}.`),
   );
+}
+
+/**
+ * The HSMs would find a damaged key too, but only after a KMS key has been created for it.
+ * @throws InputError
+ */
+function readPair(bytes: Uint8Array, spec: PairSpec): Uint8Array {
+  const pkcs8 = readPairMaterial(bytes, spec);
+  const key = readPrivateKey(pkcs8);
+  const message = Buffer.from('a trial');
+  const isSound = (): boolean =>
+    verify(null, message, createPublicKey(key), sign(null, message, key));
+  if (tryOr(isSound, false)) return pkcs8;
+  throw new InputError('the private key does not match its public key');
 }
 
 /** @throws InputError */
 function readSecret(bytes: Uint8Array, spec: SecretKeySpec): Uint8Array {
   const key = findPrivateKey(bytes);
   if (key) throw new InputError(`it is ${describeKey(key)}`);
+  if (tryOr(() => readPublicKey(bytes), undefined)) throw new InputError('it is a public key');
   const text = decodeLeniently(bytes);
   const isEncoded = isText(text);
   const secret = isEncoded ? decodeSecret(text) : bytes;

@@ -90,11 +90,10 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
   using material = useMaterial(file, spec);
   const params = await buildKeyParams({ ...options, spec }, 'EXTERNAL');
   const aliases = [...new Set(options.alias)];
-  await requireFreeAliases(describeCreator(options).findKey, aliases);
+  await requireUnusedAliases(options, aliases);
   const created = await callKms(options, 'CreateKey', params);
   const { Arn: arn } = created['KeyMetadata'] as { Arn: string };
-  const finish = inlineSh`keyspan key import ${options.file} --key ${arn}`;
-  using _ = explainInterrupt(`${arn} was created. To finish it, run ${finish}.`);
+  using _ = explainInterrupt(`${arn} was created. ${adviseToFinish(options, arn)}`);
   const call = callOnNewKey({ ...options, key: arn });
   const added: string[] = [];
   try {
@@ -106,9 +105,36 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
     await importMaterial(call, arn, material);
     return arn;
   } catch (error) {
-    const outcome = await withdraw({ ...options, key: arn }, added);
+    const isWithdrawn = await withdraw({ ...options, key: arn }, added);
+    const outcome = isWithdrawn
+      ? `The import failed, so the new key ${arn} is scheduled for deletion.`
+      : `The import failed, and the new key ${arn} could not be deleted.`;
     if (error instanceof Error) error.message = `${outcome} ${error.message}`.trimEnd();
-    throw error;
+    throw isWithdrawn ? error : withHint(error, adviseToFinish(options, arn));
+  }
+}
+
+function adviseToFinish({ file }: ImportOptions, arn: string): string {
+  const finish = inlineSh`keyspan key import ${file} --key ${arn}`;
+  return `If that key still waits for this material, run ${finish}.`;
+}
+
+/** An import that was killed leaves a key that has its aliases, but no material. */
+async function requireUnusedAliases(
+  options: ImportOptions,
+  aliases: readonly string[],
+): Promise<void> {
+  let named: KeyDetails | undefined;
+  const find = async (alias: string): Promise<KeyDetails> => {
+    const { arn } = await describeCreator(options).findKey(alias);
+    named = await findKey({ ...options, key: arn });
+    return named;
+  };
+  try {
+    await requireFreeAliases(find, aliases);
+  } catch (error) {
+    if (named?.state !== 'PendingImport') throw error;
+    throw withHint(error, adviseToFinish(options, named.arn));
   }
 }
 
@@ -128,17 +154,15 @@ const callOnNewKey =
 
 /**
  * Undoes a creation. The account's root steps in where the caller of `--as` may not.
- * @returns a sentence about what is left
+ * @returns false if the key could not be scheduled for deletion
  */
-async function withdraw(options: KeyOptions, aliases: readonly string[]): Promise<string> {
+async function withdraw(options: KeyOptions, aliases: readonly string[]): Promise<boolean> {
   const { key: arn } = options;
   const asCaller = callOnNewKey(options);
   const asRoot = callOnNewKey({ ...options, as: rootArn(parseArn(arn)?.account ?? '') });
   const call: CallKms = (action, params) =>
     asCaller(action, params).catch(() => asRoot(action, params));
-  return (await withdrawKey(call, arn, aliases))
-    ? `The import failed, so the new key ${arn} is scheduled for deletion.`
-    : `The import failed, and the new key ${arn} could not be deleted.`;
+  return await withdrawKey(call, arn, aliases);
 }
 
 async function importMaterial(call: CallKms, arn: string, material: Material): Promise<void> {

@@ -102,7 +102,8 @@ export function readClientFolder(given: string): ClientFolder {
   } catch (cause) {
     const reason = (cause as Error).message.replace(/\.$/, '');
     const advice =
-      "Run keyspan cert issue --out on the daemon's machine, and copy the whole folder.";
+      "Run keyspan cert issue --out on the daemon's machine, with --kms-only if the folder had " +
+      'that limit, and copy the whole folder.';
     const message = `The client folder cannot be used: ${reason}. ${advice}`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   }

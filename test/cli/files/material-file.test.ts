@@ -69,3 +69,8 @@ test.each([
 ])('%s is refused by name', (name, content) => {
   expect(() => detectSpec(toFile(content))).toThrow(name);
 });
+
+test('a public key in DER is not taken for a secret', () => {
+  const file = toFile(publicKey.export({ format: 'der', type: 'spki' }));
+  expect(() => decodeMaterial(file, 'HMAC_512')).toThrow('it is a public key');
+});

@@ -26,6 +26,12 @@ function file(content: string | Uint8Array, name = 'material'): string {
 const listKeys = (): Promise<KeySummary[]> => json('key list');
 const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
 const pem = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' }).toString();
+/** Flips a bit of the private scalar. */
+function damage(key: KeyObject): Buffer {
+  const der = key.export({ format: 'der', type: 'sec1' });
+  der[20] ^= 1;
+  return der;
+}
 const SECRET = randomBytes(32);
 
 describe('a new key', () => {
@@ -77,6 +83,7 @@ describe('a new key', () => {
     ['a usage that does not fit', pem(ec('P-256')), ' --usage mac', 'not compatible'],
     ['a missing policy', SECRET, ' --policy none.json', 'none.json cannot be read'],
     ['an alias in use', SECRET, ' --alias taken', 'alias/taken already names'],
+    ['a damaged private key', damage(ec('P-256')), '', 'does not match its public key'],
     ['a key and its options', SECRET, ' --key taken --alias b', 'cannot be used with'],
   ])('is not created for %s', async (_name, content, options, message) => {
     const before = await listKeys();
@@ -111,6 +118,15 @@ test('a key that waits again takes only the material that it had', async () => {
   );
   expect(await text(`key import ${file(SECRET.toString('hex'))} --key ${id}`)).toBe(id);
   expect(await text(`decrypt ${path('sealed')}`)).toBe('dear bob');
+});
+
+test('repeating an import that was killed says how to finish it', async () => {
+  const { KeyMetadata } = await json('call CreateKey {"Origin":"EXTERNAL"}');
+  const addAlias = async () => (await run(`key alias add ${KeyMetadata.Arn} killed`)).code;
+  await expect.poll(addAlias, { timeout: 10_000 }).toBe(0);
+  const { stderr } = await run(`key import ${file(SECRET)} --alias killed`);
+  const [, advised = ''] = /`keyspan (key import .*)`/.exec(stderr) ?? [];
+  expect(await text(advised)).toBe(KeyMetadata.KeyId);
 });
 
 test('the material reaches no message and no log, even as an argument', async () => {
