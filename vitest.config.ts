@@ -32,7 +32,7 @@ function isChosen(mode: string, test: string): boolean {
 
 const canMountImages = (): boolean => process.getuid?.() === 0 && existsSync('/dev/loop-control');
 
-/** All tags (CONTRIBUTING.md, "Tags"). A test is skipped if the machine does not meet its need. */
+/** All tags (test/README.md, "Tags"). A test is skipped if the machine does not meet its need. */
 function listTags(aws: string | undefined, chrome: string | undefined) {
   const needs = [
     ['aws-cli', aws, 'version 2 of the AWS CLI is not on the PATH'],

@@ -71,7 +71,7 @@ function printJudgement({ problems, listed }, { version, isLast }) {
   say(`keyspan: compared with ${version}:\n${problems.map((text) => `  ${text}`).join('\n')}`);
   say(
     isLast
-      ? 'keyspan: repair each break. CONTRIBUTING.md, "Testing the last release", says what to list'
+      ? 'keyspan: repair each break. scripts/previous/DESIGN.md says what to list'
       : `keyspan: ${LIST} applies only to the last release`,
   );
 }

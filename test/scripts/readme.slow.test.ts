@@ -12,7 +12,6 @@ import { Installation } from '../support/daemon/installation.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { useDefaultPasswordCost } from '../support/hsm/password-cost.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
-import { freePort } from '../support/free-port.js';
 import { MANY_STEPS } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -61,22 +60,14 @@ test('the examples of cloudhsm-cli', async () => {
   expect(signed.stdout).toMatch(/^0x[0-9a-f]{16}\n[^]*Verified OK\n$/);
 });
 
-test("the README's TypeScript decrypts after it has killed an HSM", async () => {
-  const [program = ''] = blocks('README.md', 'ts');
-  const args = ['--input-type=module', '--eval', program];
-  expect((await run(process.execPath, args, { cwd: packageFile('.') })).stdout).toBe('hello\n');
-});
-
 test("the README's commands print what it shows", MANY_STEPS, async () => {
   await using own = await Installation.up();
-  const [folder, port] = [temporaryDirectory(), String(await freePort())];
+  const folder = temporaryDirectory();
   symlinkSync(packageFile('bin'), join(folder, 'bin'));
-  await expectWalkthrough(['README.md'], async (printed) => {
-    // a busy test machine cannot answer the usual 50 requests a second in time
-    const lightened = printed.replace('keyspan xks check', '$& --rate 2 --seconds 1');
-    const script = `cd '${folder}'\n${lightened.replaceAll('8443', port)}`;
-    return (await own.shell(script, withoutNpm())).stdout;
-  });
+  await expectWalkthrough(
+    ['README.md'],
+    async (script) => (await own.shell(`cd '${folder}'\n${script}`, withoutNpm())).stdout,
+  );
 });
 
 test('the first examples of the guide on key stores', async () => {

@@ -9,7 +9,7 @@ import { Random } from './comparison/random.js';
 import { Script } from './comparison/script.js';
 import { begin } from './comparison/tokens.js';
 
-/** `CALLS[:SEED]`; see CONTRIBUTING.md */
+/** `CALLS[:SEED]`; see test/README.md */
 const [count = '10000', SEED = 'keyspan'] = process.env['TESTS_COMPARISON']?.split(':') ?? [];
 const CALLS = Number(count);
 /** An HSM is killed three times in a short run, and less often in a long one. */
