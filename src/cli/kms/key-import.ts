@@ -125,9 +125,9 @@ async function requireUnusedAliases(
   aliases: readonly string[],
 ): Promise<void> {
   let named: KeyDetails | undefined;
-  const find = async (alias: string): Promise<KeyDetails> => {
-    const { arn } = await describeCreator(options).findKey(alias);
-    named = await findKey({ ...options, key: arn });
+  const find = async (alias: string): Promise<KeyDetails | undefined> => {
+    const found = await describeCreator(options).findKey(alias);
+    named = found && (await findKey({ ...options, key: found.arn }));
     return named;
   };
   try {

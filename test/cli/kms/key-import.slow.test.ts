@@ -63,6 +63,12 @@ describe('a new key', () => {
     expect(Mac).toBe(createHmac('sha256', SECRET).update('hi').digest('base64'));
   });
 
+  test("gets an alias as the caller of the environment's access key", async () => {
+    const env = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
+    const printed = await text(`key import ${file(SECRET)} --alias mine --as env --json`, env);
+    expect(JSON.parse(printed)).toMatchObject({ aliases: ['alias/mine'], state: 'Enabled' });
+  });
+
   test('takes the options of key create', async () => {
     const options = '--alias own --description Mine --tag a=b --multi-region --region eu-west-1';
     const key = await json(`key import ${file(SECRET)} ${options} --admin 123456789012`);
