@@ -4,8 +4,10 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import * as sdk from '@aws-sdk/client-kms';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
 import { startKeyspan, type Keyspan } from '../../src/testing/testing.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
 import { keyspan as run } from '../support/daemon/command.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { PYTHON } from '../support/faults/python-application.js';
@@ -38,12 +40,21 @@ test("the SDK's own retries run, and the list and the audit log count the faults
   expect(log).toMatch(/"fault.injected".*"effect":"ThrottlingException before the call"/);
 });
 
-test("the manual's faults can be added", async () => {
-  const [script = ''] = blocks('docs/guides/inject-a-fault.md', 'sh');
-  const env = { ...withoutNpm(), KEYSPAN_HOME: keyspan.home };
-  await promisify(execFile)('bash', ['-e', '-c', script], { env: { ...process.env, ...env } });
-  expect(await keyspan.faults()).toHaveLength(4);
-}, 60_000);
+test("the manual's faults fire as it describes", async () => {
+  await using own = await startKeyspan({ faults: true });
+  const env = { ...process.env, ...withoutNpm(), KEYSPAN_HOME: own.home };
+  const output = async (program: string, ...words: string[]): Promise<string> =>
+    (await promisify(execFile)(program, words, { env, cwd: packageFile('.') })).stdout;
+  const reference = 'docs/reference/faults.md';
+  const pages = ['docs/guides/drill-your-program.md#injecting-a-fault', reference];
+  await expectWalkthrough(pages, (script) => output('bash', '-eu', '-c', script));
+
+  const [source = ''] = blocks(reference, 'js');
+  const printed = await output(process.execPath, '--input-type=module', '--eval', source);
+  const [, dead, other] = /(hsm-\w+) died, (hsm-\w+) took over/.exec(printed) ?? [];
+  expect(other).toBeDefined();
+  expect(other).not.toBe(dead);
+}, 120_000);
 
 test('a dropped response closes the connection, before or after the change', async () => {
   const before = await countKeys();

@@ -3,10 +3,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { CheckReport } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { outputIn } from '../../support/programs/installed-project.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
+import { MANY_STEPS } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { callWith, checkHabits, requestWith } from '../../support/verdicts/habit-check.js';
 
@@ -76,10 +78,13 @@ test('a report judges waste only if every installation has counted it', async ()
   });
 });
 
-test("the manual's example prints what it shows", { tags: 'python' }, async () => {
-  await expectWalkthrough(['docs/guides/waste.md'], (script) =>
-    outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], withoutNpm()),
+test('the guide on checks prints what it shows', { ...MANY_STEPS, tags: 'python' }, async () => {
+  const folder = temporaryDirectory();
+  await expectWalkthrough(['docs/guides/check.md'], (script) =>
+    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], withoutNpm()),
   );
+  const report = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8')) as CheckReport;
+  expect(report.findings.map(({ kind }) => kind)).toContain('key-size');
 });
 
 test.for([

@@ -59,6 +59,20 @@ test(
 );
 
 test(
+  "the guide's job fails the drill, because it uses a new key at once",
+  async () => {
+    const cwd = temporaryDirectory();
+    // the drill leaves the whole output of a failed run in a temporary folder
+    const env = { ...process.env, ...withoutNpm(), TMPDIR: temporaryDirectory() };
+    const page = 'docs/guides/drill-your-program.md#running-a-drill';
+    await expectWalkthrough([page], async (script) => {
+      return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
+    });
+  },
+  SLOW_MS,
+);
+
+test(
   'an HSM takes the session keys of a Python program with it, unless it creates them again',
   async () => {
     const naive = await drill('--hsms 2 --drill=hsm-dies', [PYTHON, APPLICATION, 'naive']);

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { test } from 'vitest';
+import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
@@ -19,8 +19,13 @@ async function follow(script: string): Promise<string> {
 test('the tutorial works as it says', () =>
   expectWalkthrough(['docs/tutorials/learn-an-iam-policy.md'], follow));
 
-test('the page on nesting works as it says', () =>
-  expectWalkthrough(['docs/guides/nested-runs.md'], follow));
+test("a check sees the requests of a script's runs, which do not share their keys", async () => {
+  const printed = await follow(`keyspan check -- sh -ec '
+    keyspan run --hsms 1 -- keyspan call CreateKey {} > /dev/null
+    keyspan run --hsms 1 --region eu-west-1 -- keyspan call ListKeys {}' 2>&1`);
+  expect(printed).toContain('"Keys": []');
+  expect(printed).toContain('AWS check: no findings in 2 AWS requests.');
+});
 
 test('the guide works as it says', { tags: 'aws-cli' }, () =>
   expectWalkthrough(['docs/guides/permissions.md'], follow),
