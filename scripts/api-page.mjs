@@ -23,6 +23,34 @@ This page lists the package's exports, for both \`import\` and \`require\`, exce
 examples, see [Testing and CI](../guides/ci.md#javascript) and
 [the client library](../guides/client-library.md).
 
+## Short forms of KMS's methods
+
+\`createKey\` also returns the fields of \`KeyMetadata\` at the top level. Besides AWS's parameters,
+\`client.kms\` accepts these forms:
+
+- \`describeKey(id)\`, \`enableKey(id)\`, \`disableKey(id)\` and \`rotateKeyOnDemand(id)\`
+- \`createAlias({ name, targetKeyId })\`, \`updateAlias({ name, targetKeyId })\` and
+  \`deleteAlias(name)\`
+- \`generateRandom(bytes)\`
+
+A string in place of a blob is read as base64. The first string that you pass as \`Plaintext\` or
+\`Message\` causes the process warning \`KeyspanStringAsBase64\`.
+
+## How a stream can lose data
+
+\`encryptStream\` sees only the object that you pass, and only from the call on. In these cases, it
+can encrypt incomplete data without an error:
+
+| case | what to do |
+|---|---|
+| The source was read before the call, or a loop over it had begun | Open the data again |
+| Each attempt wraps the same stream anew, as in \`file.pipe(createGzip())\` | Reuse the wrapper |
+| A closed wrapper, such as \`Readable.from(generator)\`, held the generator | Pass the generator |
+| Other code reads the stream inside a wrapper | Give the data only one reader |
+| Other code shares an iterator that is not a generator | Give the data only one reader |
+| Other code closes an iterator halfway | Stop reading the output instead |
+| An iterable returns the same iterator twice | Return a new iterator each time |
+
 <!-- generated from the types and doc comments: node scripts/api-page.mjs -->
 `;
 

@@ -21,10 +21,9 @@ const isAwsError = (code) =>
 const FAMILIES = [
   {
     title: 'Returned by the service',
-    text: `These have the same names as on AWS. IAM and STS
-shorten some (AccessDenied, ValidationError). Clients get them as
-\`{"id", "error": {"code", "message"}}\`, as the client library's \`ServiceError\`, or on the
-command line's standard error with exit code 254.
+    text: `These have the same names as on AWS. IAM and STS shorten some, such as
+\`AccessDenied\` and \`ValidationError\`. The client library throws them as a \`ServiceError\`,
+and the command line exits with 254.
 
 The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
@@ -39,10 +38,10 @@ services share: \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
   },
   {
     title: 'Installation errors',
-    text: `These come from the daemon's tools, the client library and the command line. The
-command line exits with 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and
-\`KeyspanDeadlineExceeded\`, with 252 for \`KeyspanUsage\`, and otherwise with 1 (254 if the
-daemon refused).`,
+    text: `These come from the daemon, the client library and the command line. The command line
+exits with 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and \`KeyspanDeadlineExceeded\`,
+and with 252 for \`KeyspanUsage\`. For the others, it exits with 254 if the daemon refused, and
+otherwise with 1.`,
     owns: (code) => code.startsWith('Keyspan'),
   },
   {
@@ -61,15 +60,33 @@ retries all but \`VaultNotDurable\`.`,
   {
     title: 'HSM errors',
     text: `HSM users get these codes, or \`KeyspanRefused\` if the HSMs answered differently.
-Callers of KMS get an AWS error instead.`,
+Callers of KMS get an AWS error instead. The client library retries \`HsmBusy\`.`,
     owns: (code) => code.startsWith('Hsm'),
   },
 ];
 
+/** Codes of EC2 whose names say what they mean, so that the page only lists them. */
+const LISTS = [
+  { title: 'The resource does not exist', pattern: /NotFound$/ },
+  { title: 'The id has the wrong format', pattern: /Malformed$/ },
+  { title: 'A [quota](limits.md#ec2) has been reached', pattern: /LimitExceeded$/ },
+];
+const findList = (code) => code in EC2_ERRORS && LISTS.find(({ pattern }) => pattern.test(code));
+
+function formatList(list, codes) {
+  const names = codes.filter((code) => findList(code) === list).map((code) => `\`${code}\``);
+  if (names.length === 0) return '';
+  const text = `**${list.title}:** ${names.join(', ')}.`;
+  return `\n${text.replaceAll(/(.{1,120})(?: |$)/g, '$1\n')}`;
+}
+
 const families = FAMILIES.map(({ title, text, owns }) => {
-  const rows = Object.entries(ERRORS).filter(([code]) => owns(code));
-  const lines = rows.map(([code, message]) => `| \`${code}\` | ${message} |`);
-  return `## ${title}\n\n${text}\n\n| code | meaning |\n|---|---|\n${lines.join('\n')}\n`;
+  const codes = Object.keys(ERRORS).filter(owns);
+  const rows = codes
+    .filter((code) => !findList(code))
+    .map((code) => `| \`${code}\` | ${ERRORS[code]} |\n`);
+  const lists = LISTS.map((list) => formatList(list, codes));
+  return `## ${title}\n\n${text}\n\n| code | meaning |\n|---|---|\n${[...rows, ...lists].join('')}`;
 });
 
 const orphans = Object.keys(ERRORS).filter((code) => !FAMILIES.some(({ owns }) => owns(code)));
@@ -77,28 +94,19 @@ if (orphans.length > 0) throw new Error(`no error family covers ${orphans.join('
 
 const head = `# Errors
 
-Every error has a stable code: compare codes, not messages.
-[S3](../guides/s3.md) returns AWS's codes,
-which are not repeated here.
+Every error has a stable code, so compare codes and not messages. [S3](../guides/s3.md) returns
+AWS's codes, which are not repeated here.
 
 ## Common mistakes
 
-A message that is AWS's own stays as it is. The next step is then on standard error, or in the
-audit record, which \`keyspan audit tail --errors\` shows.
+Keyspan keeps AWS's messages, even where they do not name the cause. For these mistakes,
+\`keyspan audit tail --errors\` shows the cause:
 
-| mistake | where the next step is |
-|---|---|
-| no \`--cluster\` or \`--cluster-id\`, while another cluster exists | standard error |
-| a file's name without \`file://\` | the audit record; \`keyspan aws\` also warns |
-| a policy that is not JSON, or an alias without \`alias/\` | the audit record |
-| a bad date, number or address in a policy | the message, with the statement and the format |
-| a cluster's certificate and its trust anchor swapped | the message |
-| connecting a \`FAILED\` key store | the message |
-| a key store's id without its \`Origin\` | the message |
-| mutual TLS enforced under a connected key store | standard error, then each call's audit record |
-| a PIN without \`user:\` | the audit record, or the message of \`cloudhsm-cli\` or OpenSSL |
-| \`%%HSM_IP_ADDRESS%%\`, or \`~\` in a path of AWS's client | standard error, and its log |
-| a client certificate and its key swapped | the message; the configure tools also warn |
+- a file's name without \`file://\`
+- a policy that is not JSON
+- an alias without \`alias/\`
+- a PIN without \`user:\`
+- enforcing mutual TLS on the cluster of a connected key store
 
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->
 `;

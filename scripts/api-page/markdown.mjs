@@ -1,5 +1,7 @@
 // Formats the entries of read-exports.mjs as a page of the manual.
 const COLUMNS = 120;
+/** Options that an earlier type has too are only named, if there are at least this many. */
+const SHARED_MEMBERS_MIN = 4;
 const KINDS = { function: 'Functions', class: 'Classes', type: 'Types' };
 
 const ERROR_NAME = /\b(?:(?:Keyspan|Hsm|Service)[A-Z]\w+|\w+Exception)/g;
@@ -44,22 +46,46 @@ function formatMember({ code, doc }) {
   return `- ${parts.map((part) => wrap(part, '  ')).join('<br>\n  ')}`;
 }
 
-function formatEntry({ name, doc, code, groups }, names) {
-  const declarations = [...code, ...groups.flat().flatMap((member) => member.code)].join(' ');
-  const used = new Set(declarations.replaceAll(/'[^']*'/g, '').match(/\b[A-Z]\w+\b(?!\??:)/g));
-  const related = [...used].filter((other) => other !== name && names.has(other)).sort();
-  const lists = groups.map((group) => group.map(formatMember).join('\n'));
+const formatMemberName = ({ code }) => `\`${code[0].split(': ')[0]}\``;
+const isDocumented = ({ doc }) => doc.text !== '' || doc.tags.length > 0;
+
+/** AWS documents the types of KMS, whose fields begin with a capital. */
+const isFromAws = (members) =>
+  members.every((member) => !isDocumented(member) && /^[A-Z]/.test(member.code[0]));
+
+/** @param earlier the entries above this one, to which it refers instead of repeating them */
+function formatMembers(members, earlier) {
+  if (members.length === 0) return '';
+  if (isFromAws(members)) {
+    return wrap(`Fields, as in AWS's API: ${members.map(formatMemberName).join(', ')}.`);
+  }
+  const findShared = ({ groups }) => {
+    const texts = new Set(groups.flat().map(formatMember));
+    return members.filter((member) => texts.has(formatMember(member)));
+  };
+  const [source] = earlier
+    .filter(({ name }) => name.endsWith('Options'))
+    .map((entry) => ({ name: entry.name, shared: findShared(entry) }))
+    .filter(({ shared }) => shared.length >= SHARED_MEMBERS_MIN)
+    .sort((a, b) => b.shared.length - a.shared.length);
+  const own = members.filter((member) => !source?.shared.includes(member));
+  const names = source?.shared.map(formatMemberName).join(', ');
+  const reference = source ? [wrap(`- As in ${link(source.name)}: ${names}.`, '  ')] : [];
+  return [...own.map(formatMember), ...reference].join('\n');
+}
+
+function formatEntry({ name, doc, code, groups }, earlier) {
+  const lists = groups.map((group) => formatMembers(group, earlier));
   return [
     `### ${name}`,
     code.length > 0 && ['```ts', ...code.map((line) => wrap(line, '  ')), '```'].join('\n'),
     ...formatDoc(doc).map((paragraph) => wrap(paragraph)),
     lists.length > 1 && 'Either:',
     lists.join('\n\nOr:\n\n'),
-    related.length > 0 && wrap(`See also ${related.map(link).join(', ')}.`),
   ];
 }
 
-function formatModule({ name, entries }, names) {
+function formatModule({ name, entries }, earlier) {
   const sorted = entries.toSorted((a, b) => a.name.localeCompare(b.name, 'en'));
   const kinds = Object.entries(KINDS)
     .map(([kind, title]) => ({ title, found: sorted.filter((entry) => entry.kind === kind) }))
@@ -67,15 +93,18 @@ function formatModule({ name, entries }, names) {
   const index = kinds.map(({ title, found }) =>
     wrap(`- **${title}:** ${found.map((entry) => link(entry.name)).join(', ')}`, '  '),
   );
+  const listed = kinds.flatMap(({ found }) => found);
   return [
     `## Module \`${name}\``,
     entries.length > 1 && index.join('\n'),
-    ...kinds.flatMap(({ found }) => found.flatMap((entry) => formatEntry(entry, names))),
+    ...listed.flatMap((entry, at) => formatEntry(entry, [...earlier, ...listed.slice(0, at)])),
   ];
 }
 
 export function formatPage(head, modules) {
-  const names = new Set(modules.flatMap(({ entries }) => entries.map(({ name }) => name)));
-  const blocks = modules.flatMap((module) => formatModule(module, names)).filter(Boolean);
+  const listEarlier = (at) => modules.slice(0, at).flatMap(({ entries }) => entries);
+  const blocks = modules
+    .flatMap((module, at) => formatModule(module, listEarlier(at)))
+    .filter(Boolean);
   return `${head}\n${blocks.join('\n\n')}\n`;
 }

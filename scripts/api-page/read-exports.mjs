@@ -6,7 +6,7 @@ import { formatName, isBuiltIn, TypePrinter } from './type-printer.mjs';
 /** A type with more members has only their names listed. */
 const DETAILED_MEMBERS_MAX = 50;
 /** A union with more alternatives is left to its doc comment. */
-const ALTERNATIVES_MAX = 100;
+const ALTERNATIVES_MAX = 30;
 
 export class ExportReader {
   #checker;

@@ -13,6 +13,20 @@ export type Schema<T> = (value: unknown) => T;
 /** The type that a schema produces. */
 export type Infer<F> = F extends Schema<infer T> ? T : never;
 
+/** What a schema accepts. The manual's list of the fields of requests is generated from it. */
+export type Shape =
+  | { readonly type: string }
+  | { readonly choices: readonly unknown[] }
+  | { readonly integers: { readonly min: number; readonly max?: number } }
+  | { readonly items: Schema<unknown> }
+  | { readonly values: Schema<unknown> }
+  | { readonly fields: Readonly<Record<string, Schema<unknown>>> }
+  | { readonly ifPresent: Schema<unknown> };
+
+/** Attaches a description to a schema. Validation never reads it. */
+export const shaped = <T>(shape: Shape, schema: Schema<T>): Schema<T> =>
+  Object.assign(schema, { shape });
+
 /** The errors that some callers treat specially. The path of `unknown-field` ends at that field. */
 type SchemaErrorKind = 'not-a-string' | 'not-base64' | 'unknown-field';
 
@@ -45,7 +59,7 @@ export interface Optional<T> extends Schema<T | undefined> {
 export function optional<T>(schema: Schema<T>): Optional<T> {
   const check = (value: unknown): T | undefined =>
     value === undefined ? undefined : schema(value);
-  return Object.assign(check, { optional: true as const });
+  return Object.assign(check, { optional: true as const, shape: { ifPresent: schema } });
 }
 
 /** A schema with a default for an absent value. */
@@ -94,7 +108,7 @@ export function object<M extends Record<string, Schema<unknown>>>(
   fields: M,
 ): ObjectSchema<ObjectOf<M>, DefaultKeys<M>> {
   const schemas = Object.entries(fields).map(([name, schema]) => fieldSchema(name, schema));
-  return (value) => {
+  return shaped({ fields }, (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
       throw new SchemaError('must be an object');
     }
@@ -113,7 +127,7 @@ export function object<M extends Record<string, Schema<unknown>>>(
     }
     if (count !== countFields(given)) throw new SchemaError('has an unknown field');
     return read as ObjectOf<M>;
-  };
+  });
 }
 
 /**
@@ -173,13 +187,13 @@ export function list<T>(
   schema: Schema<T>,
   range: { min?: number; max: number },
 ): Schema<readonly T[]> {
-  return (value) => {
+  return shaped({ items: schema }, (value) => {
     const { min = 0, max } = range;
     if (!Array.isArray(value) || value.length < min || value.length > max) {
       throw new SchemaError(`must be a list of ${min} to ${max} items`);
     }
     return value.map((item, at) => inside(String(at), schema as Schema<unknown>, item) as T);
-  };
+  });
 }
 
 type TupleOf<F> = { -readonly [K in keyof F]: F[K] extends Schema<infer T> ? T : never };
@@ -197,7 +211,7 @@ export function tuple<F extends readonly Schema<unknown>[]>(...schemas: F): Sche
 /** A string. Its length is counted in UTF-16 code units. */
 export function text(range: { min?: number; max: number; pattern?: RegExp }): Schema<string> {
   const { min = 1, max, pattern } = range;
-  return (value) => {
+  return shaped({ type: 'string' }, (value) => {
     if (typeof value !== 'string') throw new SchemaError('must be a string', [], 'not-a-string');
     if (value.length < min || value.length > max) {
       throw new SchemaError(`must have ${min} to ${max} characters`);
@@ -205,7 +219,7 @@ export function text(range: { min?: number; max: number; pattern?: RegExp }): Sc
     if (pattern && !pattern.test(value))
       throw new SchemaError('has a character that is not allowed');
     return value;
-  };
+  });
 }
 
 export function bytes(range: { min?: number; max: number }): Schema<Uint8Array> {
@@ -230,12 +244,12 @@ export function base64(range: { min?: number; max: number }): Schema<Uint8Array>
 /** An integer. */
 export function int(range: { min: number; max?: number }): Schema<number> {
   const { min, max = Number.MAX_SAFE_INTEGER } = range;
-  return (value) => {
+  return shaped({ integers: range }, (value) => {
     const fits =
       Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max;
     if (!fits) throw new SchemaError(`must be a whole number from ${min} to ${max}`);
     return value as number;
-  };
+  });
 }
 
 /** A finite number. */
@@ -255,13 +269,13 @@ export const named =
 
 /** An object with arbitrary keys, whose values all match one schema. */
 export function mapOf<T>(schema: Schema<T>): Schema<Record<string, T>> {
-  return (value) => {
+  return shaped({ values: schema }, (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
       throw new SchemaError('must be an object');
     }
     for (const [name, field] of Object.entries(value)) inside(name, schema, field);
     return value as Record<string, T>;
-  };
+  });
 }
 
 /** Any value. It is validated where it is used. */
@@ -271,20 +285,20 @@ export const anything: Schema<unknown> = (value) => value;
 const noteQuotes = (value: unknown, choices: readonly unknown[]): string =>
   typeof value === 'string' && choices.map(String).includes(value) ? ', without quotes' : '';
 
-export const flag: Schema<boolean> = (value) => {
+export const flag: Schema<boolean> = shaped({ type: 'boolean' }, (value) => {
   if (typeof value === 'boolean') return value;
   throw new SchemaError(`must be true or false${noteQuotes(value, [true, false])}`);
-};
+});
 
 /** One of these constants. */
 export function oneOf<const T extends string | number | boolean | null>(
   ...choices: readonly T[]
 ): Schema<T> {
-  return (value) => {
+  return shaped({ choices }, (value) => {
     if (!choices.includes(value as T))
       throw new SchemaError(`must be one of ${choices.join(', ')}${noteQuotes(value, choices)}`);
     return value as T;
-  };
+  });
 }
 
 /** A string that one of the checks in core/ids accepts. */

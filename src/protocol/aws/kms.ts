@@ -402,6 +402,7 @@ export const KMS_SCHEMAS = {
   ),
 } as const;
 
+/** The name of an action of KMS, as listed in docs/reference/kms.md. */
 export type KmsAction = keyof typeof KMS_SCHEMAS;
 export type KmsParams<A extends KmsAction> = ParamsOf<(typeof KMS_ACTIONS)[A]>;
 export type KmsAnswer<A extends KmsAction> = ResultFields<(typeof KMS_SCHEMAS)[A]['response']>;

@@ -21,6 +21,7 @@ import {
   object,
   oneOf,
   optional,
+  shaped,
   text,
   type Schema,
   type Infer,
@@ -64,12 +65,12 @@ export type {
 
 /** Bytes, or standard base64. */
 export function blob({ min = 0, max }: { min?: number; max: number }): Schema<Uint8Array> {
-  return (value) => {
+  return shaped({ type: 'blob' }, (value) => {
     const read = typeof value === 'string' ? parseBase64(value) : value;
     const fits = read instanceof Uint8Array && read.length >= min && read.length <= max;
     if (!fits) throw new SchemaError(`must be ${min} to ${max} bytes`);
     return read;
-  };
+  });
 }
 
 /** if absent, the default cluster */
@@ -86,11 +87,11 @@ const signedTokens = list(signedTokenSchema(blob), { min: 1, max: LIMITS.hsms_pe
 const approved = optional(approvalSchema(blob));
 
 /** `label`, `id` (hex) and templates are strings, all others are booleans */
-const attributeValue: Schema<boolean | string> = (value) => {
+const attributeValue = shaped<boolean | string>({ type: 'boolean | string' }, (value) => {
   if (typeof value === 'boolean') return value;
   if (typeof value === 'string' && value.length <= LIMITS.attribute_value_max_chars) return value;
   throw new SchemaError('must be true, false or a string');
-};
+});
 const attributes = optional(mapOf(attributeValue));
 export type GivenAttributes = Readonly<Record<string, boolean | string>>;
 
@@ -436,6 +437,7 @@ export const HSM_SESSION_ACTIONS = {
   ),
 };
 
+/** The name of an action of HSM users, as listed in docs/reference/websocket.md. */
 export type HsmSessionAction = keyof typeof HSM_SESSION_ACTIONS;
 export type HsmSessionParams<A extends HsmSessionAction> = Params<(typeof HSM_SESSION_ACTIONS)[A]>;
 /** The result of each action. */

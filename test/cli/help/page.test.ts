@@ -1,6 +1,7 @@
 import type { Argument, Command, Option } from 'commander';
 import { expect, test } from 'vitest';
 import { loadProgram } from '../../../src/cli/program.js';
+import { ALL_SETTINGS } from '../../../src/settings/settings.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -33,6 +34,8 @@ const START_OPTIONS = program.commands.filter((one) => one.name() === 'up').flat
 const RUN_OPTIONS = program.commands.filter((one) => one.name() === 'run').flatMap(listOptions);
 
 const quote = (text: string): string => `\`${text}\``;
+const formatNames = (options: Option[]): string =>
+  options.map(({ long = '' }) => quote(long)).join(', ');
 
 function formatArgument(one: Argument): string {
   const name = one.name() + (one.variadic ? '...' : '');
@@ -62,43 +65,63 @@ function splitOptions(command: Command): { own: Option[]; shared: string[] } {
   const own = all.filter((one) => !base.some(isSame(one)));
   if (command.name() === 'up' || all.length - own.length < 10) return { own: all, shared: [] };
   const lacking = base.filter((one) => !all.some(({ long }) => long === one.long));
-  const except = lacking.map(({ long = '' }) => quote(long)).join(', ');
+  const except = formatNames(lacking);
   return {
     own,
     shared: [`The options of [\`${name}\`](#${name})${except && `, except ${except}`}.`],
   };
 }
 
-/** @param described the arguments and options that the section has explained so far */
+const formatLine = (one: Option): string => `${quote(one.flags)}: ${describe(one)}`;
+
+/** The page explains the most common meaning of each of these once, in a section of their own. */
+const COMMON_LINES = ['--cluster', '--as', '--yes', '--report', '--junit', '--expect-errors'].map(
+  (name) => {
+    const lines = listLeaves(program)
+      .flatMap((command) => splitOptions(command).own)
+      .filter(({ long }) => long === name)
+      .map(formatLine);
+    const count = (line: string): number => lines.filter((other) => other === line).length;
+    return lines.toSorted((a, b) => count(b) - count(a))[0] ?? '';
+  },
+);
+
+/** Whether configuration.md describes an option of `up`. */
+const isSetting = ({ long }: Option): boolean =>
+  ALL_SETTINGS.some(
+    ({ flag, help, flagOnly }) => help && !flagOnly && flag?.split(' ')[0] === long,
+  );
+
+/** @param described the arguments and options that the reader has been told about so far */
 function formatCommand(command: Command, described: Set<string>): string[] {
   const { registeredArguments: args } = command;
   const { own, shared } = splitOptions(command);
-  const entries = [
-    ...args.map((one) => ({ term: quote(formatArgument(one)), text: describe(one) })),
-    ...own.map((one) => ({ term: quote(one.flags), text: describe(one) })),
-  ].map(({ term, text }) => ({ term, text, line: `${term}: ${text}` }));
-  const fresh = entries.filter(({ text, line }) => text && !described.has(line));
-  const repeated = entries.filter(({ term, line }) => described.has(line) && term[1] === '-');
-  for (const { line } of fresh) described.add(line);
-  const also = repeated.map(({ term }) => term).join(', ');
+  const settings = command.name() === 'up' ? own.filter(isSetting) : [];
+  const repeated = own.filter((one) => described.has(formatLine(one)));
+  const fresh = [
+    ...args.filter(describe).map((one) => `${quote(formatArgument(one))}: ${describe(one)}`),
+    ...own.filter((one) => !settings.includes(one)).map(formatLine),
+  ].filter((line) => !described.has(line));
+  for (const line of fresh) described.add(line);
   const usage = [formatPath(command), ...args.map(formatArgument)].join(' ');
   const aliases = command.aliases().map((alias) => `, or ${quote(alias)}`);
   const title = `**${quote(usage)}**${aliases.join('')}`;
   const description = capitalize(formatHelpText(command.description()));
+  const takes = repeated.length > 0 ? ` Takes ${formatNames(repeated)}.` : '';
+  if (settings.length > 0) shared.push(`[Settings](configuration.md): ${formatNames(settings)}.`);
   return [
-    `- ${wrap(`${title}: ${description}`, { indent: 2, columns: 134 })}`,
-    ...[...fresh.map(({ line }) => line), ...(also ? [`${also}, as above.`] : []), ...shared].map(
-      (line) => `  - ${wrap(line, { indent: 4, columns: 134 })}`,
-    ),
+    `- ${wrap(`${title}: ${description}${takes}`, { indent: 2, columns: 134 })}`,
+    ...[...fresh, ...shared].map((line) => `  - ${wrap(line, { indent: 4, columns: 134 })}`),
   ];
 }
 
 test('the page of commands is generated from their definitions', async () => {
   const listed: string[] = [];
   const page = fillSections(PAGE, (section) => {
+    if (section === 'common options') return COMMON_LINES.map((line) => `- ${line}`);
     const names = section.split(' ');
     listed.push(...names);
-    const described = new Set<string>();
+    const described = new Set(COMMON_LINES);
     return names
       .flatMap((name) => program.commands.filter((one) => one.name() === name))
       .flatMap(listLeaves)
