@@ -6,95 +6,90 @@ import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
-import { blocksByHeading, RecipeFolder } from '../support/manual/recipes.js';
-import { outputPattern } from '../support/manual/walkthrough.js';
+import { RecipeFolder } from '../support/manual/recipes.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { anchorsIn } from '../support/tidy.js';
 
-/** Runs the commands of the KMS page exactly as written. */
 const PAGE = 'docs/guides/kms.md';
-const blocks = [...blocksByHeading(PAGE, 'sh')];
+const page = readFileSync(packageFile(PAGE), 'utf8');
+/** The section on S3 needs a newer AWS CLI, so s3.slow.test.ts runs it. */
+const sections = (page.match(/^## .*/gm) ?? [])
+  .filter((heading) => !heading.includes('S3'))
+  .map((heading) => `${PAGE}#${anchorsIn(heading)[0]}`);
 
-describe("the page's commands, run in order,", { tags: 'aws-cli' }, () => {
-  let outputs: ReadonlyMap<string, string>;
+const SIGN_TOKEN = `
+import { createPublicKey } from 'node:crypto';
+import { GetPublicKeyCommand, KMSClient, SignCommand } from '@aws-sdk/client-kms';
+import { jwtVerify } from 'jose';
+
+const kms = new KMSClient(); // finds Keyspan through AWS_ENDPOINT_URL
+const KeyId = 'alias/tokens';
+const part = (value) => Buffer.from(JSON.stringify(value)).toString('base64url');
+const content = part({ alg: 'PS256' }) + '.' + part({ sub: 'bob' });
+const signing = { KeyId, Message: Buffer.from(content), SigningAlgorithm: 'RSASSA_PSS_SHA_256' };
+const { Signature } = await kms.send(new SignCommand(signing));
+const token = content + '.' + Buffer.from(Signature).toString('base64url');
+
+const { PublicKey } = await kms.send(new GetPublicKeyCommand({ KeyId }));
+const key = createPublicKey({ key: Buffer.from(PublicKey), format: 'der', type: 'spki' });
+console.log((await jwtVerify(token, key)).payload.sub);
+`;
+
+describe('KMS from a shell', { tags: 'aws-cli' }, () => {
   let daemon: DaemonFixture;
+  let folder: RecipeFolder;
   beforeAll(async () => {
     daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
-    using folder = new RecipeFolder(daemon.home.root);
+    folder = new RecipeFolder(daemon.home.root);
     symlinkSync(join(await awsCli(), 'aws'), join(folder.path, 'aws'));
-    folder.write('token.mjs', blocksByHeading(PAGE, 'js').get('Signatures')?.[0] ?? '');
-    const script = blocks.map(([heading, own]) => {
-      const programs = heading === 'Signatures' ? ['node --no-warnings token.mjs'] : [];
-      return [`echo '## ${heading}'`, ...own, ...programs].join('\n');
-    });
-    const parts = folder.run(script.join('\n')).split(/^## /m);
-    outputs = new Map(
-      parts.map((part) => [part.slice(0, part.indexOf('\n')), part.slice(part.indexOf('\n') + 1)]),
-    );
+    folder.write('note.txt', 'dear bob\n');
   });
   afterAll(async () => {
+    folder?.[Symbol.dispose]();
     await daemon?.[Symbol.asyncDispose]();
   });
+  /** The tests' own `aws` always names the endpoint. */
+  const run = (script: string): string => folder.run(`eval "$(keyspan env)"\n${script}`);
 
-  test('send nothing that AWS would refuse', async () => {
+  test("the page's commands print what it shows, and AWS would refuse none", async () => {
+    await expectWalkthrough(sections, (script) => Promise.resolve(folder.run(script)));
     expect(await callOperator(daemon.leader.home, 'LenienciesTake')).toMatchObject({ requests: 0 });
   });
 
-  test('encrypt and decrypt', () => {
-    const output = outputs.get('KMS');
+  test('jose verifies a JSON Web Token that KMS has signed', () => {
+    folder.write('token.mjs', SIGN_TOKEN);
+    const output = run(`
+      keyspan key create --spec RSA_2048 --usage sign --alias tokens > /dev/null
+      node --no-warnings token.mjs`);
+    expect(output).toBe('bob\n');
+  });
+
+  test('the AWS CLI imports material that OpenSSL has wrapped', () => {
+    const output = run(String.raw`
+      KEY=$(aws kms create-key --origin EXTERNAL --query KeyMetadata.KeyId --output text)
+      aws kms get-parameters-for-import --key-id "$KEY" --wrapping-key-spec RSA_3072 \
+        --wrapping-algorithm RSAES_OAEP_SHA_256 --query '[PublicKey,ImportToken]' \
+        --output text > parameters.txt
+      cut -f 1 parameters.txt | base64 --decode > wrapping-key.bin
+      cut -f 2 parameters.txt | base64 --decode > token.bin
+      openssl rand -out material.bin 32
+      openssl pkeyutl -encrypt -in material.bin -out wrapped.bin -inkey wrapping-key.bin \
+        -keyform DER -pubin -pkeyopt rsa_padding_mode:oaep -pkeyopt rsa_oaep_md:sha256
+      aws kms import-key-material --key-id "$KEY" --encrypted-key-material fileb://wrapped.bin \
+        --import-token fileb://token.bin --expiration-model KEY_MATERIAL_DOES_NOT_EXPIRE
+      aws kms describe-key --key-id "$KEY" --query KeyMetadata.KeyState --output text`);
+    expect(output).toMatch(/^Enabled\n$/m);
+  });
+
+  test("decrypt finds the key's region in the file", () => {
+    const output = run(`
+      keyspan key create --alias far --region eu-west-1 > /dev/null
+      keyspan encrypt note.txt --key far --region eu-west-1 -o note.far
+      keyspan decrypt note.far`);
     expect(output).toBe('dear bob\n');
-  });
-
-  test('return plaintext that only an enclave can read', () => {
-    expect(outputs.get('Nitro enclaves')).toMatch(/^dear bob$/m);
-  });
-
-  test('limit a user to what the policy allows', () => {
-    const output = outputs.get('Who may do what');
-    expect(output).toMatch(/^dear bob$/m);
-    expect(output).toMatch(/\(AccessDeniedException\).* because no identity-based policy allows /);
-    expect(output).toMatch(/refused, as it should be\n$/);
-  });
-
-  test('explain a decision with the output that the page shows', () => {
-    const output = outputs.get('Explaining a decision') ?? '';
-    expect(output).toMatch(/^ALLOWED: /m);
-    const [, text = ''] = /command ends with:\n\n((?: {4}.*\n|\n)+)/.exec(page()) ?? [];
-    const wanted = text.replace(/^ {4}/gm, '').trimEnd().replace(/…$/, '');
-    expect(wanted).toMatch(/^DENIED: /m);
-    expect(output).toContain(wanted);
-  });
-
-  test('fix a denial with the advice that the page shows', () => {
-    const [, shown = 'missing'] = /--denied -n 1\n```\n\n```text\n([^`]*)```/.exec(page()) ?? [];
-    const output = (outputs.get('Fixing a denial') ?? '').replaceAll(/ +/g, ' ');
-    // with several machines, a last column names the one that wrote the record
-    const common = output.replace(/ follower$/m, '');
-    expect(`${common.trimEnd()}\n`).toMatch(outputPattern(shown));
-  });
-
-  test('create and revoke a grant', () => {
-    expect(outputs.get('Grants')).toMatch(/^dear bob$[^]*AccessDeniedException[^]*^revoked\n$/m);
-  });
-
-  test('create signatures that OpenSSL and jose verify', () => {
-    const output = outputs.get('Signatures');
-    expect(output).toMatch(
-      /^[\da-f-]{36}\nVerified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/,
-    );
-  });
-
-  test('import key material', () => {
-    expect(outputs.get('Imported key material')).toMatch(/^Enabled\n$/m);
-  });
-
-  test('rotate a key, and delete it', () => {
-    const output = outputs.get('Deletion, rotation and the clock');
-    expect(output).toMatch(/^dear bob$[^]*"PendingDeletion"[^]*^gone for good$/m);
-    expect(output).toContain('because the resource does not exist in this Region');
   });
 });
 
-const page = (): string => readFileSync(packageFile(PAGE), 'utf8');
-
 test('the page has the right number of actions', () => {
-  expect(page()).toContain(`all ${Object.keys(KMS_ACTIONS).length} actions of the API`);
+  expect(page).toContain(`all ${Object.keys(KMS_ACTIONS).length} actions of the API`);
 });

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
 import { awsProgram } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
 import type { RunningCommand } from '../support/daemon/run-directory.js';
@@ -14,7 +15,7 @@ import { OfflineShell } from '../support/programs/offline-shell.js';
 import { loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const recipe = loadRecipes('docs/guides/switch-from-other-emulators.md');
+const recipe = loadRecipes('docs/guides/aws-endpoint.md');
 /** Unlike Go, Python sends even loopback requests to the shell's proxy. */
 const DIRECT = { NO_PROXY: '127.0.0.1' };
 
@@ -25,6 +26,13 @@ beforeAll(() => {
 
 const openShell = (programs = prefix): Promise<OfflineShell> =>
   OfflineShell.open({ prefix: programs, home: join(temporaryDirectory(), 'home') });
+
+function openAwsShell(): Promise<OfflineShell> {
+  const programs = temporaryDirectory();
+  mkdirSync(join(programs, 'bin'));
+  symlinkSync(awsProgram(), join(programs, 'bin/aws'));
+  return openShell(programs);
+}
 
 async function startMoto(shell: OfflineShell): Promise<{ moto: RunningCommand; url: string }> {
   const moto = shell.start('exec python -m moto.server -H 127.0.0.1 -p 0');
@@ -37,7 +45,7 @@ async function startMoto(shell: OfflineShell): Promise<{ moto: RunningCommand; u
 test('with --per-service, KMS goes to Keyspan and the rest to moto', async () => {
   const shell = await openShell();
   const { moto, url } = await startMoto(shell);
-  const script = recipe('Beside another emulator').replace('http://127.0.0.1:5000', url);
+  const script = recipe('Run beside another emulator').replace('http://127.0.0.1:5000', url);
   expect(await shell.run(script, DIRECT)).toContain('32 bytes');
   // moto logs each request: two for the secret, one for the bucket, and none for KMS
   const requests = (): string[] => moto.stdout.match(/[A-Z]+ \S+(?= HTTP\/)/g) ?? [];
@@ -61,11 +69,10 @@ test(
       execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
     });
     const { url } = await startMoto(await openShell());
-    const script = loadRecipes('docs/guides/sdk-recipes.md')(
-      "The Encryption SDK's hierarchical keyring",
-    );
+    const program = packageFile('examples/tools/branch_keys.py');
+    const script = `keyspan run --per-service -- python '${program}'`;
     const shell = await openShell(venv);
-    const output = await shell.run(script.replace('http://127.0.0.1:5000', url), DIRECT);
+    const output = await shell.run(script, { ...DIRECT, AWS_ENDPOINT_URL: url });
     expect(output).toContain('decrypted hello');
   },
 );
@@ -81,19 +88,37 @@ test(
   "a start script for LocalStack fixes a key's id and material",
   { tags: 'aws-cli' },
   async () => {
-    const programs = temporaryDirectory();
-    mkdirSync(join(programs, 'bin'));
-    symlinkSync(awsProgram(), join(programs, 'bin/aws'));
-    const shell = await openShell(programs);
-    expect(await shell.run(recipe("LocalStack's tags"), DIRECT)).toContain(
+    const shell = await openAwsShell();
+    expect(await shell.run(recipe("Keep LocalStack's fixed keys"), DIRECT)).toContain(
       'arn:aws:kms:us-east-1:000000000000:key/00000000-0000-0000-0000-000000000001',
     );
   },
 );
 
+test('keyspan aws calls as the user of --as', { tags: 'aws-cli' }, async () => {
+  const shell = await openAwsShell();
+  shell.write('users.sh', recipe('Use the AWS CLI'));
+  expect(await shell.run('keyspan run --no-cluster -- sh -e users.sh', DIRECT)).toBe(
+    'arn:aws:iam::123456789012:user/alice\n',
+  );
+});
+
+const LOCAL_KMS_SEED = `Keys:
+  Symmetric:
+    Aes:
+      - Metadata:
+          KeyId: 1234abcd-12ab-34cd-56ef-1234567890ab
+        BackingKeys:
+          - 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f
+Aliases:
+  - AliasName: alias/testing
+    TargetKeyId: 1234abcd-12ab-34cd-56ef-1234567890ab
+`;
+
 test('a seed file of local-kms gives the same ARNs as there', async () => {
   const shell = await openShell();
-  expect(await shell.run(recipe('Seed files of local-kms'), DIRECT)).toContain(
+  shell.write('seed.yaml', LOCAL_KMS_SEED);
+  expect(await shell.run(recipe('Load a seed file of local-kms'), DIRECT)).toContain(
     'arn:aws:kms:eu-west-2:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab',
   );
 });

@@ -86,7 +86,8 @@ resource "aws_s3_object" "letter" {
   content = "dear bob"
 }`;
 
-const PAGE = 'docs/guides/s3.md';
+const PAGE = 'docs/guides/kms.md';
+const HEADING = 'Manage buckets with Terraform';
 
 test(
   "Terraform applies the manual's example with Keyspan as its proxy",
@@ -95,10 +96,10 @@ test(
     await using scene = await S3Scene.open({}, { buckets: [{ name: 'state' }] });
     const { s3, daemon } = scene;
     const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
-    const [printed = ''] = blocksByHeading(PAGE, 'hcl').get('Terraform') ?? [];
+    const [printed = ''] = blocksByHeading(PAGE, 'hcl').get(HEADING) ?? [];
     shell.write('main.tf', printed + COMPANIONS);
     const [key, variables] = [await scene.key(), await awsEnvironment(daemon)];
-    const [apply = ''] = blocksByHeading(PAGE, 'bash').get('With a proxy') ?? [];
+    const [apply = ''] = blocksByHeading(PAGE, 'bash').get(HEADING) ?? [];
     // the provider would inherit the recipe's variable if Terraform started it
     const setup = `eval "$(keyspan env)"; export ${apply.replace(' terraform apply', '')}`;
     const env = { ...variables, ...(await startProvider(shell, prefix, setup)) };
@@ -127,7 +128,8 @@ test(
 test('Terraform manages a bucket over TLS without a proxy', { timeout: 900_000 }, async () => {
   await using scene = await S3Scene.open({ s3RequireTls: true });
   const shell = await OfflineShell.open({ prefix, home: scene.daemon.home.root });
-  const [provider = ''] = blocksByHeading(PAGE, 'hcl').get('Without a proxy') ?? [];
+  const [provider = ''] =
+    blocksByHeading('docs/reference/s3.md', 'hcl').get('Terraform without a proxy') ?? [];
   const bucket = 'bucket = "letters"\ntags = { team = "post" }';
   shell.write('main.tf', `${provider}\nresource "aws_s3_bucket" "letters" {\n${bucket}\n}`);
   const env = await startProvider(shell, prefix, 'eval "$(keyspan env --tls)"');

@@ -6,9 +6,9 @@ import { COMMON_HEADERS, SIGNIFICANT } from '../../src/aws/s3/routing.js';
 import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { installS3Programs, openS3Shell, readCliModel } from '../support/aws/s3-programs.js';
 import { policy, S3Scene, withKms } from '../support/aws/s3-scene.js';
-import { expectWalkthrough, readSteps } from '../support/manual/walkthrough.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-const PAGE = 'docs/guides/s3.md';
+const PAGE = 'docs/guides/kms.md#encrypt-objects-in-s3';
 let prefix: string;
 beforeAll(() => {
   prefix = installS3Programs();
@@ -20,13 +20,11 @@ async function open(name: string) {
   return Object.assign(scene, { run });
 }
 
-test("the manual's ten commands print what it shows", async () => {
-  const commands = readSteps(PAGE).flatMap(
-    (step) => step.commands.match(/\baws (?:s3|kms)/g) ?? [],
-  );
-  expect(commands).toHaveLength(10);
+test("the manual's commands print what it shows", async () => {
   await using scene = await open('unused');
   await expectWalkthrough([PAGE], scene.run);
+  const withoutKey = 'keyspan aws s3api get-object --bucket letters --key own.txt copy.txt || true';
+  expect(await scene.run(withoutKey)).toMatch(/\(InvalidRequest\).*: The object was stored using/);
 });
 
 test('the AWS CLI syncs, copies in parts and presigns, with trailers over HTTPS', async () => {

@@ -49,7 +49,7 @@ const KEY_KINDS = KEY_SPECS.filter((spec) => !/^(?:SM2|ML_KEM)/.test(spec)).flat
 test('the configurations have exactly the resources and data sources that the manual lists', () => {
   const blocks = (type: string, rows: string): string[] =>
     [...rows.matchAll(/`(\w+)`/g)].map(([, name]) => `${type} "${name}"`);
-  const listed = [PAGE, 'docs/guides/vpc.md'].flatMap((page) => {
+  const listed = ['docs/reference/services.md', 'docs/reference/vpc.md'].flatMap((page) => {
     const [, resources = '', data = ''] =
       /^\| (?:KMS|VPC) resources ([^]*?)^\| data sources ([^]*?)\n\n/m.exec(read(page)) ?? [];
     return [...blocks('resource', resources), ...blocks('data', data)];
@@ -91,7 +91,7 @@ async function expectKeysDeleted(client: KMSClient): Promise<void> {
 async function runConfiguration(): Promise<void> {
   await using account = await CloudHsmAccount.open({ cluster: true, hsms: 1 });
   const shell = await OfflineShell.open({ prefix, home: account.daemon.home.root });
-  const [printed = ''] = blocksByHeading(PAGE, 'hcl').get('Terraform') ?? [];
+  const [printed = ''] = blocksByHeading(PAGE, 'hcl').get('Use Terraform') ?? [];
   const provider = printed
     .replaceAll('http://127.0.0.1:4599', account.url)
     .replace('us-east-1', REGION);
