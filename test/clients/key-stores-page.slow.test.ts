@@ -11,14 +11,22 @@ import { expectWalkthrough } from '../support/manual/walkthrough.js';
 const PAGES = [
   'docs/tutorials/initialize-a-cluster.md',
   'docs/tutorials/prototype-a-key-store.md',
-  'docs/guides/key-stores.md',
+  'test/clients/key-store-failures.md',
 ];
 
-test('the cluster and key store tutorials and the key store guide run as printed', async () => {
+async function expectPages(pages: readonly string[], setUp = ''): Promise<void> {
   const folder = temporaryDirectory();
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(PAGES, (script) =>
-    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
+  await expectWalkthrough(pages, (script) =>
+    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${setUp}\n${script}`], env),
   );
+}
+
+test('the tutorials run as printed, and each failure of the store can be repaired', async () => {
+  await expectPages(PAGES);
 }, 400_000);
+
+test('the guide runs as printed', async () => {
+  await expectPages(['docs/guides/key-stores.md'], 'keyspan up --detach --port 0 > /dev/null');
+}, 120_000);

@@ -86,7 +86,7 @@ describe('--changed', () => {
     ['jce/keyspan/jce/bridge/Bridge.java', 'jce/provider.slow'],
     ['src/console/pages/keys/list.tsx', 'console/pages/keys.slow'],
     ['native-config/redirect/audit.c', 'tour/verdicts'],
-    ['docs/guides/vpc.md', 'aws/ec2/resources.slow'],
+    ['docs/guides/cloudhsm-api.md', 'aws/ec2/resources.slow'],
     ['scripts/test-files.mjs', 'scripts/test-files'],
     ['test/support/faults/kill-moments.ts', 'faults/ceremony.slow'],
     ['test/core/arn.test.ts', 'core/arn'],

@@ -355,10 +355,12 @@ test('gateways, routes and network ACLs refer to each other as on AWS', async ()
   expect(await ec2.list('RouteTables', { 'route.state': ['blackhole'] })).toEqual([]);
 });
 
-test("the manual's example runs as printed", { tags: 'aws-cli' }, async () => {
+test("the manual's examples run as printed", { tags: 'aws-cli' }, async () => {
   const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
   const env = { PATH, KEYSPAN_HOME: account.daemon.home.root, AWS_EC2_METADATA_DISABLED: 'true' };
-  await expectWalkthrough(['docs/guides/vpc.md'], (script) =>
+  const sections = ['creating-a-cluster', 'creating-a-cluster-in-a-vpc'];
+  const pages = sections.map((section) => `docs/guides/cloudhsm-api.md#${section}`);
+  await expectWalkthrough(pages, (script) =>
     outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );
 });

@@ -211,7 +211,8 @@ test("EC2 has only AWS's actions, and the manual lists exactly these", () => {
   const { operations } = currentServiceModel('ec2');
   expect(Object.keys(operations)).toEqual(expect.arrayContaining(Object.keys(EC2_ACTIONS)));
   const [, section = ''] =
-    /^## Actions\n([^]*?)^## /m.exec(readFileSync(packageFile('docs/guides/vpc.md'), 'utf8')) ?? [];
+    /^## Actions\n([^]*?)^## /m.exec(readFileSync(packageFile('docs/reference/vpc.md'), 'utf8')) ??
+    [];
   const listed = [...section.matchAll(/`(\w+)`/g)]
     .map(([, name = '']) => name)
     .filter((name) => name in operations);
