@@ -61,10 +61,10 @@ test('a project of uv', INSTALLING, async () => {
     UV_PYTHON_DOWNLOADS: 'never',
     UV_CACHE_DIR: temporaryDirectory(),
   });
-  project.write('pytest.ini', readExample('Python', 'ini'));
+  project.write('pytest.ini', readExample('Test with pytest', 'ini'));
   project.write('tests/seed.yaml', 'keys: [{ aliases: [app] }]');
-  project.write('tests/test_manual.py', readExample('Python', 'python'));
-  const adopt = recipe('uv').replace('x86_64', '$(uname -m)');
+  project.write('tests/test_manual.py', readExample('Test with pytest', 'python'));
+  const adopt = recipe('Add the wheel with uv').replace('x86_64', '$(uname -m)');
   expect(await project.run(`uv init --bare --name app\n${adopt}`)).toContain('1 passed');
 
   await step("from a subfolder, with the wheel's own command", async () => {
@@ -94,11 +94,11 @@ test('a Go library in a subfolder of its repository', INSTALLING, async () => {
   });
   project.write('app/go.mod', 'module example.com/app\ngo 1.19\n');
   project.write('app/app.go', 'package app');
-  project.write('app/app_test.go', readExample('Go', 'go'));
+  project.write('app/app_test.go', readExample('Test with Go', 'go'));
   project.write('app/seed_test.go', SEEDING_TEST);
   project.write('keyspan.config.yaml', 'hsms: 2\nseed: seed.yaml');
   for (const seed of ['seed.yaml', 'app/added.yaml']) project.write(seed, 'keys: []');
-  await project.run(`mkdir .git; mv go-keyspan-* app; cd app\n${recipe('Go')}`);
+  await project.run(`mkdir .git; mv go-keyspan-* app; cd app\n${recipe('Test with Go')}`);
 
   await step('its users do not need the kit, and Windows does not build it', async () => {
     project.write('user/go.mod', 'module user\ngo 1.19\nreplace example.com/app => ../app\n');
@@ -143,16 +143,16 @@ test('a Maven project with a parent POM and old SDKs', INSTALLING, async () => {
   project.write(
     'pom.xml',
     `<project><modelVersion>4.0.0</modelVersion>${PARENT}<packaging>pom</packaging>
-      <modules><module>app</module></modules>${readExample('Java', 'xml')}</project>`,
+      <modules><module>app</module></modules>${readExample('Test with JUnit', 'xml')}</project>`,
   );
   project.write('app/pom.xml', MODULE);
   const sources =
-    blocksByHeading('docs/guides/sdk-recipes.md', 'java').get('Old SDKs for Java') ?? [];
+    blocksByHeading('docs/guides/aws-endpoint.md', 'java').get('Old SDKs for Java') ?? [];
   for (const [index, source] of sources.entries())
     project.write(`app/src/test/java/Version${index + 1}Test.java`, source);
   const mvn = `mvn --batch-mode -Dmaven.repo.local='${repository}'`;
   forgetKit();
-  const output = await project.run(`${recipe('Java')}\ncd app; ${mvn} test`);
+  const output = await project.run(`${recipe('Test with JUnit')}\ncd app; ${mvn} test`);
   expect(output).toContain('Tests run: 2, Failures: 0, Errors: 0');
 
   await step('behind a mirror', async () => {
@@ -167,7 +167,8 @@ test('a Maven project with a parent POM and old SDKs', INSTALLING, async () => {
     await compile('*,!keyspan');
     forgetKit();
     await expect(compile('*')).rejects.toThrow('keyspan:keyspan-junit');
-    await project.run(recipe('Behind a Maven mirror').replaceAll('~/.m2/repository', repository));
+    const unpack = loadRecipes('docs/reference/kit-protocol.md')('Behind a Maven mirror');
+    await project.run(unpack.replaceAll('~/.m2/repository', repository));
     await compile('*');
   });
 });
@@ -179,15 +180,15 @@ test('a Gradle project', INSTALLING, async () => {
     JAVA_TOOL_OPTIONS: QUICK_START,
   });
   project.write('settings.gradle', '');
-  project.write('build.gradle', readExample('Gradle', 'gradle'));
-  const source = readExample('Java', 'java');
+  project.write('build.gradle', readExample('Build with Gradle', 'gradle'));
+  const source = readExample('Test with JUnit', 'java');
   project.write('src/test/java/FailoverTest.java', source);
   const failing =
     '@keyspan.junit.KeyspanTest("--token=app:1") class BadPin extends FailoverTest {}';
   project.write('src/test/java/BadPin.java', failing);
   const classes = 'src/test/java/Classes.java';
   cpSync(packageFile(`test/kits/puppets/java/${classes}`), join(project.folder, classes));
-  await project.run(recipe('Java'));
+  await project.run(recipe('Test with JUnit'));
   const listKit = (): unknown[] =>
     readdirSync(join(project.folder, 'keyspan-maven'), { recursive: true });
   const before = listKit();

@@ -236,7 +236,7 @@ test('the documented HSM ports are those that the home /data gets', async () => 
   });
   const ports = allEnis(block).map(({ port }) => port);
   const range = `${ports[0]}-${ports.at(-1)}`;
-  expect(readFileSync(packageFile('docs/guides/containers.md'), 'utf8')).toContain(range);
+  expect(readFileSync(packageFile('docs/reference/packages.md'), 'utf8')).toContain(range);
   expect(containerfile).toMatch(new RegExp(`^EXPOSE .* ${range}$`, 'm'));
 });
 

@@ -157,7 +157,7 @@ keys:
   });
 
   test('the example in the documentation', async () => {
-    const page = readFileSync(packageFile('docs/guides/seeds.md'), 'utf8');
+    const page = readFileSync(packageFile('docs/reference/seeds.md'), 'utf8');
     const example = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? '';
     const { accounts, keys } = await parseSeed(example);
     const { roots, policies, groups, users, roles } = accounts;

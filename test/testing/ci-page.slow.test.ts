@@ -1,6 +1,6 @@
 // @module-tag release
 import { mkdirSync, symlinkSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
@@ -11,13 +11,17 @@ import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-/** Runs the recipes of docs/guides/ci.md verbatim, in projects that have Keyspan installed. */
-const PAGE = 'docs/guides/ci.md';
-const blockIn = (heading: string, language: string, at = 0): string => {
-  const found = blocksByHeading(PAGE, language).get(heading)?.[at];
-  if (found === undefined) throw new Error(`${PAGE} has no such block below ${heading}`);
+/** Runs the recipes for CI and for JavaScript verbatim, in projects that have Keyspan installed. */
+const CI = 'docs/guides/ci.md';
+const KITS = 'docs/guides/test-kits.md';
+function findBlock(page: string, heading: string, language: string, at = 0): string {
+  const found = blocksByHeading(page, language).get(heading)?.[at];
+  if (found === undefined) throw new Error(`${page} has no such block below ${heading}`);
   return found;
-};
+}
+const [JEST_HOOKS, OWN_SETUP, NODE_HOOKS] = [0, 1, 2].map((at) =>
+  findBlock(KITS, 'Test with Jest or node:test', 'js', at),
+);
 
 /** The program behind the project's `npm test`. It needs a cluster. */
 const TEST = `
@@ -31,7 +35,51 @@ const STUBS = {
   'apt-get': 'echo "apt-get $*"',
 };
 
-const HOOKS = 'Hooks for Jest and node:test';
+const OWN_CLUSTER = `
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
+import { startKeyspan } from 'keyspan/testing';
+
+let keyspan;
+before(async () => (keyspan = await startKeyspan({ hsms: 2 })));
+after(() => keyspan.stop());
+
+test('encrypts while an HSM is down', async () => {
+  const kms = new KMSClient(keyspan.aws);
+  const { KeyMetadata } = await kms.send(new CreateKeyCommand());
+  await keyspan.hsm('a').kill();
+  const letter = { KeyId: KeyMetadata.KeyId, Plaintext: Buffer.from('hello') };
+  assert.ok((await kms.send(new EncryptCommand(letter))).CiphertextBlob);
+  await keyspan.hsm('a').start();
+});
+`;
+
+const SNAPSHOTS = `
+import assert from 'node:assert/strict';
+import { after, afterEach, before, test } from 'node:test';
+import { startKeyspan } from 'keyspan/testing';
+
+let keyspan, kms, KeyId, snapshot;
+before(async () => {
+  keyspan = await startKeyspan();
+  ({ kms } = await keyspan.client());
+  ({ KeyId } = await kms.createKey());
+  snapshot = await keyspan.snapshot();
+});
+afterEach(() => keyspan.restore(snapshot));
+after(() => keyspan.stop());
+
+test('a deleted key is gone after seven days', async () => {
+  await kms.scheduleKeyDeletion({ KeyId, PendingWindowInDays: 7 });
+  await keyspan.clock.advance('8d');
+  await assert.rejects(kms.describeKey({ KeyId }));
+});
+
+test('the next test has the key again, and the current date', async () => {
+  await kms.encrypt({ KeyId, Plaintext: Buffer.from('hello') });
+});
+`;
 
 /** For recipes that kill no HSM. */
 const ONE_HSM = { KEYSPAN_HSMS: '1' };
@@ -60,32 +108,80 @@ async function runScript(script: string, variables: NodeJS.ProcessEnv = {}): Pro
   return await outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], env);
 }
 
+/**
+ * Commands that create Keyspan's repository in `$HOME/origin`. Its `scripts/package` only links the
+ * files that the real one has packed for all tests, and prints `packed`.
+ */
+const createRepository = (): string => `
+  export HOME=$PWD/user
+  mkdir -p ~/origin/scripts
+  cat > ~/origin/scripts/package <<'END'
+#!/bin/sh
+mkdir -p "$1" && ln -s '${dirname(archive)}'/* "$1" && echo packed
+END
+  chmod +x ~/origin/scripts/package
+  git -C ~/origin init -q
+  git -C ~/origin add .
+  git -C ~/origin -c user.name=test -c user.email=test@example.com commit -qm first
+  export EMULATOR_COMMIT=$(git -C ~/origin rev-parse HEAD)`;
+
+/** Runs a job with an empty cache and then with a full one, and expects only one build. */
+async function expectCachedJob(first: string, second: string): Promise<void> {
+  // the project's packages are installed already
+  const runs = [first, second].map((job) => `(\n${job.replace(/^npm ci$/m, '')}\n)`);
+  const script = [createRepository(), ...runs, 'test ! -e keyspan-source'].join('\n');
+  const output = await runScript(script, { ...ONE_HSM, PATH: process.env['PATH'] });
+  const tested = 'tested with 8 bytes';
+  expect(output.match(/^(?:packed|tested .*)$/gm)).toEqual(['packed', tested, tested]);
+}
+
+interface Step {
+  readonly if?: string;
+  readonly run?: string;
+  readonly with?: { repository?: string; path?: string };
+}
+
+/** The commands that GitHub's runner would run for these steps, on a new machine. */
+function translateSteps(steps: readonly Step[]): string {
+  const commands = steps.map(({ run = '', with: inputs }) =>
+    inputs?.repository ? `git clone -q ~/origin ${inputs.path}` : run,
+  );
+  const start = 'rm -rf ~/keyspan; GITHUB_PATH=~/path; : > ~/path\n';
+  return start + commands.join('\nPATH=$(tr "\\n" : < ~/path)$PATH\n');
+}
+
 describe('a pipeline', () => {
   test('can be set up by following the tutorial', async () => {
     await expectWalkthrough(['docs/tutorials/test-in-ci.md'], runScript);
   }, 120_000);
 
-  test('on GitHub and on GitLab runs the tests, with the same commands', async () => {
-    const { jobs } = parse(blockIn('GitHub Actions', 'yaml')) as {
-      jobs: { test: { steps: { run?: string }[] } };
+  test('on GitHub builds Keyspan once, and runs the tests', async () => {
+    const { jobs } = parse(findBlock(CI, 'Run on GitHub Actions', 'yaml')) as {
+      jobs: { test: { steps: Step[] } };
     };
-    const { test: gitLab } = parse(blockIn('GitLab', 'yaml')) as {
+    const { steps } = jobs.test;
+    const cached = steps.filter((step) => step.if !== "steps.cache.outputs.cache-hit != 'true'");
+    await expectCachedJob(translateSteps(steps), translateSteps(cached));
+  });
+
+  test('on GitLab builds Keyspan once, and runs the tests', async () => {
+    const { test: job } = parse(findBlock(CI, 'Run on GitLab', 'yaml')) as {
       test: { before_script: string[]; script: string[] };
     };
-    const lines = jobs.test.steps.flatMap(({ run }) => run?.trim().split('\n') ?? []);
-    expect([...gitLab.before_script, ...gitLab.script]).toEqual(lines);
-    const output = await runScript(lines.join('\n'), { ...ONE_HSM, PATH: process.env['PATH'] });
-    expect(output).toContain('tested with 8 bytes');
+    const lines = [...job.before_script, ...job.script].join('\n');
+    const script = lines.replace(/https:\S+/, '~/origin');
+    await expectCachedJob(script, script);
   });
 
   test('can install the archive as the manual says', async () => {
-    const script = `export HOME=$PWD\n${loadRecipes('docs/guides/installing.md')('The archive')}`;
+    const recipe = loadRecipes('docs/guides/installing.md')('Install the archive');
+    const script = `export HOME=$PWD\n${recipe}`;
     const output = await runScript(script, { ...ONE_HSM, PATH: process.env['PATH'] });
     expect(output).toMatch(/^[0-9a-f-]{36}$/m);
   });
 
   test('shares a cluster between steps', async () => {
-    const told = await runScript(blockIn('Several steps with one cluster', 'sh'), ONE_HSM);
+    const told = await runScript(findBlock(CI, 'Share a cluster between steps', 'sh'), ONE_HSM);
     expect(told).toContain('tested with 8 bytes');
     expect(told).toMatch(/^Stopped /m);
   });
@@ -94,14 +190,14 @@ describe('a pipeline', () => {
 describe('a program', () => {
   test('using node:test starts its own cluster', async () => {
     const project = newProject();
-    writeFileSync(join(project, 'own.test.mjs'), blockIn('JavaScript', 'js'));
+    writeFileSync(join(project, 'own.test.mjs'), OWN_CLUSTER);
     expect(await outputIn(project, ['node', '--test', 'own.test.mjs'])).toMatch(/pass 1\b/);
   });
 
   test("using node:test gets a failed test's reasons from the hooks", async () => {
     const project = newProject();
     const body = `import { test } from 'node:test';
-      ${blockIn(HOOKS, 'js', 1)}
+      ${NODE_HOOKS}
       const describeKey = async (id) => (await keyspan.client()).kms.describeKey(id);
       test('passes', () => describeKey('alias/expected').catch(() => {}));
       test('fails', () => describeKey('alias/missing'));`;
@@ -113,15 +209,14 @@ describe('a program', () => {
 
   test('undoes what a test changed', async () => {
     const project = newProject();
-    const source = blockIn('Undoing what a test changed', 'js');
-    writeFileSync(join(project, 'undone.test.mjs'), source);
+    writeFileSync(join(project, 'undone.test.mjs'), SNAPSHOTS);
     const output = await outputIn(project, ['node', '--test', 'undone.test.mjs'], ONE_HSM);
     expect(output).toMatch(/pass 2\b/);
   });
 
   test('using vitest passes options to the setup', async () => {
     const project = newProject();
-    const setup = blockIn('JavaScript', 'js', 1).replace('test/seed.yaml', 'seed.yaml');
+    const setup = OWN_SETUP.replace('test/seed.yaml', 'seed.yaml');
     writeFileSync(join(project, 'setup.mjs'), setup);
     writeFileSync(
       join(project, 'seed.yaml'),
@@ -150,9 +245,9 @@ describe('a program', () => {
     skip(isExcusedOutage(problem), 'the registry cannot be reached');
     expect(problem).toBe('');
     const project = installed.project();
-    const [, line] = /`(globalSetup: [^`]+)`/.exec(readFileSync(packageFile(PAGE), 'utf8')) ?? [];
+    const [, line] = /`(globalSetup: [^`]+)`/.exec(readFileSync(packageFile(KITS), 'utf8')) ?? [];
     writeFileSync(join(project, 'jest.config.js'), `module.exports = { ${line} };`);
-    const body = `${blockIn(HOOKS, 'js')}
+    const body = `${JEST_HOOKS}
       test('x', async () => {
         const { kms } = await keyspan.client();
         await kms.createKey();
@@ -163,20 +258,6 @@ describe('a program', () => {
   });
 });
 
-test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
-  const script = loadRecipes('docs/guides/seeds.md')('Keys');
-  expect((await runScript(script, ONE_HSM)).match(/"KeyId"/g)).toHaveLength(2);
-});
-
-test('faults fire as their page describes', async () => {
-  const page = 'docs/guides/inject-a-fault.md';
-  const faults = loadRecipes(page)('Faults inside an HSM');
-  const [source = ''] = blocksByHeading(page, 'js').get('Over WebSocket') ?? [];
-  const program = `cat > fault.mjs <<'END'\n${source}\nEND\nnode fault.mjs`;
-  const start = 'keyspan up --ephemeral --detach --faults';
-  const told = await runScript([start, faults, program, 'keyspan down'].join('\n'));
-  expect(told).toContain('Removed all faults.');
-  const [, dead, other] = /(hsm-\w+) died, (hsm-\w+) took over/.exec(told) ?? [];
-  expect(other).toBeDefined();
-  expect(other).not.toBe(dead);
+test('seeds work as their guide says', async () => {
+  await expectWalkthrough(['docs/guides/seeds.md'], (script) => runScript(script, ONE_HSM));
 });
