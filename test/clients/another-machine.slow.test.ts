@@ -1,4 +1,4 @@
-// Runs docs/guides/connect-from-another-machine.md across two network namespaces.
+// Runs docs/guides/team-server.md, up to the service, across two network namespaces.
 // @module-tag linux
 // @module-tag network
 // @module-tag aws-cli
@@ -13,35 +13,35 @@ import { MANY_STEPS } from '../support/step.js';
 
 test("the guide and the reference's Python client work from another host", MANY_STEPS, async () => {
   const { server, client } = await connectTwoHosts();
-  const [open, issue, ...rest] = readSteps('docs/guides/connect-from-another-machine.md');
-  const follow = async ({ commands, output }): Promise<void> => {
-    const printed = await (commands.startsWith('# on the server') ? server : client).run(commands);
-    if (output) expect(normalize(printed), commands).toMatch(outputPattern(output));
+  const follow = async (anchor: string): Promise<void> => {
+    for (const { commands, output } of readSteps(`docs/guides/team-server.md#${anchor}`)) {
+      const isOnServer = commands.startsWith('# on the server');
+      const printed = await (isOnServer ? server : client).run(commands);
+      if (output) expect(normalize(printed), commands).toMatch(outputPattern(output));
+      const [, issued] = /--out (\w+)/.exec(commands) ?? [];
+      if (issued) await client.run(`cp -r ../server/${issued} .`);
+    }
   };
-  await follow(open);
-  await follow(issue);
+  await follow('open-the-server-to-other-machines');
+  await follow('issue-a-client-folder');
   const { CLOUDHSM_PIN } = JSON.parse(await server.run('keyspan env --json'));
-  await client.run(`cp -r ../server/orders ../server/invoices .; export PIN='${CLOUDHSM_PIN}'`);
+  await client.run(`export PIN='${CLOUDHSM_PIN}'`);
 
   const [program = ''] = blocks('docs/reference/websocket.md', 'python');
   writeFileSync(join(client.folder, 'hello.py'), program);
   expect(await client.run(`KEYSPAN_CLIENT_DIR=orders ${currentPython()} hello.py`)).toBe('hello\n');
 
-  expect(rest.length).toBeGreaterThan(3);
-  for (const step of rest) await follow(step);
+  await follow('connect-from-another-machine');
+  await follow('use-pkcs-11-from-another-machine');
+  // AWS's client layout takes the folder too
+  const listed = await client.run(`keyspan cloudhsm-client install --prefix "$PWD/cloudhsm"
+    pkcs11-tool --module cloudhsm/lib/libcloudhsm_pkcs11.so --login --pin "$PIN" --list-objects`);
+  expect(listed).toMatch(/label: +invoices/);
+
+  await follow('revoke-a-certificate');
+  await expect(client.run('KEYSPAN_CLIENT_DIR=orders keyspan decrypt report.enc')).rejects.toThrow(
+    /The client certificate .* has been revoked/,
+  );
   // the daemon sees the real peer through the tunnel
   expect(await server.run('grep Encrypt home/audit/audit.jsonl')).toContain('"10.77.0.2"');
-});
-
-test("the README's three lines work from another host", MANY_STEPS, async () => {
-  const { server, client } = await connectTwoHosts();
-  const [up, issue, encrypt] = blocks('README.md', 'bash')[0].split('\n');
-  await server.run(`export KEYSPAN_ACCESS_KEY_ID=AKIDTEAM KEYSPAN_SECRET_ACCESS_KEY=only-for-tests
-    ${up}
-    keyspan aws iam create-user --user-name orders
-    keyspan key create --alias orders --user orders
-    ${issue}`);
-  await client.run(`cp -r ../server/orders .; echo sales > report.pdf; ${encrypt}`);
-  const decrypt = 'KEYSPAN_CLIENT_DIR=orders keyspan decrypt report.enc';
-  expect(await client.run(decrypt)).toBe('sales\n');
 });

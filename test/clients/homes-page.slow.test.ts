@@ -7,7 +7,7 @@ import { outputIn } from '../support/programs/installed-project.js';
 import { MANY_STEPS } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const STEPS = readSteps('docs/guides/homes.md#saving-and-restoring-a-home');
+const STEPS = readSteps('docs/guides/operate-clusters.md#save-and-restore-a-home');
 
 /** Stands in for systemd. */
 const SYSTEMCTL = `systemctl() {

@@ -11,7 +11,7 @@ import { outputIn } from '../support/programs/installed-project.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const [UPGRADE, ROLLBACK] = readSteps('docs/guides/run-as-a-service.md#upgrade-it');
+const [UPGRADE, ROLLBACK] = readSteps('docs/guides/team-server.md#upgrade-the-service');
 const UNIT = 'examples/systemd/keyspan.service';
 
 /** The release labelled `broken` does not start. */

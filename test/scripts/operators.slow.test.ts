@@ -87,24 +87,31 @@ describe("the operator's walkthrough", () => {
   );
 });
 
-test('the examples in the guide run as printed', async () => {
+test('the examples in the guides run as printed', MANY_STEPS, async () => {
   await using daemon = await DaemonFixture.start({ hsms: 3, port: 0 });
-  const env = { ...withoutNpm(), KEYSPAN_HOME: daemon.home.root };
+  const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: daemon.home.root };
+  // homes-page.slow.test.ts runs the section that stops the daemon
+  const recovery = [
+    'add-replace-or-remove-an-hsm',
+    'back-up-a-cluster',
+    'restore-a-backup',
+    'check-and-repair-a-cluster',
+    'recover-lost-keys',
+  ];
   await expectWalkthrough(
     [
       'docs/guides/hsm-users.md',
-      'docs/guides/monitoring.md',
-      'docs/guides/audit-logs.md#the-daemons-audit-log',
-      'docs/guides/audit-logs.md#the-hsms-audit-logs',
+      'docs/guides/console.md',
+      ...recovery.map((anchor) => `docs/guides/operate-clusters.md#${anchor}`),
     ],
     (script) => outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );
 });
 
-test('the guide lists every metric', () => {
+test('the reference lists every metric', () => {
   const findNames = (path: string, pattern: RegExp): Set<string> =>
     new Set(readFileSync(packageFile(path), 'utf8').match(pattern));
   const declared = findNames('src/audit/metrics.ts', /\bkeyspan_\w+/g);
   expect(declared).toContain('keyspan_requests_total');
-  expect(findNames('docs/guides/monitoring.md', /(?<=`)keyspan_\w+/g)).toEqual(declared);
+  expect(findNames('docs/reference/logs.md', /(?<=`)keyspan_\w+/g)).toEqual(declared);
 });

@@ -28,7 +28,8 @@ export interface FileOptions extends SharedOptions {
 
 const KMS_WARNING =
   'The file alone cannot restore KMS keys, because their records are in the store. ' +
-  'To keep them, save the whole home: see docs/guides/homes.md, "Saving and restoring a home".';
+  'To keep them, save the whole home: see docs/guides/operate-clusters.md, ' +
+  '"Save and restore a home".';
 
 export function define(program: Command): void {
   const backup = program.add('backup', 'backups of clusters');
