@@ -15,19 +15,17 @@ import { freePort } from '../support/free-port.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
-/**
- * Tests the recipes in docs/guides/pkcs11.md that need Keyspan's own module, or a separate page.
- */
+/** Tests the recipes and tools in docs/guides/pkcs11.md that need Keyspan's own module. */
 const PAGE = 'docs/guides/pkcs11.md';
 const block = loadRecipes(PAGE);
-const ENGINE = 'OpenSSL 3 with the engine';
+const ENGINE = "Use OpenSSL's engine";
 
 let daemon: DaemonFixture;
 let folder: RecipeFolder;
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 2 });
   folder = new RecipeFolder(daemon.home.root);
-  folder.run(`${block('pkcs11-tool')}\n${block(ENGINE)}`);
+  folder.run(`${block('Generate a key and sign')}\n${block(ENGINE)}`);
 });
 afterAll(async () => {
   folder[Symbol.dispose]();
@@ -35,7 +33,9 @@ afterAll(async () => {
 });
 
 test('OpenSSL signs through the provider', () => {
-  const output = folder.run(block('OpenSSL 3 with the provider'));
+  const output = folder.run(`${block("Use OpenSSL's provider")}
+    openssl req -new -x509 -key "$KEY" -subj /CN=localhost -days 30 -out provider.pem
+    openssl verify -CAfile provider.pem provider.pem`);
   expect(output).toContain('Verified OK');
   expect(output).toContain('provider.pem: OK');
 });
@@ -99,19 +99,31 @@ function windowsProgram(): Buffer {
 
 test('osslsigncode signs a Windows program', () => {
   writeFileSync(join(folder.path, 'app.exe'), windowsProgram());
-  const output = folder.run(block('Windows programs'));
+  const output = folder.run(`
+    osslsigncode sign -pkcs11module "$KEYSPAN_PKCS11_MODULE" -certs site.pem -h sha256 \\
+      -key "pkcs11:object=signer;type=private;pin-value=$KEYSPAN_P11_PIN" \\
+      -in app.exe -out signed.exe
+    osslsigncode verify -CAfile site.pem -in signed.exe`);
   expect(output).toMatch(/Signature verification: ok/);
 });
 
 test('jarsigner signs with a key that keytool generated', () => {
-  folder.run(block('Java'));
-  expect(folder.run(block('Java', 1))).toContain('jar verified.');
+  const output = folder.run(`${block('Use Java')}
+    jar --create --file orders.jar order.txt
+    jarsigner -providerClass sun.security.pkcs11.SunPKCS11 -providerArg java.cfg \\
+      -keystore NONE -storetype PKCS11 -storepass "$KEYSPAN_P11_PIN" orders.jar orders
+    jarsigner -verify orders.jar`);
+  expect(output).toContain('jar verified.');
 });
 
 test('ssh-keygen issues user certificates', () => {
   folder.write('askpass', '#!/bin/sh\nprintf "%s\\n" "$KEYSPAN_P11_PIN"\n');
   const ask = 'export SSH_ASKPASS=$PWD/askpass SSH_ASKPASS_REQUIRE=force';
-  const output = folder.run(`${ask}\n${block('OpenSSH', 1)}`);
+  const output = folder.run(`${ask}
+    ssh-keygen -D "$KEYSPAN_PKCS11_MODULE" | grep ' signer$' > authority.pub
+    ssh-keygen -q -t ed25519 -N '' -f alice
+    ssh-keygen -s authority.pub -D "$KEYSPAN_PKCS11_MODULE" -I alice -n alice -V +1d alice.pub
+    ssh-keygen -L -f alice-cert.pub`);
   expect(output).toMatch(/Type: ssh-ed25519-cert-v01@openssh.com user certificate/);
   expect(output).toMatch(/Signing CA: RSA .+ \(using rsa-sha2-\d+\)/);
 });
@@ -134,7 +146,7 @@ test('node-webcrypto-p11 signs, although it does not request locking', () => {
   expect(folder.run('node webcrypto.mjs')).toBe('true\n');
 });
 
-const [GCM_MECHANISM = ''] = blocksByHeading(PAGE, 'c').get('C and Node.js') ?? [];
+const [GCM_MECHANISM = ''] = blocksByHeading(PAGE, 'c').get('Encrypt with AES-GCM') ?? [];
 const ENCRYPT = `
 #include <dlfcn.h>
 #include <p11-kit/pkcs11.h>
@@ -186,7 +198,8 @@ test("p11-kit loads the module without any environment variable, and finds the u
   const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
   const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
   const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
-  const output = folder.runAtHome(`${own}\n${block('Applications that use p11-kit')}\n${listed}`);
+  const register = block('Register the module with p11-kit');
+  const output = folder.runAtHome(`${own}\n${register}\n${listed}`);
   expect(output).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
   expect(output).toMatch(/Label: cluster-\w+/);
 });

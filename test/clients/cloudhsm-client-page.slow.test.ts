@@ -7,12 +7,19 @@ import { withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
+/** The section on OpenSSL runs in openssl/servers.slow.test.ts. */
+const SECTIONS = [
+  'run-a-program',
+  'install-the-client-for-your-own-cluster',
+  'require-mutual-tls',
+].map((anchor) => `docs/guides/cloudhsm-client.md#${anchor}`);
+
 test("a script that follows AWS's user guide signs with token=hsm1, also over mutual TLS", async () => {
   const folder = temporaryDirectory();
   const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
   const env = { PATH, KEYSPAN_HOME: `${folder}/home`, AWS_EC2_METADATA_DISABLED: 'true' };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(['docs/guides/cloudhsm-client.md'], (script) =>
+  await expectWalkthrough(SECTIONS, (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );
 }, 400_000);

@@ -1,5 +1,5 @@
-// Checks what the table in docs/guides/pkcs11.md says about Java, with Keyspan's module and with
-// p11-kit's client.
+// Checks what the table in docs/reference/pkcs11.md says about Java, with Keyspan's module and
+// with p11-kit's client.
 // @module-tag jdk
 // @module-tag p11-kit
 import { readFileSync } from 'node:fs';
@@ -137,7 +137,7 @@ const readJavaVersion = (): number => Number(/\d+/.exec(folder.run('java --versi
  * requests, unless Java has a workaround of its own.
  */
 function isPromised(row: string, module: 'ours' | 'stock'): boolean {
-  const lines = readFileSync(packageFile('docs/guides/pkcs11.md'), 'utf8').split('\n');
+  const lines = readFileSync(packageFile('docs/reference/pkcs11.md'), 'utf8').split('\n');
   const found = lines.filter((line) => line.startsWith(`| ${row}`));
   // take the row with the shortest name, because longer names may start with the same words
   const [line = ''] = found.sort((a, b) => a.indexOf(' |') - b.indexOf(' |'));

@@ -20,12 +20,16 @@ import { NGINX, nginxSettings } from '../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
 /**
- * Runs the recipes in docs/guides/pkcs11.md exactly as written, with the programs that they are
- * written for.
+ * Runs the recipes in docs/guides/pkcs11.md exactly as written, and the other tools that the page
+ * names.
  */
 const PAGE = 'docs/guides/pkcs11.md';
-const [LOAD_STORE = ''] = blocksByHeading(PAGE, 'java').get('Java') ?? [];
+const [LOAD_STORE = ''] = blocksByHeading(PAGE, 'java').get('Use Java') ?? [];
 const block = loadRecipes(PAGE);
+const SIGN = block('Generate a key and sign');
+const ENGINE = block("Use OpenSSL's engine");
+/** The recipe's lines that set OPENSSL_CONF and KEY. */
+const ENGINE_VARIABLES = ENGINE.split('\n').slice(1, 3).join('\n');
 
 /** Signs with a key of the manual's key store. Its arguments are an alias and a count. */
 const SIGN_JAVA = `
@@ -120,6 +124,37 @@ public class Pairs {
   }
 }`;
 
+/** Goes on from the manual's recipe for the engine, with a request and a stored certificate. */
+const MORE_CERTIFICATES = `
+openssl req -new -engine pkcs11 -keyform engine -key "$KEY" -subj /CN=localhost -out site.csr
+openssl req -verify -noout -in site.csr
+openssl x509 -in site.pem -outform DER -out site.der
+pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --login --pin "$KEYSPAN_P11_PIN" \\
+  --write-object site.der --type cert --label signer --id 0a`;
+
+const formatServerCommand = (port: number): string =>
+  'openssl s_server -engine pkcs11 -keyform engine -key "$KEY" -cert site.pem ' +
+  `-accept 127.0.0.1:${port} -www -quiet`;
+
+const GNUTLS = `
+export GNUTLS_PIN="$KEYSPAN_P11_PIN"
+gnutls() { p11tool --provider "$KEYSPAN_PKCS11_MODULE" --login "$@"; }
+TOKEN=$(gnutls --list-token-urls | grep Keyspan)
+gnutls --generate-privkey ecdsa --curve secp256r1 --label gnu "$TOKEN"
+gnutls --test-sign "$TOKEN;object=gnu;type=private"
+gnutls --list-all "$TOKEN"`;
+
+const NSS = String.raw`
+mkdir nss
+certutil -N -d sql:nss --empty-password
+modutil -force -dbdir sql:nss -add Keyspan -libfile "$KEYSPAN_PKCS11_MODULE"
+SLOT=$(modutil -dbdir sql:nss -list Keyspan | sed -n 's/.*Token Name: *\([^ ]*\) *$/\1/p')
+printf %s "$KEYSPAN_P11_PIN" > pin
+head -c 64 /dev/urandom > noise
+certutil -S -d sql:nss -h "$SLOT" -f pin -z noise -n web -s CN=web -x -t u,u,u -k rsa -g 2048
+certutil -L -d sql:nss -h "$SLOT" -f pin
+certutil -K -d sql:nss -h "$SLOT" -f pin`;
+
 const LIST = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --login --pin "$KEYSPAN_P11_PIN" -O';
 
 let daemon: DaemonFixture;
@@ -146,13 +181,15 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for pkcs11-tool create keys and signatures that OpenSSL verifies', () => {
-    const output = folder.run(block('pkcs11-tool'));
+    const output = folder.run(`${SIGN}
+      p11 --keypairgen --key-type EC:prime256v1 --label curve --id 0b
+      p11 --list-objects`);
     expect(output).toContain('Verified OK');
     expect(output.match(/Private Key Object/g)?.length).toBe(4);
   });
 
   test('for pkcs11-tool decrypt what OpenSSL encrypted, and destroy a key', () => {
-    const [shorthand = ''] = block('pkcs11-tool').split('\n');
+    const [shorthand = ''] = SIGN.split('\n');
     const output = folder.run(`${shorthand}\n${MORE_MECHANISMS}`);
     expect(output).toContain('Signature Verified Successfully');
     // the key is listed when it is created, but not after it is destroyed
@@ -160,35 +197,36 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test("run all of pkcs11-tool's self-tests in two lines, without an error", () => {
-    const first = block('PKCS #11');
+    const first = block('Load the module');
     const output = folder.run(first.split('\n').slice(1).join('\n'));
     expect(output).toContain('No errors');
     expect(output).not.toMatch(/ERR:/);
   });
 
   test('for OpenSSL create requests and certificates, and serve TLS', async () => {
-    const made = folder.run(block('OpenSSL 3 with the engine'));
+    const made = folder.run(ENGINE + MORE_CERTIFICATES);
     expect(made).toContain('site.pem: OK');
     expect(made).toContain('Certificate Object');
     const port = await freePort();
-    const server = block('OpenSSL 3 with the engine', 1).replaceAll('8443', String(port));
-    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 3).join('\n');
-    const output = folder.run(`${before}\n${server}`);
+    const output = folder.run(`${ENGINE_VARIABLES}
+      ${formatServerCommand(port)} &
+      trap "kill $!" EXIT
+      sleep 1
+      echo | openssl s_client -connect 127.0.0.1:${port} -CAfile site.pem -brief \\
+        -verify_return_error`);
     expect(output).toMatch(/Verification: OK/);
   });
 
   test('for OpenSSL provide keys to servers that do not initialize the engine', () => {
     folder.write('load.py', LOAD_KEY);
-    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 3).join('\n');
-    expect(folder.run(`${before}\npython3 load.py "$KEY"`)).toContain('a private key');
+    expect(folder.run(`${ENGINE_VARIABLES}\npython3 load.py "$KEY"`)).toContain('a private key');
   });
 
   test('for nginx serve TLS, including from new workers', async () => {
     const port = await freePort();
     folder.write('nginx.conf', nginxSettings(PAGE, port));
-    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 2).join('\n');
     const ask = `curl -sS --max-time 20 --retry 5 --retry-connrefused --cacert site.pem $SITE`;
-    const output = folder.run(`${before}
+    const output = folder.run(`${ENGINE_VARIABLES}
       SITE=https://localhost:${port}
       sed -i "s/=PIN/=$KEYSPAN_P11_PIN/" nginx.conf
       ${NGINX} -e nginx.log -p "$PWD" -c nginx.conf > /dev/null 2>&1
@@ -199,7 +237,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
 
   test('for Java leave no unstored key pair behind', async () => {
     folder.write('Pairs.java', PAIRS);
-    const [configure = ''] = block('Java').split('\n');
+    const [configure = ''] = block('Use Java').split('\n');
     const objects = (): string => folder.run(LIST);
     const before = objects();
     const made = folder.run(`${configure}\njava Pairs.java java.cfg "$KEYSPAN_P11_PIN"`);
@@ -208,7 +246,10 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for Java create keys and sign, including from a program', () => {
-    expect(folder.run(block('Java'))).toMatch(/orders, PrivateKeyEntry/);
+    const made = folder.run(`${block('Use Java')}
+      $KEYTOOL -genkeypair -alias invoices -keyalg EC -groupname secp256r1 -dname CN=invoices
+      $KEYTOOL -certreq -alias orders | openssl req -verify -noout`);
+    expect(made).toMatch(/orders, PrivateKeyEntry/);
     const keys = folder.run(`${LIST} --type privkey --id ${Buffer.from('orders').toString('hex')}`);
     expect(keys).toMatch(/never extractable, local$/m);
     folder.write('Sign.java', SIGN_JAVA);
@@ -217,19 +258,19 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for GnuTLS create a key and test it', () => {
-    const output = folder.run(block('GnuTLS'));
+    const output = folder.run(GNUTLS);
     expect(output).toContain('Verifying against public key in the token... ok');
   });
 
   test('for p11-kit make the cluster visible to all of its clients', async () => {
-    const output = folder.runAtHome(block('Applications that use p11-kit'));
+    const output = folder.runAtHome(block('Register the module with p11-kit'));
     const { cluster } = await daemon.status();
     expect(output).toContain(`token: ${cluster.id}`);
     expect(output).toContain(`Label: ${cluster.id}`);
   });
 
   test('for p11-kit reach a cluster on another machine', () => {
-    const [entry] = blocks('docs/guides/connect-from-another-machine.md', 'ini');
+    const [entry] = blocks(PAGE, 'ini');
     const output = folder.runAtHome(`
       keyspan cert issue --principal arn:aws:iam::123456789012:user/signer --out far
       unset P11_KIT_SERVER_ADDRESS KEYSPAN_ENDPOINTS
@@ -248,12 +289,12 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for NSS create a certificate in the token', () => {
-    const output = folder.run(block('NSS'));
+    const output = folder.run(NSS);
     expect(output).toMatch(/:web +u,u,u/);
   });
 
   test('for OpenSSH list keys that a user can log in with', async () => {
-    folder.run(block('OpenSSH'));
+    folder.run(`ssh-keygen -D "$KEYSPAN_PKCS11_MODULE" | grep ' signer$' > authorized_keys`);
     const port = await freePort();
     const { username } = userInfo();
     if (process.getuid?.() === 0) mkdirSync('/run/sshd', { recursive: true });
@@ -301,10 +342,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
 
   test('let an OpenSSL TLS server respond to every client while each HSM is killed in turn', async () => {
     const port = await freePort();
-    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 3).join('\n');
-    const [serve = ''] = block('OpenSSL 3 with the engine', 1).split('\n');
-    const command = serve.replace('8443', String(port)).replace(/ &$/, '');
-    const server = folder.start(`${before}\nexec ${command}`);
+    const server = folder.start(`${ENGINE_VARIABLES}\nexec ${formatServerCommand(port)}`);
     const connect = (): string =>
       folder.run(
         `echo | openssl s_client -connect 127.0.0.1:${port} -CAfile site.pem -brief ` +

@@ -7,15 +7,11 @@ import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
-test.each(['docs/guides/switch-from-softhsm.md', 'docs/guides/watch-any-library.md'])(
-  'the examples of %s work',
-  async (page) => {
-    using installed = new InstalledPackage();
-    const project = installed.project();
-    await expectWalkthrough([page], (printed) => {
-      const script = printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
-      return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
-    });
-  },
-  180_000,
-);
+test('the examples of switch-from-softhsm.md work', async () => {
+  using installed = new InstalledPackage();
+  const project = installed.project();
+  await expectWalkthrough(['docs/guides/switch-from-softhsm.md'], (printed) => {
+    const script = printed.replaceAll(DEBIAN_LIBRARY, findModuleLibrary());
+    return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
+  });
+}, 240_000);

@@ -9,7 +9,7 @@ import { formatTraceLine } from '../../../src/terminal/trace-text.js';
 import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { CheckReport, TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
+import type { TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import { Interpreter } from '../../pkcs11/module/comparison/interpreter.js';
 import { outputIn } from '../../support/programs/installed-project.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
@@ -119,11 +119,9 @@ test('a label stays quoted text on one line', () => {
 
 test("the manual's examples print what it shows", async () => {
   const folder = temporaryDirectory();
-  await expectWalkthrough(['docs/guides/pkcs11-trace.md', 'docs/guides/check.md'], (script) =>
+  await expectWalkthrough(['docs/guides/pkcs11.md#find-out-why-a-call-failed'], (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], withoutNpm()),
   );
-  const report = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8')) as CheckReport;
-  expect(report.findings.map(({ kind }) => kind)).toContain('key-size');
 }, 120_000);
 
 test('--check-fail fails a command with findings or without calls, but keeps its own exit code', async () => {

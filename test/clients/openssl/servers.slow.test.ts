@@ -31,7 +31,7 @@ import {
 } from '../../support/programs/openssl-scene.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const PAGE = 'docs/guides/cloudhsm-openssl.md';
+const PAGE = 'docs/guides/cloudhsm-client.md';
 
 let scene: OpenSslScene;
 
@@ -51,7 +51,7 @@ afterAll(() => scene?.[Symbol.asyncDispose]());
 
 test("the manual's script makes a certificate", async () => {
   const folder = temporaryDirectory();
-  await expectWalkthrough([PAGE], (script) =>
+  await expectWalkthrough([`${PAGE}#use-openssl`], (script) =>
     outputIn(folder, ['bash', '-euc', script], withoutNpm()),
   );
 });

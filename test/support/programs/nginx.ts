@@ -1,5 +1,5 @@
 import { userInfo } from 'node:os';
-import { blocksByHeading } from '../manual/recipes.js';
+import { blocks } from '../manual/manual-examples.js';
 
 export const NGINX = '/usr/sbin/nginx';
 
@@ -13,7 +13,7 @@ const FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
  * port.
  */
 export function nginxSettings(page: string, port: number): string {
-  const [settings = ''] = blocksByHeading(page, 'nginx').get('nginx') ?? [];
+  const [settings = ''] = blocks(page, 'nginx');
   const own = settings
     .replace('www-data', userInfo().username)
     .replace('8443', String(port))
