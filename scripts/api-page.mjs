@@ -19,8 +19,8 @@ const MODULES = [
 const HEAD = `# JavaScript API
 
 This page lists the package's exports, for both \`import\` and \`require\`, except the
-[fixtures of \`keyspan/vitest\`](../guides/test-kits.md#javascript). For
-examples, see [Testing and CI](../guides/ci.md#javascript) and
+[fixtures of \`keyspan/vitest\`](../guides/test-kits.md#test-with-vitest). For
+examples, see [Test kits](../guides/test-kits.md) and
 [the client library](../guides/client-library.md).
 
 ## Short forms of KMS's methods

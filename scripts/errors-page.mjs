@@ -94,7 +94,7 @@ if (orphans.length > 0) throw new Error(`no error family covers ${orphans.join('
 
 const head = `# Errors
 
-Every error has a stable code, so compare codes and not messages. [S3](../guides/s3.md) returns
+Every error has a stable code, so compare codes and not messages. [S3](s3.md) returns
 AWS's codes, which are not repeated here.
 
 ## Common mistakes

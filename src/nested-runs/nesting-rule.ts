@@ -1,5 +1,5 @@
 // Which installation a script gets inside a command that judges it. Pure. It follows the tables in
-// docs/guides/nested-runs.md.
+// docs/reference/verdicts.md#nested-installations.
 import type { UpState } from '../run-state/run-folder.js';
 import type { SettingName } from '../settings/settings.js';
 

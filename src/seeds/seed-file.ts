@@ -14,7 +14,7 @@ import { readKeys, type SeededKey } from './key-schema.js';
 import { loadPolicyFiles } from './policy-files.js';
 
 /**
- * The contents of a seed file; docs/guides/seeds.md describes the format. Errors name fields but
+ * The contents of a seed file; docs/reference/seeds.md has the format. Errors name fields but
  * never quote values, which may be secret.
  */
 export interface Seed {

@@ -38,7 +38,7 @@ export interface KeyspanOptions extends Omit<
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
  * reason. A surrounding `keyspan check`, `drill` or `permissions` sees it too
- * (docs/guides/nested-runs.md).
+ * (docs/reference/verdicts.md#nested-installations).
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>

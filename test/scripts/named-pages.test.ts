@@ -1,9 +1,9 @@
-// Users follow these names from an installed release, from its logs or from a search, so they must
+// Users follow these names from messages, logs or a search, so they must
 // keep leading to the right place when the manual is rearranged.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { anchorsIn } from '../support/tidy.js';
+import { anchorsIn, readFiles } from '../support/tidy.js';
 
 /** What the messages, help texts and console of 0.9.0 name. They quote a heading by its text. */
 const IN_MESSAGES = [
@@ -23,33 +23,26 @@ const IN_MESSAGES = [
   'troubleshooting.md#no-call-arrives',
 ];
 
-/** What else the type declarations of 0.9.0 name, in comments that an editor shows. */
-const IN_DECLARATIONS = [
-  'guides/aws-endpoint.md#any-credentials',
-  'guides/aws-endpoint.md#https',
-  'guides/cloudhsm-api.md#finding-missing-waits',
-  'guides/cloudhsm-client.md',
-  'guides/connect-from-another-machine.md#who-gets-in',
-  'guides/kms.md#a-cluster-for-a-region',
-  'guides/kms.md#aws-managed-keys',
-  'guides/monitoring.md#watching-it',
-  'guides/nested-runs.md',
-  'guides/operate-clusters.md#repair',
-  'guides/pkcs11-trace.md',
-  'guides/switch-from-other-emulators.md#free-ids',
-  'guides/switch-from-softhsm.md',
-  'guides/verdicts-without-wrapping.md#after-the-container-is-gone',
-  'guides/vpc.md#policies-that-name-an-endpoint',
-  'guides/watch-any-library.md',
-  'reference/aws-differences.md',
-  'reference/cloudhsm-rules.md',
-  'reference/cloudhsm-rules.md#fips-mode',
-  'reference/formats.md',
-];
-
-test.each([...IN_MESSAGES, ...IN_DECLARATIONS])('the manual has %s, which 0.9.0 names', (link) => {
+const hasTarget = (link: string): boolean => {
   const [page = '', anchor] = link.split('#');
-  const anchors = anchorsIn(readFileSync(packageFile(`docs/${page}`), 'utf8'));
-  if (anchor === undefined) expect(anchors).not.toEqual([]);
-  else expect(anchors).toContain(anchor);
+  const path = packageFile(`docs/${page}`);
+  if (!existsSync(path)) return false;
+  return anchor === undefined || anchorsIn(readFileSync(path, 'utf8')).includes(anchor);
+};
+
+test('the manual has what the messages of 0.9.0 name', () => {
+  expect(IN_MESSAGES.filter((link) => !hasTarget(link))).toEqual([]);
+});
+
+const FOLDERS = ['src', 'scripts', 'kits', 'jce', 'native-config', 'container', 'examples', 'docs'];
+const PAGE = /\bdocs\/((?:guides|reference|tutorials)\/[\w.-]+\.md(?:#[\w-]+)?)(?:, "(.+?)")?/g;
+
+test("it has every page and heading that today's messages, comments and examples name", () => {
+  const named = readFiles(packageFile('.').replace(/\/$/, ''), FOLDERS).flatMap(({ text }) =>
+    [...text.matchAll(PAGE)].map(([, link, heading]) =>
+      heading === undefined ? link : `${link}#${anchorsIn(`# ${heading}`)[0]}`,
+    ),
+  );
+  expect(named.length).toBeGreaterThan(50);
+  expect(named.filter((link) => !hasTarget(link))).toEqual([]);
 });

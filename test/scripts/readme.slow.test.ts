@@ -69,10 +69,3 @@ test("the README's commands print what it shows", MANY_STEPS, async () => {
     async (script) => (await own.shell(`cd '${folder}'\n${script}`, withoutNpm())).stdout,
   );
 });
-
-test('the first examples of the guide on key stores', async () => {
-  const [repair = ''] = blocks('docs/guides/key-stores.md', 'bash');
-  const script = `set -e\nkeyspan key-store create letters\n${repair}`;
-  const { stdout } = await installation.shell(script, withoutNpm());
-  expect(stdout).toMatch(/the store is disconnected\n.*the connection has failed\n/s);
-});

@@ -100,8 +100,8 @@ export function diagnoseProxy(store: KeyStoreSummary): KeyTrouble | undefined {
 }
 
 /**
- * The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). The
- * codes of a proxy have several causes each, so their advice comes with the proxy's health.
+ * The cause of each ConnectionErrorCode, and what to do about it (docs/reference/key-stores.md).
+ * The codes of a proxy have several causes each, so their advice comes with the proxy's health.
  */
 const ADVICE: Readonly<Record<string, string>> = {
   INVALID_CREDENTIALS:

@@ -26,7 +26,7 @@ export const formatFields = (fields: TraceFields): string =>
     .map(([name, value]) => `${name}=${formatValue(value, name)}`)
     .join(', ');
 
-/** One finished PKCS #11 call (docs/guides/pkcs11-trace.md). */
+/** One finished PKCS #11 call (docs/guides/pkcs11.md#trace-every-call). */
 export interface TracedCall {
   /** ISO 8601 */
   readonly time: string;

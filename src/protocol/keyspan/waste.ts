@@ -1,4 +1,4 @@
-// What a check says about habits that pass tests and hurt in production (docs/guides/waste.md).
+// What a check says about habits that pass tests and hurt in production (docs/guides/check.md).
 import { LIMITS } from '../../core/limits.js';
 import type { WasteRuleId } from '../../rule-books/waste-rules.js';
 

@@ -20,14 +20,14 @@ export const ENDPOINT_SETTINGS = {
     type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
     secret: true,
   },
-  /** See [any credentials](docs/guides/aws-endpoint.md#any-credentials). */
+  /** See [any credentials](docs/guides/aws-endpoint.md#accept-any-credentials). */
   auth: {
     type: types.choice('verify', 'any'),
     default: 'verify',
     flag: '--auth <mode>',
     help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
   },
-  /** See [HTTPS](docs/guides/aws-endpoint.md#https). */
+  /** See [HTTPS](docs/guides/aws-endpoint.md#connect-over-https). */
   tls: {
     type: types.boolean,
     default: false,
@@ -35,8 +35,8 @@ export const ENDPOINT_SETTINGS = {
     help: "give AWS's clients the HTTPS URL and its CA, for policies that require TLS",
   },
   /**
-   * Trusts a header that names the [AWS service](docs/guides/kms.md#aws-managed-keys) that a
-   * request came through. Any caller can forge it.
+   * Trusts a header that names the [AWS service](docs/reference/kms.md#requests-through-a-service)
+   * that a request came through. Any caller can forge it.
    */
   trustServiceHeader: { type: types.boolean, default: false },
   /** It sets `aws:SourceVpc`. */
@@ -45,7 +45,7 @@ export const ENDPOINT_SETTINGS = {
     flag: '--source-vpc <id>',
     help: 'for policies: all clients come through an endpoint in this VPC',
   },
-  /** It sets [`aws:SourceVpce`](docs/guides/vpc.md#policies-that-name-an-endpoint). */
+  /** It sets [`aws:SourceVpce`](docs/reference/vpc.md#policies-that-name-an-endpoint). */
   sourceVpce: {
     type: types.ec2Id('vpce'),
     flag: '--source-vpce <id>',
@@ -71,8 +71,8 @@ export const ENDPOINT_SETTINGS = {
     help: 'do not say at the end how many requests AWS would refuse',
   },
   /**
-   * See [Verdicts without
-   * wrapping](docs/guides/verdicts-without-wrapping.md#after-the-container-is-gone).
+   * See [Checking programs in
+   * containers](docs/guides/verdicts-without-wrapping.md#after-the-container-is-gone).
    */
   reports: {
     type: types.path,

@@ -87,11 +87,11 @@ export const INSTALLATION_SETTINGS = {
   },
   /**
    * Stores the KMS keys of these regions in [separate
-   * clusters](docs/guides/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
+   * clusters](docs/reference/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
    */
   regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
   /**
-   * An existing cluster keeps it. [local-kms](docs/guides/switch-from-other-emulators.md#free-ids)
+   * An existing cluster keeps it. [local-kms](docs/reference/services.md#free-ids)
    * allows other ids.
    */
   account: {
@@ -108,7 +108,7 @@ export const INSTALLATION_SETTINGS = {
     flag: '--eni-mode <mode>',
     help: 'give each HSM its own address or its own port',
   },
-  /** See [what it opens](docs/guides/connect-from-another-machine.md#who-gets-in). */
+  /** See [what it opens](docs/reference/deployment.md#who-gets-in). */
   bind: {
     type: types.string(256),
     default: '127.0.0.1',
@@ -126,7 +126,7 @@ export const INSTALLATION_SETTINGS = {
     flag: '--seed <file>',
     help: 'create the same keys, tokens and accounts at every start (docs/guides/seeds.md)',
   },
-  /** How often the HSMs are compared and [repaired](docs/guides/operate-clusters.md#repair). */
+  /** How often the HSMs are compared and [repaired](docs/reference/cluster-failures.md#repair). */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   /**
    * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default; `up
@@ -137,7 +137,7 @@ export const INSTALLATION_SETTINGS = {
     default: Math.min(3_600, Math.ceil(LIMITS.work_timeout_ms / 1_000)),
     flag: '--start-timeout <s>',
   },
-  /** The metrics are for [Prometheus](docs/guides/monitoring.md#watching-it). */
+  /** The metrics are for [Prometheus](docs/reference/logs.md#metrics). */
   metricsPort: {
     type: types.port,
     flag: '--metrics <port>',

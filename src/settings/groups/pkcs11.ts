@@ -17,7 +17,7 @@ export const PKCS11_SETTINGS = {
     flag: '--softhsm',
     help: 'for programs that load SoftHSM2: watch their calls (Linux)',
   },
-  /** Keyspan then [watches that library](docs/guides/watch-any-library.md) instead of SoftHSM2. */
+  /** Keyspan then [watches that library](docs/guides/switch-from-softhsm.md) instead. */
   module: {
     type: types.path,
     flag: '--module <path>',
