@@ -27,6 +27,11 @@ test.each([
   expect(diagnose(state, health)).toBeUndefined();
 });
 
+test.each(['CONNECTED', 'DISCONNECTED'])("a proxy's own full stop is not doubled: %s", (state) => {
+  const health = { state: 'UNAVAILABLE', reason: 'it said: No login.', managers: [] } as const;
+  expect(describeProxyTrouble({ ...place, state, health })).toMatch(/No login\.$/);
+});
+
 const failed = { ...place, state: 'FAILED', proxy: 'https://localhost/kms/xks/v1' };
 
 test('no cause is guessed from the error code once the daemon has forgotten it', () => {

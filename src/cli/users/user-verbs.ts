@@ -9,9 +9,16 @@ import { listClusters } from '../../installation/cluster-selection.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { EXIT, note, printResult, table } from '../../terminal/output.js';
+import { withHint } from '../../terminal/error-text.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { confirm } from '../../terminal/prompt.js';
-import { logInAdmin, type AdminOptions } from './admin-login.js';
+import {
+  explainInputOrder,
+  logInAdmin,
+  openAdminSession,
+  readAdminLogin,
+  type AdminOptions,
+} from './admin-login.js';
 
 interface UserOptions extends AdminOptions {
   readonly name: string;
@@ -59,8 +66,12 @@ async function setPassword(
   const approval = readApprovalParam(options);
   const cluster = await nameCluster(options);
   using passwords = new Passwords();
-  await using admin = await logInAdmin({ ...options, ...cluster }, passwords);
-  const password = await passwords.readNew(username, options.passwordFile);
+  const login = await readAdminLogin({ ...options, ...cluster }, passwords);
+  // a pipe with only the new password must not count toward the admin's lockout
+  const password = await passwords.readNew(username, options.passwordFile).catch((error) => {
+    throw withHint(error, options.passwordFile ? undefined : explainInputOrder(login));
+  });
+  await using admin = await openAdminSession({ ...options, ...cluster }, login);
   const user = await admin.act(action, { username, role, password, ...approval });
   const change = action === 'UserCreate' ? 'Created' : 'Changed the password of';
   return report({ ...options, ...cluster }, change, user);

@@ -80,9 +80,10 @@ export function describeProxyTrouble(store: KeyStoreSummary): string | undefined
   if (health?.reason === undefined) return undefined;
   // the attempt did not get as far as the proxy, so the health is that of an earlier one
   if (state === 'FAILED' && !hasFailedAtProxy(store)) return undefined;
-  if (state !== 'CONNECTED') return `The reason: ${health.reason}.`;
+  const reason = health.reason.replace(/\.$/, '');
+  if (state !== 'CONNECTED') return `The reason: ${reason}.`;
   const word = health.state === 'DEGRADED' ? 'degraded' : 'unhealthy';
-  return `The proxy is ${word}: ${health.reason}.`;
+  return `The proxy is ${word}: ${reason}.`;
 }
 
 /** @returns undefined unless a connected store's proxy is down. A degraded one still serves keys */

@@ -203,7 +203,12 @@ test('commands take a cluster and its key store through life', WITH_AWS, async (
   await step('users can be managed by another admin, whose password is read first', async () => {
     await text(`user create bob --role admin --password-file ${file('bob', 'bobs-password\n')}`);
     const wrong = await piped('user create carol --admin bob', 'carols-password\nbobs-password\n');
-    expect(wrong.stderr).toContain('HsmCredentialsRefused');
+    expect(wrong.stderr).toMatch(/HsmCredentialsRefused[^]*the admin bob[^]*lock/);
+    // more often than the lockout allows, so none of these may count as a login
+    for (let attempt = 0; attempt < 6; attempt++) {
+      const { stderr } = await piped('user create carol --admin bob', 'carols-password\n');
+      expect(stderr).toMatch(/No password was given for carol[^]*first line[^]*admin bob/);
+    }
     await piped('user create carol --admin bob', 'bobs-password\ncarols-password\n');
     expect(await text('user list')).toMatch(/^bob +admin [^]*^carol +crypto-user /m);
   });
