@@ -38,15 +38,15 @@ A string in place of a blob is read as base64. The first string that you pass as
 
 ## How a stream can lose data
 
-\`encryptStream\` sees only the object that you pass, and only from the call on. In these cases, it
-can encrypt incomplete data without an error:
+\`encryptStream\` cannot see what happened to its source before the call, or what happens to a
+stream that the source wraps. In these cases, it can encrypt incomplete data without an error:
 
 | case | what to do |
 |---|---|
 | The source was read before the call, or a loop over it had begun | Open the data again |
-| Each attempt wraps the same stream anew, as in \`file.pipe(createGzip())\` | Reuse the wrapper |
-| A closed wrapper, such as \`Readable.from(generator)\`, held the generator | Pass the generator |
-| Other code reads the stream inside a wrapper | Give the data only one reader |
+| Each retry wraps the same stream again: \`file.pipe(createGzip())\` | Reuse the first wrapper |
+| A wrapper like \`Readable.from(generator)\` has closed your generator | Pass the generator |
+| You pass a wrapper, and other code reads the stream inside it | Give the data only one reader |
 | Other code shares an iterator that is not a generator | Give the data only one reader |
 | Other code closes an iterator halfway | Stop reading the output instead |
 | An iterable returns the same iterator twice | Return a new iterator each time |

@@ -21,9 +21,9 @@ const isAwsError = (code) =>
 const FAMILIES = [
   {
     title: 'Returned by the service',
-    text: `These have the same names as on AWS. IAM and STS shorten some, such as
-\`AccessDenied\` and \`ValidationError\`. The client library throws them as a \`ServiceError\`,
-and the command line exits with 254.
+    text: `These errors have the same names as on AWS. IAM and STS shorten some names, such
+as \`AccessDenied\` and \`ValidationError\`. The client library throws each error as a
+\`ServiceError\`, and the command line exits with 254.
 
 The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
@@ -40,26 +40,27 @@ services share: \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
     title: 'Installation errors',
     text: `These come from the daemon, the client library and the command line. The command line
 exits with 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and \`KeyspanDeadlineExceeded\`,
-and with 252 for \`KeyspanUsage\`. For the others, it exits with 254 if the daemon refused, and
-otherwise with 1.`,
+and with 252 for \`KeyspanUsage\`. For the others, it exits with 254 if the daemon refused the
+request, and otherwise with 1.`,
     owns: (code) => code.startsWith('Keyspan'),
   },
   {
     title: 'Store errors',
-    text: 'These appear in logs, and when `keyspan up` cannot use a home.',
+    text: `These errors come from Keyspan's database. They appear in logs, and when
+\`keyspan up\` cannot use a home.`,
     owns: (code) => code.startsWith('Store'),
   },
   {
     title: 'Vault errors',
-    text: `A vault is the cluster that holds KMS keys. Callers of KMS get an AWS error
-instead. HSM users (\`client.session\`, \`cloudhsm-cli\`) get \`VaultBusy\`,
-\`VaultNotDurable\`, \`VaultTimeout\` and \`VaultUnavailable\` unchanged; the client library
-retries all but \`VaultNotDurable\`.`,
+    text: `A vault is the cluster that holds KMS keys. Callers of KMS never see these
+codes, and get an AWS error instead. HSM users (\`client.session\`, \`cloudhsm-cli\`) get
+\`VaultBusy\`, \`VaultNotDurable\`, \`VaultTimeout\` and \`VaultUnavailable\` unchanged.
+The client library retries each of those except \`VaultNotDurable\`.`,
     owns: (code) => code.startsWith('Vault'),
   },
   {
     title: 'HSM errors',
-    text: `HSM users get these codes, or \`KeyspanRefused\` if the HSMs answered differently.
+    text: `HSM users get these codes, or \`KeyspanRefused\` if the cluster's HSMs disagree.
 Callers of KMS get an AWS error instead. The client library retries \`HsmBusy\`.`,
     owns: (code) => code.startsWith('Hsm'),
   },
@@ -102,10 +103,10 @@ AWS's codes, which are not repeated here.
 Keyspan keeps AWS's messages, even where they do not name the cause. For these mistakes,
 \`keyspan audit tail --errors\` shows the cause:
 
-- a file's name without \`file://\`
+- a file name passed to the AWS CLI without \`file://\`
 - a policy that is not JSON
 - an alias without \`alias/\`
-- a PIN without \`user:\`
+- a PIN that lacks the user name (\`user:password\`)
 - enforcing mutual TLS on the cluster of a connected key store
 
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->

@@ -12,11 +12,16 @@ export function define(program: Command): void {
       "put cloudhsm-cli, the configure tools and the libraries where AWS's client has them",
     )
     .enablePositionalOptions();
-  withPrefix(group.add('install', 'write the programs, libraries and configuration files'))
+  withPrefix(
+    group.add(
+      'install',
+      "install Keyspan's versions of the CloudHSM client's programs, libraries and configuration",
+    ),
+  )
     .option('--endpoint <url>', 'the AWS endpoint of an installation on another machine')
     .option(
       '--store-access-key',
-      'connect with the access key in the environment; all users can read it',
+      "save the environment's access key for the client; every user of this machine can read it",
     )
     .option(...JCE_VERSION)
     .handleLazily(async () => (await import('../cloudhsm-client/install.js')).install);
@@ -25,7 +30,10 @@ export function define(program: Command): void {
   );
   group
     .add('jar', "print the path of the JCE provider's jar")
-    .option('--copy-to <folder>', "copy it there under the name of AWS's jar, and print that path")
+    .option(
+      '--copy-to <folder>',
+      "copy the jar to this folder under AWS's file name, and print the new path",
+    )
     .option(...JCE_VERSION)
     .handleLazily(async () => (await import('../cloudhsm-client/jar.js')).printJar);
   // the installed programs call this

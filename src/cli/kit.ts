@@ -9,7 +9,7 @@ export function define(program: Command): void {
     .command('kit')
     .description('serve a test kit for another language on standard input and output')
     .requiredOption('--protocol <version>', 'the version of the interface that the kit speaks')
-    .option('--share <run>', 'share the installation with the other workers of this run')
+    .option('--share <run>', 'share the installation with the other workers of this test run')
     .option('--separate', 'start an installation even if there is one to join or share');
   const refused = ['ephemeral', ...MACHINE_OPTIONS.split(' ')];
   const flags = FLAGS_WITHOUT_RECOVERY.filter(({ long }) => !refused.includes(long));

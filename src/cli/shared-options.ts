@@ -10,7 +10,7 @@ import { checked } from '../terminal/option-values.js';
 export const caller = (): Option =>
   new Option(
     '--as <who>',
-    'call as a user, role/NAME or ARN instead of the root; env uses the access key in the ' +
+    'call as a user, role/NAME or ARN instead of the root; "env" uses the access key in the ' +
       'environment',
   );
 
@@ -20,7 +20,7 @@ export const clusterOption = (help?: string): Option =>
 
 /** The `--cluster` option of commands that call KMS through a cluster's HSMs. */
 export const entryOption = (): Option =>
-  clusterOption("connect to this cluster's HSMs, whose region is then the default");
+  clusterOption("connect to this cluster's HSMs, and use its region by default");
 
 /** The `--key` option of commands that use a KMS key, where `app` means `alias/app`. */
 export const keyOption = (help = 'key id, ARN or alias, with or without alias/'): Option =>
@@ -33,14 +33,23 @@ export const regionOption = (help = "the key's region, unless its ARN names it")
 /** The options of `env` and `run` for working beside another emulator. */
 export const withRouting = (command: Command): Command =>
   command
-    .option('--per-service', 'set AWS_ENDPOINT_URL_KMS and its siblings, not AWS_ENDPOINT_URL')
+    .option(
+      '--per-service',
+      'set one variable per service, such as AWS_ENDPOINT_URL_KMS, instead of AWS_ENDPOINT_URL',
+    )
     .addOption(
-      new Option('--except <services>', 'like --per-service, without these services: s3,ec2')
+      new Option(
+        '--except <services>',
+        'like --per-service, but do not send these services to Keyspan (example: s3,ec2)',
+      )
         .argParser(parseServices(OPTIONAL_SERVICES))
         .implies({ perService: true }),
     )
     .addOption(
-      new Option('--with <services>', 'like --per-service, and also these: logs,cloudtrail')
+      new Option(
+        '--with <services>',
+        'like --per-service, but also send these services to Keyspan (example: logs,cloudtrail)',
+      )
         .argParser(parseServices(EXTRA_SERVICES))
         .implies({ perService: true }),
     );

@@ -55,9 +55,9 @@ export function withStartOptions(command: Command, flags: typeof FLAGS): Command
     else if (type.expected) option.argParser((text) => parseValue(type, text));
     command.addOption(option);
   }
-  const token = "create a token in Keyspan's own module; repeatable";
+  const token = "create a token in Keyspan's own PKCS #11 module; repeatable";
   command.option('--token <label:pin[:so_pin]>', token, each);
-  const help = 'how long to wait until it is ready; 660 by default';
+  const help = 'how long to wait for the installation to start; 660 by default';
   // a drill has its own
   const hasTimeout = command.options.some((option) => option.name() === 'timeout');
   if (!hasTimeout) command.option('--timeout <seconds>', help, integer(1, 3600));

@@ -13,7 +13,7 @@ import {
 import { formatClusterUrl } from './remote/client-folder.js';
 
 export interface LookupOptions extends AddressSources {
-  /** the cluster that is meant, if HSMs of several clusters have the same address */
+  /** selects the cluster, if HSMs of several clusters have the same address */
   readonly clusterId?: string | undefined;
   /**
    * `http://HOST:PORT` of an installation's AWS endpoint, through which to reach its ENIs. The
@@ -27,7 +27,9 @@ export interface FoundCluster {
   readonly region: string;
   /** `wss://…` of each HSM, beginning with the one whose address was given */
   readonly endpoints: readonly string[];
-  /** the `EniIp` of each HSM, without duplicates; never dial these */
+  /**
+   * the `EniIp` of each HSM, without duplicates. Connect to `endpoints`, never to these addresses
+   */
   readonly addresses: readonly string[];
 }
 

@@ -19,11 +19,11 @@ export interface AddressSources {
   /** the installation on this machine; by default KEYSPAN_HOME or `~/.keyspan` */
   readonly home?: string | undefined;
   /**
-   * the AWS endpoint of an installation elsewhere, which is asked if the home has no answer; by
-   * default AWS_ENDPOINT_URL_CLOUDHSM_V2 or AWS_ENDPOINT_URL
+   * the AWS endpoint of another installation, where the client looks up a cluster that it does not
+   * find in `home`; by default AWS_ENDPOINT_URL_CLOUDHSM_V2 or AWS_ENDPOINT_URL
    */
   readonly awsEndpoint?: string | undefined;
-  /** PEM or DER: a CA to trust if that endpoint uses HTTPS, besides those that Node.js trusts */
+  /** PEM or DER: a CA to trust if `awsEndpoint` uses HTTPS, besides those that Node.js trusts */
   readonly ca?: string | Uint8Array | undefined;
 }
 

@@ -13,8 +13,8 @@ import {
 export interface ConnectOptions extends LookupOptions {
   /**
    * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. Once connected,
-   * the client learns additional ENIs from the daemon. An HSM's private address, such as
-   * 10.42.0.10, is looked up in the installation instead of being dialled.
+   * the client learns additional ENIs from the daemon. If you give an HSM's private address, such
+   * as 10.42.0.10, the client asks the installation where that HSM really listens.
    */
   readonly endpoints: readonly string[];
   /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
@@ -24,8 +24,8 @@ export interface ConnectOptions extends LookupOptions {
   /** how long a request may take, including retries; 15 s by default */
   readonly requestTimeoutMs?: number;
   /**
-   * how long `connect` keeps trying; by default 10 s, or 10 minutes if the ENIs are only slow.
-   * Every endpoint is tried at least once.
+   * how long `connect` keeps trying; by default 10 s, or 10 minutes if the ENIs are reachable but
+   * slow. Every endpoint is tried at least once.
    */
   readonly connectTimeoutMs?: number;
   /** the client abandons an ENI that is silent for this long; 3 s by default */
@@ -47,7 +47,7 @@ export type ClientOptions = ConnectOptions & ClientIdentity;
 
 /**
  * Without `endpoints`, the cluster and the credentials come from a client folder, or else from the
- * variables of `keyspan env`. Other options take precedence over what those say.
+ * variables of `keyspan env`. Any option that you pass overrides the folder and the variables.
  */
 export interface EnvironmentOptions extends Partial<
   Omit<ConnectOptions, 'endpoints' | 'home' | 'awsEndpoint'>
@@ -55,7 +55,7 @@ export interface EnvironmentOptions extends Partial<
   readonly endpoints?: undefined;
   /** a folder from `keyspan cert issue --out`; by default KEYSPAN_CLIENT_DIR */
   readonly clientDir?: string | undefined;
-  /** an access key in place of the certificate; through the tunnel, only with `mtls` */
+  /** an access key in place of the certificate. With `tunnel`, it also needs `mtls` */
   readonly credentials?: ClientIdentity['credentials'];
 }
 

@@ -17,7 +17,7 @@ import { signUpgrade, type CredentialSource } from './signed-identity.js';
 import type { TlsOptions } from './tls-options.js';
 import { classifyFailure } from './failure-causes.js';
 
-/** The identity of a client: a certificate, or an access key that signs the upgrade. */
+/** The identity of a client: a certificate, or an access key that signs the WebSocket handshake. */
 export type ClientIdentity =
   | {
       /** PEM or DER; its URI subjectAltName is the principal's ARN */

@@ -30,7 +30,7 @@ export interface SessionOptions {
   readonly secondFactor?: (token: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 }
 
-/** The client that a session uses. */
+/** The client through which an `HsmSession` sends its requests. */
 export interface SessionCaller {
   call(action: string, params: object, options?: CallOptions): Promise<Answer>;
 }

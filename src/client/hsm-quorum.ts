@@ -17,8 +17,8 @@ export class HsmQuorum {
 
   /**
    * Generates one token per HSM, valid for ten minutes and only for this login. Approvers sign
-   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. For a
-   * registration, each token is signed separately.
+   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. To
+   * register a key (`service: 'registration'`), sign each token separately instead.
    */
   async generate(
     request: ActionParams<'QuorumGenerate'>,

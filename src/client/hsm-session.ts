@@ -165,7 +165,8 @@ export class HsmSession implements AsyncDisposable {
 
   /**
    * Copies a key to another cluster.
-   * @param to a session of the same user, or of an admin, on a cluster with the same backup history
+   * @param to a session of the same user, or of an admin, on the destination cluster, which must
+   * have the same backup history
    */
   async replicateKey(
     reference: string,
@@ -196,14 +197,18 @@ export class HsmSession implements AsyncDisposable {
 
   /**
    * Copies a user to another cluster. Admins only.
-   * @param to a session of an admin on a cluster with the same backup history
+   * @param to a session of an admin on the destination cluster, which must have the same backup
+   * history
    */
   async replicateUser(user: CliUser, to: HsmSession, options?: CallOptions): Promise<ListedUser> {
     const { username, role } = user;
     return (await this.#login.callTo('UserReplicate', to.#login, { username, role }, options)).user;
   }
 
-  /** Changes the user's own password or, for admins, that of any user, which also unlocks them. */
+  /**
+   * Changes the user's own password. An admin can change any user's password, which also unlocks
+   * that user.
+   */
   async changePassword(
     request: ChangePasswordRequest,
     options?: CallOptions,

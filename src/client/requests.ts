@@ -23,7 +23,7 @@ export interface CallOptions {
    */
   readonly token?: string;
   readonly signal?: AbortSignal;
-  /** false: the request is sent at most once, and its first error is final */
+  /** if `false`, the request is sent at most once, and its first error is final */
   readonly retries?: boolean;
 }
 

@@ -40,7 +40,7 @@ export const OPTIONAL_SERVICES = Object.keys(SERVICES).filter(
 );
 
 export interface RoutingOptions {
-  /** one variable for each service, instead of AWS_ENDPOINT_URL */
+  /** sets one endpoint variable for each service, instead of `AWS_ENDPOINT_URL` */
   readonly perService?: boolean | undefined;
   /** with `perService`: services that stay with another emulator */
   readonly except?: readonly string[] | undefined;

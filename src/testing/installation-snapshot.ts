@@ -2,8 +2,7 @@ import { callOperator } from '../installation/operator-client.js';
 import type { Home } from '../core/home-paths.js';
 
 /**
- * The state that users had created at some point in time. `keyspan.restore` brings it back, any
- * number of times.
+ * A saved state of the installation. `keyspan.restore` returns to that state, any number of times.
  */
 export class InstallationSnapshot implements AsyncDisposable {
   readonly id: string;

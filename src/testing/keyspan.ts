@@ -49,7 +49,10 @@ export interface TestAccount {
   readonly as: (who: string) => Promise<TestAccount>;
 }
 
-/** A fault needs one of `call`, `action` and `hsm`, which is `a` for the HSM in zone a. */
+/**
+ * A fault needs one of `call`, `action` and `hsm`. For example, `hsm: 'a'` selects the HSM in zone
+ * a.
+ */
 export interface TestFault extends Partial<FaultSettings> {}
 
 interface Found {
@@ -70,7 +73,7 @@ export class Keyspan implements AsyncDisposable {
   readonly endpoints: InstallationStatus['endpoints'];
   /**
    * the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them. Here
-   * `KEYSPAN_PKCS11_MODULE` is a module that finds this installation without any variable
+   * `KEYSPAN_PKCS11_MODULE` is a module that finds this installation even if no variable is set
    */
   readonly env: Readonly<Record<string, string>>;
   /** the installation's PKCS #11 module, and its first token */
@@ -137,9 +140,10 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Returns the installation as one test sees it. Its `stop` ends the test: it clears the test's
-   * faults, brings back its HSMs, resets its clock, and deletes its tokens and snapshots. A test
-   * that disturbs the installation first waits for the tests of other processes to end.
+   * Returns a `Keyspan` object for one test. Calling `stop` on that object ends the test: it clears
+   * the test's faults, brings HSMs back up, resets the clock, and deletes the test's tokens and
+   * snapshots. Before a test disturbs the installation, for example by killing an HSM, it waits for
+   * the tests of other processes to end.
    */
   async beginTest(name: string): Promise<Keyspan> {
     return await this.beginTestOf({ pid: process.pid }, name);
@@ -152,7 +156,9 @@ export class Keyspan implements AsyncDisposable {
     return new Keyspan(this.#home, this.#found, () => test.end(), test);
   }
 
-  /** Says what was refused since `beginTest`, and why. It is empty if nothing was. */
+  /**
+   * Describes the calls refused since `beginTest`, with the reasons, or returns an empty string.
+   */
   async refusals(): Promise<string> {
     return await this.refusalsDuring('this test');
   }
@@ -167,7 +173,7 @@ export class Keyspan implements AsyncDisposable {
     await this.#requireTest().warnIfAccountIsIdle(id);
   }
 
-  /** Takes a snapshot, which is restored when the test of `beginTest` ends. */
+  /** Takes a snapshot, which is restored when the current test (see `beginTest`) ends. */
   async restoreAfterTest(): Promise<void> {
     const test = this.#requireTest();
     const snapshot = await this.snapshot();
@@ -175,8 +181,9 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. There a
-   * loaded module has only one login, so `ownModule` gives that user a copy of the module.
+   * Creates an empty token in the `softhsm` profile. In the other profiles, it creates a crypto
+   * user who has no keys. In those profiles, a loaded module can log in only one user at a time, so
+   * `ownModule` gives the new user a separate copy of the module.
    */
   async token(options: { readonly ownModule?: boolean | undefined } = {}): Promise<TestToken> {
     this.#test?.requireRunning();
@@ -194,10 +201,9 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Injects a fault, by default once before the next match:
-   * `fault({ call: 'C_Sign', error: 'CKR_SESSION_HANDLE_INVALID' })`,
-   * `fault({ action: 'kms:Decrypt', error: 'ThrottlingException' })` or
-   * `fault({ hsm: 'a', operation: 'encrypt', crash: true })`.
+   * Injects a fault, which by default fires once, before the next matching call. Examples: `fault({
+   * call: 'C_Sign', error: 'CKR_SESSION_HANDLE_INVALID' })`, `fault({ action: 'kms:Decrypt', error:
+   * 'ThrottlingException' })` or `fault({ hsm: 'a', operation: 'encrypt', crash: true })`.
    */
   async fault(fault: TestFault): Promise<void> {
     const findId = async (name: string): Promise<string> => (await this.hsm(name).status()).id;
@@ -212,7 +218,10 @@ export class Keyspan implements AsyncDisposable {
     });
   }
 
-  /** Lists the faults. Those of `call` and `action` stay listed, and say how often they `fired`. */
+  /**
+   * Lists the faults. A fault that was added with `call` or `action` stays listed after it fires,
+   * and `fired` counts how often it did.
+   */
   async faults(): Promise<OperatorResults['FaultList']['faults']> {
     return (await callOperator(this.#home, 'FaultList')).faults;
   }
@@ -236,7 +245,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * The system properties with which a JVM's JCE provider connects and logs in, until `stop`.
+   * The system properties with which a JVM's JCE provider connects and logs in. They are valid
+   * until `stop`.
    * @throws KeyspanError KeyspanUsage if there is no default cluster
    */
   async jceProperties(): Promise<Readonly<Record<string, string>>> {
@@ -310,7 +320,10 @@ export class Keyspan implements AsyncDisposable {
     await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
   }
 
-  /** Closes the clients. Then it ends the test, or stops an installation that it started. */
+  /**
+   * Closes the clients. If this object came from `beginTest`, it also ends the test. If it came
+   * from `startKeyspan`, it also stops the installation.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();

@@ -23,7 +23,8 @@ import { KeyspanError } from '../core/errors.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/reference/configuration.md), in
- * camel case. Here `faults` is on by default. The options for several machines are refused.
+ * camel case. Unlike on the command line, `faults` is on by default. The options for several
+ * machines are refused.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,
@@ -37,8 +38,8 @@ export interface KeyspanOptions extends Omit<
 
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
- * reason. A surrounding `keyspan check`, `drill` or `permissions` sees it too
- * (docs/reference/verdicts.md#nested-installations).
+ * reason. If this process runs under `keyspan check`, `drill` or `permissions`, that command also
+ * sees [the calls to this installation](docs/reference/verdicts.md#nested-installations).
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>

@@ -13,7 +13,8 @@ export { startKeyspan, type KeyspanOptions };
 
 /**
  * Connects to the installation named by the environment, which `keyspan run`, `shareKeyspan` or
- * `keyspan up` started. Its `stop` only closes the clients.
+ * `keyspan up` started. Calling `stop` on the result closes its clients, and leaves the
+ * installation running.
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
@@ -31,9 +32,9 @@ let shared: Shared | undefined;
 /**
  * For the global setup of a test runner: starts one installation for all workers, and adds its
  * variables to the environment that they inherit. Repeated calls share the installation. Inside
- * `keyspan run`, it takes `fips` and `enforce` from that command unless they are given here, and
- * warns of the command's other options, which it does not take.
- * @returns a function that releases it; the last release stops it
+ * `keyspan run`, the new installation inherits that command's `fips` and `enforce`, unless
+ * `options` sets them. The command's other options are ignored with a warning.
+ * @returns a function that releases the installation, which stops once every caller has released it
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
   const mine = (shared ??= { starting: startForSuite(options), users: 0 });

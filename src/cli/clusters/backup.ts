@@ -39,16 +39,16 @@ export function define(program: Command): void {
   backup.add('list', 'list the backups of all clusters').handle(listBackups);
   backup
     .add('show', 'show what a backup holds, and what its cluster has gained or changed since')
-    .argument('<id>', 'backup-…')
+    .argument('<id>', "the backup's id (backup-…)")
     .handle(showBackup);
   backup
-    .add('create', 'back up a cluster now, which AWS has no action for')
+    .add('create', 'back up a cluster now (AWS has no such action)')
     .addOption(clusterOption())
     .option('--skip-lost', 'leave out the keys that no HSM has any more, and name them')
     .handle(createBackup);
   backup
     .add('export', 'write a backup to a file, encrypted with a passphrase')
-    .argument('<id>', 'backup-…')
+    .argument('<id>', "the backup's id (backup-…)")
     .requiredOption('-o, --out <file>', 'output file')
     .option(file, fromFile)
     .handle(exportBackup);

@@ -19,27 +19,33 @@ export function define(program: Command): void {
     .requiredOption('--principal <arn>', "ARN of the certificate's owner")
     .option(
       '--out <dir>',
-      'write a folder for KEYSPAN_CLIENT_DIR; by default it prints the key and certificate',
+      'write a folder for KEYSPAN_CLIENT_DIR, instead of printing the key and certificate',
     )
     .option(
       '--endpoint <url>',
       'where the client reaches the AWS endpoint, such as a mapped port: http://HOST:PORT',
     )
-    .option('--kms-only', 'let it reach only KMS: no HSM user, no PKCS #11 and no events')
-    .option('--days <n>', 'days of validity (365)', integer(1, 3650))
+    .option('--kms-only', 'limit the certificate to KMS: no HSM user logins, PKCS #11 or events')
+    .option('--days <n>', 'days of validity; 365 by default', integer(1, 3650))
     .handleLazily(async () => (await import('./issue-certificate.js')).issueCertificate);
   cert
     .add('list', 'list the client certificates')
-    .option('--revoked-principals', 'list the principals of `cert revoke --principal` instead')
+    .option(
+      '--revoked-principals',
+      'instead, list the principals that `cert revoke --principal` has revoked',
+    )
     .handleLazily(async () => (await import('./client-certificates.js')).listCertificates);
   cert
-    .add('revoke', 'revoke a client certificate for good, also on its open connections')
+    .add(
+      'revoke',
+      'revoke a client certificate permanently, even for connections that are already open',
+    )
     .argument('[certificate]', 'its serial number, its file, or its client folder')
     .option('--principal <arn>', 'revoke every certificate that this principal has been issued')
     .handleLazily(async () => (await import('./client-certificates.js')).revokeCertificate);
   cert
     .add('sign', "sign an uninitialized cluster's CSR with the installation's CA")
-    .requiredOption('--cluster <id>', 'cluster-…')
+    .requiredOption('--cluster <id>', "the cluster's id (cluster-…)")
     .option('--out <dir>', 'directory for the certificate and customerCA.crt', '.')
     .handle(signCsr);
 }

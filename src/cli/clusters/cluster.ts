@@ -20,15 +20,15 @@ export function define(program: Command): void {
   cluster.add('list', 'list the clusters, with their states and active HSMs').handle(printClusters);
   cluster
     .add('show', "show a cluster's HSMs and certificates, and when those expire")
-    .argument('[id]', 'cluster-…; otherwise the default cluster, or the only one')
-    .addOption(clusterOption('the same as the argument'))
+    .argument('[id]', "the cluster's id; if omitted, the default cluster or the only cluster")
+    .addOption(clusterOption("another way to give the cluster's id"))
     .handleLazily(async () => (await import('./cluster-show.js')).showCluster);
   defineReview(cluster);
   defineCreate(cluster);
   cluster
     .add('delete', "delete a cluster's HSMs, and then the cluster; its backups stay")
-    .argument('[id]', 'cluster-…; there is no default')
-    .addOption(clusterOption('the same as the argument'))
+    .argument('[id]', "the cluster's id; there is no default")
+    .addOption(clusterOption("another way to give the cluster's id"))
     .asksFirst()
     .handleLazily(async () => (await import('./cluster-deletion.js')).deleteCluster);
   cluster
@@ -36,22 +36,25 @@ export function define(program: Command): void {
       'check',
       'list keys that HSMs lack or should not have; exit code 1 if anything needs repair',
     )
-    .option('--repair', 'repair first')
+    .option('--repair', 'repair the cluster before checking it')
     .addOption(clusterOption())
     .handle(checkCluster);
   cluster
-    .add('discard-unknown', 'destroy copies of keys that are not in the ledger')
-    .argument('[key...]', 'ids from cluster check')
-    .option('--all', 'all unknown copies')
+    .add('discard-unknown', "destroy keys that an HSM holds but Keyspan's database does not list")
+    .argument('[key...]', 'the ids of unknown keys, as cluster check lists them')
+    .option('--all', 'destroy all unknown keys')
     .addOption(clusterOption())
     .handle(discardUnknown);
   cluster
     .add(
       'recover-lost',
-      'copy what no HSM has back from backups and old tokens; exit code 1 if some is not there',
+      'restore lost keys from backups and old HSM files; exit code 1 if any remain lost',
     )
     .option('--backup <id>', 'use only this backup')
-    .option('--earlier-versions', 'undo the changes to lost tokens and objects that no backup has')
+    .option(
+      '--earlier-versions',
+      'restore an earlier version of a lost token or object if no backup has the latest',
+    )
     .addOption(clusterOption())
     .handleLazily(async () => (await import('./lost-keys.js')).recoverLost);
   cluster
@@ -71,36 +74,46 @@ function defineReview(cluster: Command): void {
   const certificates = 'awsRoot manufacturerRoot signedCert trustAnchor';
   cluster
     .add('review', "judge a cluster's zones, users, quorums and backups; exit code 1 for a fault")
-    .argument('[target]', "cluster-…, or a folder with the output of AWS's tools")
-    .option('--production', 'also fail for advice, and if a main input is missing')
+    .argument('[target]', "a cluster's id, or a folder with the output of AWS's tools")
+    .option(
+      '--production',
+      'also fail for findings that are only advice, or if an essential input file is missing',
+    )
     .option('--strict', 'also fail if a rule could not be checked')
     .option('--all', 'also list the rules that have passed or do not apply')
-    .option('--save <folder>', 'keep the evidence, as JSON files')
+    .option('--save <folder>', 'save the data that was reviewed, as JSON files')
     .addOption(
-      new Option('--commands', 'print a script that fills a folder for a real cluster').conflicts(
-        `${others} ${certificates}`.split(' '),
-      ),
+      new Option(
+        '--commands',
+        'print a script that collects the input files from a cluster on AWS',
+      ).conflicts(`${others} ${certificates}`.split(' ')),
     )
     .option('--cluster <id>', 'the cluster, if the folder describes several')
     .option(
       '--at <time>',
-      'when the files were saved; by default their dates',
+      'when the input files were saved; by default their modification times',
       checked(isTime, 'an ISO 8601 time'),
     )
-    .option('--aws-root <file>', "before initialization, AWS's root certificate")
-    .option('--manufacturer-root <file>', "and the manufacturer's")
-    .option('--signed-cert <file>', 'the certificate that you will upload')
-    .option('--trust-anchor <file>', 'and its CA')
+    .option('--aws-root <file>', "AWS's root certificate, to verify an uninitialized cluster")
+    .option(
+      '--manufacturer-root <file>',
+      "the HSM manufacturer's root certificate, to verify an uninitialized cluster",
+    )
+    .option('--signed-cert <file>', 'the signed cluster certificate that you will upload')
+    .option('--trust-anchor <file>', 'the certificate of the CA that issued --signed-cert')
     .option('--report <file>', 'write the report as JSON')
     .option('--junit <file>', "write the report in JUnit's XML format")
-    .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')
     .handleLazily(async () => (await import('./cluster-review.js')).review);
 }
 
 function defineCreate(cluster: Command): void {
   cluster
     .add('create', 'create a CloudHSM cluster, and show the AWS commands that do the same')
-    .option('--initialize', 'also add HSMs, sign its certificate and activate it')
+    .option(
+      '--initialize',
+      "also add HSMs, sign the cluster's certificate and activate the cluster",
+    )
     .addOption(
       new Option('--from-backup <id>', 'restore the users and keys of a backup').conflicts(
         'initialize',
@@ -112,12 +125,19 @@ function defineCreate(cluster: Command): void {
       integer(0, LIMITS.hsms_per_cluster_max),
     )
     .addOption(
-      new Option('--mode <mode>', "by default fips, or the backup's").choices(['fips', 'non-fips']),
+      new Option(
+        '--mode <mode>',
+        "the cluster's mode; by default fips, or the backup's mode",
+      ).choices(['fips', 'non-fips']),
     )
-    .option('--subnet <id>', 'a subnet for HSMs, repeatable; by default two made-up ones', each)
+    .option(
+      '--subnet <id>',
+      'a subnet for HSMs, repeatable; by default two fictitious subnets',
+      each,
+    )
     .option(
       '--region <region>',
-      "by default the installation's, or the backup's",
+      "the cluster's region; by default that of the backup or the installation",
       checked(isRegion, 'a region'),
     )
     .option(

@@ -7,7 +7,7 @@ import { suggestOtherClusters } from '../../installation/other-clusters.js';
 /** The `--cluster` option of commands that would otherwise use the default cluster. */
 export class DefaultClusterOption extends Option {
   constructor(what = 'the cluster') {
-    super('--cluster <id>', `${what}; otherwise the default cluster`);
+    super('--cluster <id>', `${what}; if omitted, the default cluster`);
   }
 }
 

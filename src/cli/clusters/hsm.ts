@@ -29,11 +29,11 @@ export function define(program: Command): void {
   const hsm = program.add('hsm', "manage the cluster's HSMs");
   hsm
     .add('list', 'list the HSMs and their states')
-    .addOption(clusterOption('only those of this cluster'))
+    .addOption(clusterOption('only the HSMs of this cluster'))
     .handle(listHsms);
   hsm
     .add('add', 'add a new HSM to the cluster')
-    .option('--zone <zone>', 'a letter or a name; by default the zone with the fewest HSMs')
+    .option('--zone <zone>', "the zone's letter or name; by default the zone with the fewest HSMs")
     .addOption(clusterOption())
     .handle(addHsm);
   hsm

@@ -37,11 +37,11 @@ export function define(program: Command): void {
   program
     .add('down', 'stop the installation')
     .alias('stop')
-    .option('--delete', 'also delete its home with every key')
+    .option('--delete', 'also delete the home directory, including every key')
     .asksFirst()
     .option(
       '--timeout <seconds>',
-      'how long to wait until it has stopped; 600 by default',
+      'how long to wait for the installation to stop; 600 by default',
       integer(1, 3600),
     )
     .handle(down);

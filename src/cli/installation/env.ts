@@ -40,13 +40,17 @@ export interface EnvOptions extends ClusterOptions, RoutingOptions {
 
 export function define(program: Command): void {
   withRouting(program.add('env', 'print environment variables for clients: eval "$(keyspan env)"'))
-    .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
-    .option('--github', 'lines for "$GITHUB_ENV"')
     .addOption(
-      new Option('--as <who>', 'the credentials of role/NAME, a user or an ARN').conflicts('unset'),
+      new Option('--shell', 'print export commands for a shell (the default)').conflicts('github'),
+    )
+    .option('--github', 'print lines to append to "$GITHUB_ENV"')
+    .addOption(
+      new Option('--as <who>', 'print the credentials of role/NAME, a user or an ARN').conflicts(
+        'unset',
+      ),
     )
     .addOption(clusterOption())
-    .option('--tls', 'HTTPS for the AWS endpoint')
+    .option('--tls', "use the AWS endpoint's HTTPS URL")
     .addOption(
       new Option('--unset', 'unset the variables: eval "$(keyspan env --unset)"').conflicts(
         'github',

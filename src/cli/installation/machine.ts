@@ -9,15 +9,15 @@ import { EXIT, note, printJson, printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   program
-    .add('invite', 'print an invitation for one more machine; it works once, for an hour')
+    .add('invite', 'print an invitation that lets one machine join within an hour')
     .option('-o, --output <file>', 'write it to a file that only you can read')
     .handle(invite);
   const machine = program.add('machine', 'the machines of an installation in etcd');
   machine.add('list', 'list the machines, with their zones and the leader').handle(listMachines);
   machine
     .add('remove', 'remove a machine that is down, and its HSMs')
-    .argument('<name>', 'from machine list')
-    .option('--force', 'give up keys that are only on this machine and in no backup')
+    .argument('<name>', "the machine's name, as machine list shows it")
+    .option('--force', 'remove it even if that loses keys that no other machine or backup has')
     .handle(removeMachine);
 }
 

@@ -34,8 +34,11 @@ import { requireMode } from '../../settings/cluster-mode.js';
 
 export function define(program: Command): void {
   const command = program
-    .add('restart', 'stop it and start it again, with the same options and any that you add')
-    .option('-d, --detach', 'leave it running in the background, as it always does');
+    .add('restart', 'restart the installation, with the same options and any that you add')
+    .option(
+      '-d, --detach',
+      'has no effect: a restarted installation always runs in the background',
+    );
   const flags = FLAGS_WITHOUT_RECOVERY.filter(
     ({ name }) => name !== 'ephemeral' && name !== 'join',
   );

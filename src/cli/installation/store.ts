@@ -17,12 +17,15 @@ import { printResult } from '../../terminal/output.js';
 export function define(program: Command): void {
   const store = program.add('store', "the installation's database");
   store
-    .add('adopt', 'accept a store that is older than its tokens')
+    .add('adopt', "keep using Keyspan's database although it is older than the HSMs' files")
     .addOption(clusterOption())
     .handle(adoptStore);
   store
-    .add('move', "move a stopped home's records to etcd, or back")
-    .requiredOption('--to <store>', 'etcd://HOST:PORT,... or sqlite')
+    .add('move', "move a stopped installation's database to etcd, or back to SQLite")
+    .requiredOption(
+      '--to <store>',
+      'the destination: sqlite, or etcd://HOST:PORT with commas between several hosts',
+    )
     .handle(moveStore);
 }
 

@@ -29,15 +29,18 @@ export function define(program: Command): void {
     'show',
     'show a key store with its keys, and how to repair what does not work',
   ).handleLazily(async () => (await loadVerbs()).showKeyStore);
-  addVerb('trace', "follow KMS's requests to an external store's proxy, after the latest ones")
-    .option('--errors', 'only those that failed')
+  addVerb(
+    'trace',
+    "print KMS's latest requests to an external key store's proxy, and follow new ones",
+  )
+    .option('--errors', 'only the requests that failed')
     .option(
       '-n, --lines <n>',
-      'how many of the latest to show',
+      'how many past requests to show',
       integer(0, LIMITS.key_store_traced_max),
       10,
     )
-    .option('--no-follow', 'exit after those')
+    .option('--no-follow', 'exit after printing the past requests')
     .handleLazily(async () => (await import('./trace.js')).traceKeyStore);
   defineCreate(group.add('create', 'create a key store and connect it'));
   defineConnect(addVerb('connect', 'connect a key store, after disconnecting it if it has failed'));
@@ -53,7 +56,9 @@ function defineCreate(command: Command): void {
   command
     .argument('<name>', 'unique in its account and region')
     .addOption(
-      clusterOption('the cluster that backs it; by default the one that is free, or a new one'),
+      clusterOption(
+        'the cluster that backs the key store; by default an unused cluster, or else a new one',
+      ),
     );
   withPasswordFile(
     command,
@@ -68,11 +73,14 @@ function defineCreate(command: Command): void {
         'adminPasswordFile',
       ]),
     )
-    .option('--credential <file>', "with --xks, the proxy's credential in the AWS console's JSON")
+    .option(
+      '--credential <file>',
+      "with --xks, the proxy's credential, in the JSON format that the AWS console accepts",
+    )
     .option('--ca <file>', "with --xks, the CA of the proxy's certificate, for this store alone")
     .option(
       '--region <region>',
-      "by default a free cluster's, or the installation's",
+      "the key store's region; by default that of an unused cluster, or else the installation's",
       checked(isRegion, 'a region'),
     )
     .option('--no-connect', 'leave it disconnected')
@@ -81,9 +89,19 @@ function defineCreate(command: Command): void {
 
 function defineConnect(command: Command): void {
   command
-    .option('--ca <file>', "first give an external store this CA for its proxy's certificate")
-    .option('--reset-password', 'first give kmsuser and the store a new password, as the admin')
-    .addOption(clusterOption('first move the store to this cluster, restored from a backup'));
-  withPasswordFile(command, 'first disconnect, and give the store this password of kmsuser');
+    .option('--ca <file>', "before connecting, set the CA of an external key store's proxy")
+    .option(
+      '--reset-password',
+      'before connecting, reset the password of kmsuser as the admin, and update the key store',
+    )
+    .addOption(
+      clusterOption(
+        'before connecting, move the key store to this cluster, which was restored from a backup',
+      ),
+    );
+  withPasswordFile(
+    command,
+    'disconnect first, and give the key store the password of kmsuser from this file',
+  );
   withAdmin(command).handleLazily(async () => (await loadVerbs()).connectKeyStore);
 }

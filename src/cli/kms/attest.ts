@@ -35,7 +35,10 @@ export function define(program: Command): void {
     .add('attest', 'create a Nitro enclave attestation document for tests')
     .requiredOption('--public-key <file>', "the enclave's RSA public key, for which KMS encrypts")
     .option('--pcr <n=hex>', 'a platform configuration register; repeatable', onePair, {})
-    .option('--root <file>', 'the signing root, created if missing; stored in the home by default')
+    .option(
+      '--root <file>',
+      'the root CA that signs the document, created if missing; by default in the home',
+    )
     .option('-o, --output <file>', 'output file; by default standard output')
     .handle(makeAttestation);
 }

@@ -41,7 +41,9 @@ export function define(program: Command): void {
     .addOption(caller())
     .addOption(entryOption())
     .addOption(
-      regionOption("by default that of the key's ARN or ciphertext, or else the cluster's"),
+      regionOption(
+        "by default the region of the key's ARN or ciphertext, or else the cluster's region",
+      ),
     )
     .handle(call);
 }

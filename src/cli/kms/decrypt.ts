@@ -33,7 +33,7 @@ export function define(program: Command): void {
       {},
     )
     .addOption(
-      regionOption("the key's region; by default it is looked up, except by a client folder"),
+      regionOption("the key's region; found automatically unless you use KEYSPAN_CLIENT_DIR"),
     )
     .addOption(caller())
     .addOption(entryOption())

@@ -41,10 +41,10 @@ export function define(program: Command): void {
   onKey('rotate', 'rotateKey', 'give a key new material now, or set up automatic rotation')
     .option(
       '--every <days>',
-      'rotate automatically instead',
+      'instead of rotating now, rotate automatically at this interval',
       integer(90, LIMITS.kms_rotation_period_max_days),
     )
-    .addOption(new Option('--off', 'end automatic rotation instead').conflicts('every'))
+    .addOption(new Option('--off', 'turn automatic rotation off').conflicts('every'))
     .addOption(caller());
   onKey('delete', 'deleteKey', 'schedule the deletion of a key')
     .option(
@@ -81,7 +81,7 @@ function addSettings(group: Command): void {
       .addOption(caller())
       .handleLazily(async () => (await import('./key-settings.js'))[handler]);
   withMembers(onKey('policy', 'editPolicy', "print or change a key's policy"))
-    .argument('[file]', 'a policy in JSON, which replaces it')
+    .argument('[file]', 'a policy in JSON, which replaces the current one')
     .option('--remove <who>', 'an administrator or user to remove; repeatable', each)
     .addHelpText('after', MEMBERS);
   onKey('tag', 'tagKey', "print a key's tags, or add some").argument(
@@ -93,7 +93,7 @@ function addSettings(group: Command): void {
   onKey('untag', 'untagKey', 'remove tags from a key').argument('<names...>', "the tags' names");
   onKey('description', 'describeKey', "print or change a key's description").argument(
     '[text]',
-    'the new one',
+    'the new description',
   );
 }
 
@@ -128,11 +128,11 @@ function withNewKey(command: Command, specs: readonly string[]): Command {
         text.toUpperCase().replaceAll('-', '_'),
       ),
     )
-    .addOption(oneOf('--usage <usage>', 'what it is for', Object.keys(USAGES), formatUsage))
+    .addOption(oneOf('--usage <usage>', 'what the key is for', Object.keys(USAGES), formatUsage))
     .option('--alias <name>', 'an alias, with or without alias/; repeatable', addAlias)
-    .option('--description <text>', 'its description')
+    .option('--description <text>', "the key's description")
     .option('--tag <name=value>', 'a tag; repeatable', onePair, {})
-    .option('--policy <file>', "its key policy; by default the account's IAM policies decide");
+    .option('--policy <file>', "the key policy; by default the account's IAM policies decide");
   return withMembers(command).option('--multi-region', 'make it a multi-Region primary key');
 }
 
@@ -140,8 +140,10 @@ function addCreate(group: Command): void {
   const specs = KEY_SPECS.filter((spec) => spec !== 'SM2');
   withNewKey(group.add('create', 'create a key; in a pipe, print only its id'), specs)
     .option('--key-store <name>', 'the name or id of a custom key store to create it in')
-    .option('--xks-key <id>', 'its key in an external key store')
-    .addOption(regionOption("by default the installation's, or the key store's"))
+    .option('--xks-key <id>', 'the id of the external key, for a key in an external key store')
+    .addOption(
+      regionOption("the key's region; by default that of the key store or the installation"),
+    )
     .addOption(caller())
     .addHelpText('after', KINDS)
     .handleLazily(async () => (await import('./key-creation.js')).createKey);
@@ -161,10 +163,10 @@ const NEW_KEY_OPTIONS = 'spec usage alias description tag policy admin user mult
 
 function addImport(group: Command): void {
   const command = group
-    .add('import', 'import your own material, into a new key or one that waits for it')
-    .argument('<file>', 'the material; - is standard input')
+    .add('import', 'import your own key material, into a new key or one that is pending import')
+    .argument('<file>', 'the key material; - is standard input')
     .addOption(
-      new Option('--key <key>', 'the id, ARN or alias of a key that waits for it').conflicts(
+      new Option('--key <key>', 'the id, ARN or alias of a key that is pending import').conflicts(
         NEW_KEY_OPTIONS,
       ),
     );

@@ -33,7 +33,7 @@ export interface ExplainOptions extends RegionOptions {
 export function define(program: Command): void {
   const group = program.add('policy', 'inspect KMS and S3 permissions');
   group
-    .add('explain', 'explain a decision, statement by statement; exit code 1 if it is denied')
+    .add('explain', 'explain why policies allow or deny a request; exit code 1 if it is denied')
     .addOption(
       new Option(
         '--as <who>',

@@ -52,7 +52,7 @@ export function define(program: Command): void {
 }
 
 const algorithm = (): Option =>
-  new Option('--algorithm <name>', "one of the key's signing algorithms").choices(
+  new Option('--algorithm <name>', 'a signing algorithm that the key supports').choices(
     SIGNING_ALGORITHMS.filter((name) => name !== 'SM2DSA'),
   );
 

@@ -43,8 +43,10 @@ export function define(program: Command): void {
   const group = program.command('pkcs11').description('connect PKCS #11 applications');
   group
     .add('env', 'print the environment variables for applications: eval "$(keyspan pkcs11 env)"')
-    .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
-    .option('--github', 'lines for "$GITHUB_ENV"')
+    .addOption(
+      new Option('--shell', 'print export commands for a shell (the default)').conflicts('github'),
+    )
+    .option('--github', 'print lines to append to "$GITHUB_ENV"')
     .option(
       '--socket <path>',
       'the socket of `pkcs11 forward`, on a machine without an installation',
@@ -76,7 +78,10 @@ export function define(program: Command): void {
     .handleLazily(async () => (await import('./module-commands.js')).pkcs11Show);
   group
     .add('trace', 'print each call of each application, with the reason for every refusal')
-    .option('--errors', 'print only the calls that fail, without probes for attributes')
+    .option(
+      '--errors',
+      'print only the calls that fail, except those that just test for an attribute',
+    )
     .handleLazily(async () => (await import('./trace.js')).pkcs11Trace);
   group
     .add(
@@ -108,7 +113,7 @@ const withRemote = (command: Command): Command =>
     .option('--endpoint <url>', 'ENIs of a cluster on another machine, separated by commas')
     .option(
       '--cluster <id>',
-      'the cluster, with KEYSPAN_CLIENT_DIR or an ambiguous private address',
+      'selects the cluster if you use KEYSPAN_CLIENT_DIR, or if clusters share a private address',
     )
     .option('--ca <file>', 'CA certificate of the cluster')
     .option('--certificate <file>', 'client certificate')

@@ -19,24 +19,53 @@ type Options = RunOptions & Omit<DrillPlan, 'programs'> & { readonly program?: r
 /** `keyspan drill` */
 export function define(program: Command): void {
   const description = 'repeat a command with each failure that AWS can have';
-  const call = new Option('--call <name>', 'hit only this call, such as C_Decrypt or kms:Decrypt');
+  const call = new Option(
+    '--call <name>',
+    'inject failures only into this call, such as C_Decrypt or kms:Decrypt',
+  );
   const command = addRunningCommand(program, 'drill', description)
-    .option('--only <failures>', 'only these failures, such as hsm-dies,login-lost', parseNames)
-    .option('--severe', 'add the failures that last, which can take minutes')
-    .option('--duration <seconds>', 'how long kms-hangs and kms-away last', parseTimeout)
-    .addOption(programOption('hit only the calls of this program'))
-    .option('--each-call', 'hit each kind of call, and not only the most frequent one')
+    .option(
+      '--only <failures>',
+      'inject only these failures (example: hsm-dies,login-lost)',
+      parseNames,
+    )
+    .option('--severe', 'also inject long-lasting failures; the drill can then take minutes')
+    .option(
+      '--duration <seconds>',
+      'how long the failures kms-hangs and kms-away last',
+      parseTimeout,
+    )
+    .addOption(programOption("inject failures only into this program's calls"))
+    .option('--each-call', 'inject failures into each kind of call, not only the most frequent one')
     .addOption(call.conflicts('eachCall'))
-    .option('--strict', 'also fail the rows that are unfinished or show nothing')
-    .option('--probe <command>', 'for a server: one request, which exits with 0 if it was served')
-    .option('--probes <n>', 'how many must pass in a row; 200 by default', integer(1, 1_000_000))
-    .option('--recover-within <seconds>', 'by when those must begin; 30 by default', parseTimeout)
-    .option('--probe-timeout <seconds>', 'the time limit of each; 10 by default', parseTimeout)
-    .option('--must-recover', 'also fail the rows whose program never recovered')
-    .option('--all', 'on a terminal, also list the rows that passed')
+    .option(
+      '--strict',
+      'also fail if a run is unfinished, inconclusive or never reaches its failure',
+    )
+    .option(
+      '--probe <command>',
+      'a command that sends your server one request, and exits with 0 on success',
+    )
+    .option(
+      '--probes <n>',
+      'how many probes must pass in a row; 200 by default',
+      integer(1, 1_000_000),
+    )
+    .option(
+      '--recover-within <seconds>',
+      'how soon the probes must start to pass again; 30 by default',
+      parseTimeout,
+    )
+    .option(
+      '--probe-timeout <seconds>',
+      'the time limit of each probe; 10 by default',
+      parseTimeout,
+    )
+    .option('--must-recover', 'also fail if the program never recovered from a failure')
+    .option('--all', 'on a terminal, also list the runs that passed')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
-    .option('--baseline <file>', 'accept the rows that failed in an earlier --report')
+    .option('--baseline <file>', 'tolerate the runs that already failed in an earlier --report')
     .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
   const rare = ['duration', 'call', 'must-recover', 'junit', 'baseline', 'timeout'];

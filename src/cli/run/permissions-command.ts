@@ -14,10 +14,10 @@ type Options = RunOptions & { readonly json?: boolean; readonly expectErrors?: b
 export function define(program: Command): void {
   const description = 'run a command, and print the IAM policy that it needs';
   const command = addRunningCommand(program, 'permissions', description)
-    .option('--json', 'print the comparison of --as as JSON')
+    .option('--json', 'with --as, print the comparison as JSON')
     .addOption(expectErrorsOption());
   withInstallationOptions(command, {
-    as: 'compare instead: print what role/NAME or a user lacks, and what it does not use',
+    as: 'instead of a policy, print the permissions that role/NAME or a user lacks or does not use',
     common: 'as include-test-key json seed account region keep-logs',
   });
   handleRun(command, async ({ json, expectErrors, ...rest }: Options, words) => {

@@ -18,17 +18,20 @@ const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors', 'failOnWaste', 
 
 /** `keyspan report` */
 export function define(program: Command): void {
-  const policy = new Option('--policy', 'print the IAM policy that was used instead');
-  const reset = new Option('--reset', 'begin a new record');
+  const policy = new Option(
+    '--policy',
+    'instead of checking the calls, print the IAM policy that they need',
+  );
+  const reset = new Option('--reset', 'forget the calls recorded so far');
   program
-    .add('report', 'check all that the installation has seen, or print the policy that was used')
-    .argument('[dir]', 'judge the records in this folder of --reports instead')
+    .add('report', 'check the calls recorded so far, or print the IAM policy that they need')
+    .argument('[dir]', 'read the recorded calls from this folder, which --reports wrote')
     .addOption(policy.conflicts(OF_CHECK))
     .option('--as <who>', 'only the requests of role/NAME, a user, an ARN, or root')
     .option('--all', 'print the whole report on a terminal too, instead of one screen')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
-    .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')
     .addOption(failOnWasteOption().conflicts('as'))
     .addOption(expectErrorsOption())
     .addOption(reset.conflicts([...OF_CHECK, 'policy', 'as']))

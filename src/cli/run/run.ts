@@ -36,15 +36,18 @@ export function define(program: Command): void {
   );
   const drill = new Option(
     '--drill [failures]',
-    'repeat the command with each failure that AWS can have',
+    'repeat the command, injecting a different AWS failure each time',
   );
   const command = addRunningCommand(program, 'run', description)
     .addOption(check.choices(CHECK_TARGETS))
-    .option('--check-report <file>', 'also write that report as JSON')
-    .option('--check-baseline <file>', 'accept the findings of an earlier --check-report')
+    .option('--check-report <file>', 'also write the report of --check as JSON')
+    .option(
+      '--check-baseline <file>',
+      'do not fail for findings that an earlier --check-report lists',
+    )
     .option(
       '--check-fail',
-      'exit with 1 if that report has new findings, or no call reached Keyspan',
+      'exit with 1 if --check has new findings, or if no call reached Keyspan',
     )
     .addOption(drill.argParser(parseNames).conflicts('check'))
     .option('--drill-report <file>', "also write the drill's report as JSON")

@@ -58,10 +58,13 @@ const HELP = {
 export function withInstallationOptions(command: Command, help = HELP): Command {
   command
     .option('--as <who>', help.as)
-    .option('--include-test-key', 'let clients with the access key test act as the role too')
-    .option('--home <path>', 'home of the cluster; by default a temporary folder')
+    .option(
+      '--include-test-key',
+      'with --as: requests with the default access key, "test", also act as the role',
+    )
+    .option('--home <path>', "the installation's directory; by default a temporary folder")
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
-    .option('--keep-aws', "leave the job's own AWS variables as they are");
+    .option('--keep-aws', "leave the environment's AWS variables unchanged");
   const flags = FLAGS_WITHOUT_RECOVERY.filter(({ name }) => name !== 'ephemeral');
   withStartOptions(withRouting(command), flags);
   shortenHelp(command, help.common);
@@ -80,5 +83,5 @@ export function withWatchingOptions(command: Command, rare: readonly string[] = 
   withInstallationOptions(command);
   shortenHelp(command, [...new Set([...own, 'module', 'fips']), COMMON].join(' '));
   // after --softhsm, so that neither is the default
-  return command.option('--no-softhsm', 'leave programs that load SoftHSM2 alone');
+  return command.option('--no-softhsm', 'do not watch programs that load SoftHSM2');
 }

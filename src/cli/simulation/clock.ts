@@ -26,7 +26,7 @@ export function define(program: Command): void {
     .handle(advanceClock);
   clock
     .add('reset', "reset the simulated clock to the machine's clock")
-    .option(force, 'allow moving back')
+    .option(force, 'allow the clock to move back')
     .handle(resetClock);
 }
 

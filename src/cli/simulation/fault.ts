@@ -35,20 +35,30 @@ export function define(program: Command): void {
     .add('add', 'make a call or an operation slow, fail or hang, or crash its process')
     .option('--call <function>', "an application's PKCS #11 call, such as C_Sign")
     .option('--action <action>', "an application's AWS request, such as kms:Decrypt or kms:*")
-    .option('--hsm <id>', 'hsm-…, a zone, next (the next HSM that starts) or daemon')
+    .option(
+      '--hsm <id>',
+      'the target: an HSM\'s id or zone, "next" (the next HSM that starts) or "daemon"',
+    )
     .addOption(clusterOption().conflicts(['call', 'action']))
     .option(
       '--operation <name>',
       'an operation of the HSM, or a step of the daemon; by default any',
     )
     .addOption(
-      new Option('--when <when>', 'before the operation, or between the operation and its reply')
+      new Option(
+        '--when <when>',
+        'fire before the operation, or between the operation and its reply',
+      )
         .choices(['before', 'after'])
         .default('before'),
     )
-    .option('--nth <n>', 'start firing at the n-th match', integer(1, 999_999_999), 1)
+    .option('--nth <n>', 'start firing at the n-th matching call', integer(1, 999_999_999), 1)
     .option('--times <n>', 'fire this many times', integer(1, 999_999_999), 1)
-    .option('--delay <ms>', 'delay the operation; 2s works too', parseDelay)
+    .option(
+      '--delay <ms>',
+      'delay the operation by this many milliseconds, or by a duration such as 2s',
+      parseDelay,
+    )
     .option('--error <code>', 'fail with an error such as CKR_DEVICE_ERROR or ThrottlingException')
     .option('--drop', 'never reply; with --action, close the connection')
     .option('--crash', 'kill -9 the process')
@@ -59,10 +69,10 @@ export function define(program: Command): void {
     .add('clear', 'remove one fault, or all')
     .argument(
       '[id]',
-      'its number, as in fault list; by default all faults',
+      "the fault's number, as fault list shows it; by default all faults",
       integer(1, 999_999_999),
     )
-    .option('--hsm <id>', 'where that fault is, if it was added with --hsm')
+    .option('--hsm <id>', 'the HSM that has the fault, if the fault was added with --hsm')
     .addOption(clusterOption())
     .handle(clearFaults);
 }

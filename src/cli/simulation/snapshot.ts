@@ -16,18 +16,21 @@ export function define(program: Command): void {
   );
   snapshot
     .add('take', "save the current state and print the snapshot's id")
-    .argument('[name]', 'use this as its id: letters, digits, _, . and -')
+    .argument(
+      '[name]',
+      "a name to use as the snapshot's id; it can contain letters, digits, _, . and -",
+    )
     .handle(takeSnapshot);
   snapshot
     .add('restore', 'undo everything since a snapshot, including deletions')
-    .argument('<id>', 'its name, or snapshot-…')
+    .argument('<id>', "the snapshot's name, or its generated id (snapshot-…)")
     .handle(restoreSnapshot);
   snapshot
     .add('list', 'list the snapshots, which last until the daemon stops')
     .handle(listSnapshots);
   snapshot
     .add('delete', 'delete a snapshot and free its memory')
-    .argument('<id>', 'its name, or snapshot-…')
+    .argument('<id>', "the snapshot's name, or its generated id (snapshot-…)")
     .handle(deleteSnapshot);
 }
 

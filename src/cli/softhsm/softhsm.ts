@@ -10,10 +10,11 @@ export function define(program: Command): void {
       .description(description)
       .option('--prefix <path>', 'look for the library under this root folder instead of /')
       .option('--json', 'print JSON');
-  add('install', 'move the library aside, and take its place (needs a C compiler)').handleLazily(
-    async () => (await import('./install.js')).install,
-  );
-  add('uninstall', 'put the library back').handleLazily(
+  add(
+    'install',
+    "move SoftHSM2's library aside, and put Keyspan's in its place (needs a C compiler)",
+  ).handleLazily(async () => (await import('./install.js')).install);
+  add('uninstall', "put SoftHSM2's own library back").handleLazily(
     async () => (await import('./install.js')).uninstall,
   );
 }

@@ -29,8 +29,8 @@ export function define(program: Command): void {
     .add('list', 'list the tokens, with their slots')
     .handleLazily(async () => (await load()).listTokens);
   const create = group
-    .add('create', 'create a token; without an option, it asks for the PIN')
-    .argument('<label>', 'up to 32 bytes')
+    .add('create', 'create a token; prompts for the PIN unless an option gives it')
+    .argument('<label>', "the token's label, up to 32 bytes")
     .addHelpText('after', EXAMPLE)
     .handleLazily(async () => (await load()).createToken);
   withPin(create, 'pin', "the user's PIN");
@@ -40,17 +40,17 @@ export function define(program: Command): void {
   );
   withPin(show, 'pin', "the user's PIN, to see private objects");
   const imports = onToken('import', 'import a private key and its certificates')
-    .argument('<files...>', 'in PEM, DER or PKCS #12')
+    .argument('<files...>', 'the key and certificates, in PEM, DER or PKCS #12')
     .option('--label <label>', "the objects' label; by default the first file's name")
-    .option('--id <hex>', 'their id; by default the SHA-1 of the public key', parseId)
+    .option('--id <hex>', "the objects' id; by default the SHA-1 of the public key", parseId)
     .handleLazily(async () => (await load()).importKey);
-  withPin(imports, 'pin', "the user's PIN, unless keyspan env has it");
+  withPin(imports, 'pin', "the user's PIN, needed unless keyspan env prints it");
   withPin(imports, 'password', 'the password of an encrypted file; prompted for by default');
   const change = onToken('change-pin', "change the user's PIN, or reset a forgotten one")
     .addHelpText('after', PIN_EXAMPLE)
     .handleLazily(async () => (await load()).changePin);
   withPin(change, 'new-pin', 'the new PIN; prompted for by default');
-  withPin(change, 'pin', 'the old PIN, unless keyspan env has it');
+  withPin(change, 'pin', 'the old PIN, needed unless keyspan env prints it');
   withPin(change, 'so-pin', "the security officer's PIN, instead of the old PIN");
   onToken('delete', 'delete a token with all its objects')
     .asksFirst()
@@ -59,6 +59,9 @@ export function define(program: Command): void {
 
 function withPin(command: Command, name: string, help: string): void {
   const pin = new Option(`--${name} <${name.replace(/^\w+-/, '')}>`, help);
-  const file = new Option(`--${name}-file <file>`, 'read it from the first line of a file');
+  const file = new Option(
+    `--${name}-file <file>`,
+    'read that PIN or password from the first line of a file',
+  );
   command.addOption(pin).addOption(file.conflicts(pin.attributeName()));
 }

@@ -5,10 +5,10 @@ import type { Command } from '../command.js';
 /** Adds the options of a command that logs in as an admin. */
 export const withAdmin = (command: Command): Command =>
   command
-    .option('--admin <name>', 'the admin to log in as; by default admin')
+    .option('--admin <name>', 'the admin to log in as; by default the user named "admin"')
     .option(
       '--admin-password-file <file>',
-      'file whose first line is its password; needed only if you chose that password',
+      "file whose first line is the admin's password; needed only if you chose that password",
     );
 
 /** Adds `--password-file`, and refuses `--password` without repeating its value. */

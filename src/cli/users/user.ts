@@ -6,7 +6,8 @@ import { withAdmin, withPasswordFile } from './password-options.js';
 
 const NAME = 'letters, digits and underscores';
 const OWN_ROLE = 'the role that the user must have; by default either';
-const NEW_PASSWORD = 'file whose first line is the new password; otherwise typed or piped in';
+const NEW_PASSWORD =
+  'file whose first line is the new password; by default it is read from standard input';
 
 export function define(program: Command): void {
   const user = program.add('user', "a cluster's HSM users");
@@ -18,13 +19,13 @@ export function define(program: Command): void {
         .argument('<name>', NAME)
         .addOption(new Option('--role <role>', role).choices(CLI_ROLES))
         .addOption(clusterOption()),
-    ).option('--approval <file>', 'signed token file, if the change needs a quorum');
+    ).option('--approval <file>', 'signed quorum token file, if the change needs approval');
   user
     .add('list', 'list the users, with their roles and locks')
     .addOption(clusterOption())
     .handleLazily(async () => (await load()).listUsers);
   withPasswordFile(
-    addChange('create', 'create a user', 'by default crypto-user'),
+    addChange('create', 'create a user', "the user's role; crypto-user by default"),
     NEW_PASSWORD,
   ).handleLazily(async () => (await load()).createUser);
   withPasswordFile(
@@ -35,11 +36,25 @@ export function define(program: Command): void {
     .asksFirst()
     .handleLazily(async () => (await load()).deleteUser);
   user
-    .add('sign-token', "sign a token file of cloudhsm-cli with an approver's key; needs no daemon")
-    .argument('<file>', 'from quorum token-sign generate; the signature is added to it')
+    .add(
+      'sign-token',
+      "sign a quorum token file of cloudhsm-cli with an approver's key; needs no daemon",
+    )
+    .argument(
+      '<file>',
+      'the file that quorum token-sign generate wrote; the signature is added to it',
+    )
     .requiredOption('--key <file>', "the approver's private key")
-    .option('--username <name>', 'the approver, unless the token registers the key')
-    .addOption(new Option('--role <role>', 'by default that of the token').choices(CLI_ROLES))
-    .option('--password-file <file>', "file with an encrypted key's password; otherwise typed")
+    .option('--username <name>', "the approver's name; not needed for a registration token")
+    .addOption(
+      new Option(
+        '--role <role>',
+        "the approver's role; by default it follows from the token",
+      ).choices(CLI_ROLES),
+    )
+    .option(
+      '--password-file <file>',
+      'file with the password of an encrypted key; prompted for by default',
+    )
     .handleLazily(async () => (await import('./sign-token.js')).signToken);
 }

@@ -51,7 +51,10 @@ export function define(program: Command): void {
     .argument('<id>', 'its access key id')
     .handle(deleteCredential);
   xks
-    .add('policy', 'set which requests a path allows; without a file, all are allowed')
+    .add(
+      'policy',
+      'set which requests are allowed under a URI path prefix; without a file, all are',
+    )
     .argument('[file]', 'a policy in JSON (docs/guides/external-key-stores.md)')
     .option(PREFIX, prefixText)
     .handle(setPolicy);
@@ -72,23 +75,26 @@ function addCheck(xks: Command): void {
     .option('--ca <file>', "PEM file with the CA of the proxy's certificate")
     .option(
       '--certificate <file>',
-      'PEM file with a client certificate, which AWS KMS no longer has',
+      'PEM file with a client certificate (AWS KMS no longer presents one)',
     )
-    .option('--private-key <file>', 'PEM file with its private key')
+    .option('--private-key <file>', "PEM file with the client certificate's private key")
     .option('--principal <arn>', "a caller that the proxy's authorization allows")
-    .option('--kms-key <arn>', 'a KMS key that it allows')
+    .option('--kms-key <arn>', "a KMS key that the proxy's authorization allows")
     .option('--save <file>', "keep this run's ciphertexts and IVs for --verify")
-    .option('--verify <file>', 'decrypt those of an earlier run, as after a restart or a rotation')
+    .option(
+      '--verify <file>',
+      'decrypt the ciphertexts of an earlier --save, for example after a restart or a rotation',
+    )
     .option('--other-key <id>', 'a second key, which must not decrypt the data of the first', keyId)
     .option('--disabled-key <id>', 'a key that is disabled', keyId)
-    .option('--unusable-key <id>', 'a key that may not encrypt, or not decrypt', keyId)
-    .option('--other-credential <file>', 'a second credential for the same path')
+    .option('--unusable-key <id>', 'a key whose usage excludes encryption or decryption', keyId)
+    .option('--other-credential <file>', 'a second credential for the same URI path prefix')
     .option(
       '--other-certificate <file>',
       'PEM file with a client certificate that must be refused, and its key',
     )
     .option('--denied-principal <arn>', "a caller that the proxy's authorization denies")
-    .option('--all', 'list every clause on a terminal too, as in a pipe')
+    .option('--all', 'list every clause that was checked (the default in a pipe)')
     .option('--report <file>', 'write the report as JSON')
     .option('--junit <file>', "write the report in JUnit's XML format")
     .option(

@@ -28,12 +28,12 @@ export type { ByteSource };
 
 /**
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
- * memory and applies backpressure to the source. It owns the source from the call on, and releases
- * it if you stop reading. If KMS fails, the unread source stays open for 30 seconds, so that you
- * can pass it to another call. Close it yourself if you will not retry.
- * @throws KeyspanError (KeyspanUsage) for a stream or generator that an earlier call has read or
- * released, or from which other code has taken data since the call; any error from the source or
- * from GenerateDataKey
+ * memory and applies backpressure to the source. It takes ownership of `source`, and closes
+ * `source` if you stop reading. If KMS fails, the unread source stays open for 30 seconds, so that
+ * you can pass it to another call. Close it yourself if you will not retry.
+ * @throws KeyspanError (KeyspanUsage) if an earlier call has read or closed `source`, or if other
+ * code has read from `source` since this call. Also throws any error from the source or from
+ * GenerateDataKey
  */
 export function encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
@@ -84,9 +84,9 @@ async function* encryptUnderNewKey(
 /**
  * Decrypts the output of `encryptStream`. It yields only authenticated data, but truncation is
  * detected only at the end, so do not use the output until the stream has ended without an error.
- * `options.context` is merged over the file's context, so KMS rejects the file if it lacks one of
- * those pairs. With `keyId`, files encrypted under other keys are rejected. It owns the source from
- * the call on, and releases it also if KMS fails or you stop reading.
+ * KMS rejects the file unless its encryption context includes every pair in `options.context`. With
+ * `keyId`, files encrypted under other keys are rejected. The function takes ownership of `source`,
+ * and closes it even if KMS fails or you stop reading.
  * @throws KeyspanError (KeyspanFileFormat) if the file has another format or was modified; any
  * error from the source or from Decrypt
  */

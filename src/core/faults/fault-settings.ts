@@ -17,7 +17,7 @@ export interface FaultSettings {
   readonly times: number;
   /** milliseconds */
   readonly delay?: number;
-  /** a CKR name, or with `action` an error code of its service */
+  /** a PKCS #11 error (`CKR_…`) or, with `action`, an error code of that AWS service */
   readonly error?: string;
   readonly drop?: boolean;
   readonly crash?: boolean;

@@ -42,7 +42,7 @@ export interface CliUser {
 }
 
 export interface ChangedUser extends CliUser {
-  /** HSMs that missed the change. They reject the user's logins until the next change */
+  /** HSMs that missed the change. They reject the user's logins until the user's next change */
   readonly 'missed-by'?: readonly string[];
 }
 

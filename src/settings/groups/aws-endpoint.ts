@@ -7,7 +7,7 @@ export const ENDPOINT_SETTINGS = {
   port: {
     type: types.port,
     flag: '--port <port>',
-    help: 'port of the AWS endpoint; 0 is any free port (up: 4599 unless it is taken)',
+    help: 'port of the AWS endpoint; 0 is any free port; up uses 4599 by default, if it is free',
   },
   /** The access key id of the account's root user, by default `test`. */
   accessKeyId: {
@@ -25,35 +25,40 @@ export const ENDPOINT_SETTINGS = {
     type: types.choice('verify', 'any'),
     default: 'verify',
     flag: '--auth <mode>',
-    help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
+    help: '"verify" accepts only known access keys; "any" treats unknown keys as root (for CI)',
   },
   /** See [HTTPS](docs/guides/aws-endpoint.md#connect-over-https). */
   tls: {
     type: types.boolean,
     default: false,
     flag: '--tls',
-    help: "give AWS's clients the HTTPS URL and its CA, for policies that require TLS",
+    help: 'point AWS clients at the HTTPS endpoint and its CA, for policies that require TLS',
   },
   /**
-   * Trusts a header that names the [AWS service](docs/reference/kms.md#requests-through-a-service)
-   * that a request came through. Any caller can forge it.
+   * Lets a header say which [AWS service](docs/reference/kms.md#requests-through-a-service) a
+   * request came through. Any caller can forge the header.
    */
   trustServiceHeader: { type: types.boolean, default: false },
   /** It sets `aws:SourceVpc`. */
   sourceVpc: {
     type: types.ec2Id('vpc'),
     flag: '--source-vpc <id>',
-    help: 'for policies: all clients come through an endpoint in this VPC',
+    help: 'evaluate policies as if every request came through an endpoint in this VPC',
   },
   /** It sets [`aws:SourceVpce`](docs/reference/vpc.md#policies-that-name-an-endpoint). */
   sourceVpce: {
     type: types.ec2Id('vpce'),
     flag: '--source-vpce <id>',
-    help: 'for policies: all clients come through this VPC endpoint',
+    help: 'evaluate policies as if every request came through this VPC endpoint',
   },
-  /** With `auth: any`, every request is in the installation's region, as in local-kms. */
+  /**
+   * With `auth: any`, treats every request as one for the installation's region, as local-kms does.
+   */
   singleRegion: { type: types.boolean, default: false },
-  /** With `auth: any`, an unknown access key of twelve digits does not select that account. */
+  /**
+   * With `auth: any`, an unknown access key of twelve digits normally selects the account with that
+   * id. This setting turns that off.
+   */
   singleAccount: { type: types.boolean, default: false },
 
   /** See [Differences from AWS](docs/reference/aws-differences.md). */
@@ -77,6 +82,6 @@ export const ENDPOINT_SETTINGS = {
   reports: {
     type: types.path,
     flag: '--reports <dir>',
-    help: 'keep a current record in this folder, for keyspan report DIR',
+    help: 'keep an up-to-date record of calls in this folder, for keyspan report DIR',
   },
 } as const satisfies Record<string, Setting>;

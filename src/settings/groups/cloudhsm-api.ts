@@ -21,8 +21,8 @@ export const CLOUDHSM_SETTINGS = {
   /** How many HSMs an account may have in one region. */
   hsmsPerRegion: { type: types.integer(0, 1_000), default: 6 },
   /**
-   * How many VPCs and internet gateways an account may have in one region. Above 5, it also raises
-   * the quota of Elastic IP addresses.
+   * How many VPCs and internet gateways an account may have in one region. A value above 5 also
+   * raises the quota of Elastic IP addresses.
    */
   vpcsPerRegion: { type: types.integer(0, 1_000), default: 5 },
   /** Zones in which `CreateHsm` fails, and which EC2 does not list for CloudHSM. */

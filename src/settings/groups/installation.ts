@@ -23,21 +23,21 @@ export const INSTALLATION_SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--ephemeral',
-    help: 'delete the home when it stops',
+    help: 'delete the home directory when the installation stops',
     flagOnly: true,
   },
   recover: {
     type: types.boolean,
     default: false,
     flag: '--recover',
-    help: 'bring lost keys back from the backups, even if every token is gone',
+    help: "restore lost keys from the backups, even if every HSM's files are gone",
     flagOnly: true,
   },
   adoptStore: {
     type: types.boolean,
     default: false,
     flag: '--adopt-store',
-    help: 'with --recover, if every token is gone: accept a store that is older than its backups',
+    help: 'with --recover, if all HSM files are gone: use a database older than the backups',
     flagOnly: true,
   },
   ownCluster: {
@@ -51,7 +51,7 @@ export const INSTALLATION_SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--faults',
-    help: "let the account's root inject faults over WebSocket, as the operator always can",
+    help: "let the account's root user inject faults over WebSocket; the operator always can",
     flagOnly: true,
   },
 
@@ -91,8 +91,8 @@ export const INSTALLATION_SETTINGS = {
    */
   regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
   /**
-   * An existing cluster keeps it. [local-kms](docs/reference/services.md#free-ids)
-   * allows other ids.
+   * An existing cluster keeps its account. For ids that are not 12 digits, see [local-kms's
+   * ids](docs/reference/services.md#free-ids).
    */
   account: {
     type: { schema: accountOfKeys, expected: '12 digits' },
@@ -108,18 +108,18 @@ export const INSTALLATION_SETTINGS = {
     flag: '--eni-mode <mode>',
     help: 'give each HSM its own address or its own port',
   },
-  /** See [what it opens](docs/reference/deployment.md#who-gets-in). */
+  /** See [who can then connect](docs/reference/deployment.md#who-gets-in). */
   bind: {
     type: types.string(256),
     default: '127.0.0.1',
     flag: '--bind <address>',
-    help: 'an address for other machines, or 0.0.0.0 for all',
+    help: 'the address to listen on, for clients on other machines; 0.0.0.0 is all addresses',
   },
   names: {
     type: types.listOf(types.serverName, 64),
     default: [],
     flag: '--name <name>',
-    help: 'a name by which other machines know this one, for its certificates; repeatable',
+    help: "a host name or address to add to this machine's certificates; repeatable",
   },
   seed: {
     type: types.path,
@@ -129,8 +129,8 @@ export const INSTALLATION_SETTINGS = {
   /** How often the HSMs are compared and [repaired](docs/reference/cluster-failures.md#repair). */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   /**
-   * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default; `up
-   * --timeout` is separate.
+   * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default. `up
+   * --timeout` limits only how long the command waits.
    */
   startTimeoutSeconds: {
     type: types.integer(1, 3_600),

@@ -18,8 +18,8 @@ export const KMS_SETTINGS = {
   /** How long a new key gives `NotFoundException`, by default 0. Seeded keys are never delayed. */
   newKeyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
   /**
-   * `true` throttles requests at AWS's quotas. A map of requests per second overrides them for the
-   * actions that it names.
+   * `true` throttles requests at AWS's quotas. A map from actions to requests per second does too,
+   * but overrides the quotas of those actions.
    */
   requestQuotas: { type: { schema: requestQuotas } },
 };
@@ -36,11 +36,11 @@ export const KMS_AND_S3_SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--check-principals',
-    help: 'like --enforce, but only for the rules about users and roles',
+    help: "like --enforce, but only for AWS's rules about IAM users and roles",
   },
   /**
-   * How long a new grant takes to work without its token, and a retired or revoked one to stop
-   * working.
+   * How long a new grant works only with its grant token. A retired or revoked grant keeps working
+   * for the same time.
    */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   /** The root certificates for [attestation documents](docs/guides/kms.md#nitro-enclaves). */

@@ -3,31 +3,31 @@ import type { Setting } from '../setting.js';
 
 export const MACHINE_SETTINGS = {
   // several machines
-  /** The home remembers it. */
+  /** Later starts reuse the value. */
   store: {
     type: types.storeUrl,
     flag: '--store <url>',
-    help: 'keep the records in etcd: etcd://HOST:PORT,... (docs/guides/several-machines.md)',
+    help: "keep Keyspan's database in etcd, at etcd://HOST:PORT (docs/guides/several-machines.md)",
   },
   join: {
     type: types.path,
     flag: '--join <file>',
-    help: 'join the installation at --store, with an invitation from keyspan invite',
+    help: 'join the installation that uses the etcd at --store, with a file from keyspan invite',
     flagOnly: true,
   },
-  /** The home remembers it. */
+  /** Later starts reuse the value. */
   advertise: {
     type: types.address,
     flag: '--advertise <address>',
-    help: 'HOST[:PORT] at which the other machines reach this one (127.0.0.1:4600)',
+    help: 'HOST[:PORT] at which the other machines reach this one; 127.0.0.1:4600 by default',
   },
-  /** The home remembers it. */
+  /** Later starts reuse the value. */
   shared: {
     type: types.path,
     flag: '--shared <directory>',
     help: 'a directory that all machines mount, for backups and S3 objects',
   },
-  /** By default the emptiest of a, b and c. It cannot be changed later. */
+  /** By default, the least used of zones a, b and c. The zone cannot be changed later. */
   zone: {
     type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
     flag: '--zone <zone>',
@@ -40,11 +40,11 @@ export const MACHINE_SETTINGS = {
       'up to 64 letters, digits and . _ -',
     ),
     flag: '--machine <name>',
-    help: "this machine's name (its host name)",
+    help: "this machine's name; by default its host name",
   },
   /**
-   * How long a machine serves without hearing from etcd, and how long changes wait when one dies.
-   * The default outlasts etcd's elections (up to 3 s).
+   * How long a machine keeps serving without contact with etcd. When a machine dies, changes wait
+   * this long. The default is longer than an etcd election (up to 3 s).
    */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 } as const satisfies Record<string, Setting>;

@@ -10,20 +10,22 @@ export const PKCS11_SETTINGS = {
     flag: '--pkcs11-profile <name>',
     help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
   },
-  /** They keep [their own token directories](docs/guides/switch-from-softhsm.md). */
+  /** The programs keep [their own token directories](docs/guides/switch-from-softhsm.md). */
   softhsm: {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
     help: 'for programs that load SoftHSM2: watch their calls (Linux)',
   },
-  /** Keyspan then [watches that library](docs/guides/switch-from-softhsm.md) instead. */
+  /**
+   * Keyspan then [watches that library](docs/guides/switch-from-softhsm.md) instead of SoftHSM2.
+   */
   module: {
     type: types.path,
     flag: '--module <path>',
     help: 'for programs that load this PKCS #11 library: watch their calls (Linux)',
   },
-  /** Installs [it](docs/guides/cloudhsm-client.md). */
+  /** Installs [Keyspan's version of that client](docs/guides/cloudhsm-client.md). */
   cloudhsm: {
     type: types.boolean,
     default: false,
@@ -37,7 +39,10 @@ export const PKCS11_SETTINGS = {
     flag: '--record-calls',
     help: 'record every PKCS #11 call, for keyspan report',
   },
-  /** The user to log in as when a PIN has no user name, by default the crypto-user of `up`. */
+  /**
+   * The user to log in as when a PIN has no user name, by default the crypto-user that `up`
+   * created.
+   */
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
     type: types.group,
@@ -49,7 +54,10 @@ export const PKCS11_SETTINGS = {
     flag: '--pkcs11-port <port>',
     help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
   },
-  /** The secret that this port demands. Required beyond loopback, unless `auth` is `any`. */
+  /**
+   * The secret that clients of `pkcs11Port` must send. Required if `bind` is not a loopback
+   * address, unless `auth` is `any`.
+   */
   pkcs11Secret: {
     type: types.matching(
       (secret) => /^[!-~]+$/.test(secret) && secret.length <= LIMITS.p11_port_secret_max_chars,

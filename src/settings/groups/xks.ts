@@ -16,13 +16,19 @@ export const XKS_SETTINGS = {
     flag: '--xks-port <port>',
     help: 'serve the XKS proxy API, for external key stores of AWS KMS; 0 is any free port',
   },
-  /** Another name for the generated certificate, besides `localhost` and its addresses. */
+  /**
+   * A host name to add to the proxy's generated certificate, which already covers `localhost` and
+   * its addresses.
+   */
   xksHostname: { type: types.hostname },
-  /** Your own certificate, with its chain. */
+  /** Your own TLS certificate for the proxy, with its chain. */
   xksCertificate: { type: types.path, pairedWith: 'xksPrivateKey' },
   /** The private key of that certificate. */
   xksPrivateKey: { type: types.path },
-  /** CAs from which clients must present a certificate. This shuts out AWS KMS, which has none. */
+  /**
+   * Clients must present a certificate from one of these CAs. AWS KMS presents no client
+   * certificate, so it then cannot connect.
+   */
   xksClientCa: { type: types.path },
   /** The common name that client certificates must have. */
   xksClientName: { type: types.string(256) },
@@ -38,7 +44,7 @@ export const XKS_SETTINGS = {
   },
   /** A CA to trust for the proxies' certificates, in addition to the public CAs. */
   keyStoreCa: { type: types.path },
-  /** A client certificate for proxies that request one. AWS KMS has none. */
+  /** A client certificate for proxies that request one. The real AWS KMS presents none. */
   keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
   /** The private key of that certificate. */
   keyStorePrivateKey: { type: types.path },

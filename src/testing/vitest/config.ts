@@ -29,7 +29,10 @@ export interface VitestOptions
   readonly separate?: boolean;
 }
 
-/** A plugin for vitest. Its type names no type of Vite, so it fits every version. */
+/**
+ * A plugin for vitest. This type does not depend on Vite's types, so it works with every version of
+ * Vite.
+ */
 export interface VitestPlugin {
   readonly name: string;
   readonly config: (config: object) => void;
