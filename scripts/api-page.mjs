@@ -48,7 +48,7 @@ stream that the source wraps. In these cases, it can encrypt incomplete data wit
 | A wrapper like \`Readable.from(generator)\` has closed your generator | Pass the generator |
 | You pass a wrapper, and other code reads the stream inside it | Give the data only one reader |
 | Other code shares an iterator that is not a generator | Give the data only one reader |
-| Other code closes an iterator halfway | Stop reading the output instead |
+| Other code closes the source iterator before its end | To cancel, stop reading the output and leave the source open |
 | An iterable returns the same iterator twice | Return a new iterator each time |
 
 <!-- generated from the types and doc comments: node scripts/api-page.mjs -->

@@ -31,8 +31,8 @@ The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
   },
   {
     title: 'Returned by EC2',
-    text: `EC2 also uses \`InvalidParameterValue\`, and has its own names for the errors that all
-services share: \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
+    text: `Besides the codes below, EC2 returns \`InvalidParameterValue\`. For the common errors, its
+codes differ from those of the other services: \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
 \`RequestLimitExceeded\`.`,
     owns: (code) => code in EC2_ERRORS,
   },

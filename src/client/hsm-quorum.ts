@@ -18,7 +18,7 @@ export class HsmQuorum {
   /**
    * Generates one token per HSM, valid for ten minutes and only for this login. Approvers sign
    * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. To
-   * register a key (`service: 'registration'`), sign each token separately instead.
+   * register a key, pass `service: 'registration'` and sign each token separately with that key.
    */
   async generate(
     request: ActionParams<'QuorumGenerate'>,

@@ -215,7 +215,7 @@ export const CALL_RULES = {
     problem: 'CloudHSM locks a user after five wrong PINs in a row',
     rv: 'PIN_LOCKED',
     reason: 'CloudHSM locks the user until an admin sets a new password',
-    advice: 'Do not retry a wrong PIN. Give tests of wrong PINs a user of their own.',
+    advice: 'Do not retry a wrong PIN. Use a separate HSM user for tests that try one.',
     source: 'guide; the code is inferred',
   },
   'limited-write': {

@@ -23,8 +23,8 @@ import { KeyspanError } from '../core/errors.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/reference/configuration.md), in
- * camel case. Unlike on the command line, `faults` is on by default. The options for several
- * machines are refused.
+ * camel case. Unlike on the command line, `faults` is on by default. Options that spread an
+ * installation over several machines cause an error.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,

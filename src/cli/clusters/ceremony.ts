@@ -24,7 +24,7 @@ export function define(program: Command): void {
   ceremony
     .add(
       'rehearse',
-      'initialize a new cluster, showing each command (needs the AWS CLI, openssl ' + 'and curl)',
+      'initialize a new cluster, showing each command (needs the AWS CLI, openssl and curl)',
     )
     .option('--folder <path>', 'directory for keys and certificates; by default the current one')
     .handle(rehearse);

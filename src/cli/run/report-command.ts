@@ -28,7 +28,7 @@ export function define(program: Command): void {
     .argument('[dir]', 'read the recorded calls from this folder, which --reports wrote')
     .addOption(policy.conflicts(OF_CHECK))
     .option('--as <who>', 'only the requests of role/NAME, a user, an ARN, or root')
-    .option('--all', 'print the whole report on a terminal too, instead of one screen')
+    .option('--all', 'print the whole report; by default, a terminal shows one screen')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')

@@ -39,8 +39,8 @@ export const KMS_AND_S3_SETTINGS = {
     help: "like --enforce, but only for AWS's rules about IAM users and roles",
   },
   /**
-   * How long a new grant works only with its grant token. A retired or revoked grant keeps working
-   * for the same time.
+   * The delay before a new grant takes effect. Until then, a request must pass the grant token to
+   * use the grant. A retired or revoked grant keeps working for the same time.
    */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   /** The root certificates for [attestation documents](docs/guides/kms.md#nitro-enclaves). */
