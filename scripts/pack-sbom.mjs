@@ -5,7 +5,7 @@ import cyclonedx from '@cyclonedx/cyclonedx-library';
 import { PackageURL } from 'packageurl-js';
 import parseLicence from 'spdx-expression-parse';
 
-const { Contrib, Models, Serialize, Spec, Validation } = cyclonedx;
+const { Contrib, Enums, Models, Serialize, Spec, Validation } = cyclonedx;
 
 /**
  * @typedef {object} Part
@@ -15,7 +15,7 @@ const { Contrib, Models, Serialize, Spec, Validation } = cyclonedx;
  * @property {string} purl its package URL, by which scanners look it up
  * @property {string} [cpe] its name in the NVD, for software that no registry has
  * @property {string} [description]
- * @property {string} [type] CycloneDX's type of component; by default `library`
+ * @property {'Library' | 'Application'} [type] CycloneDX's type of component; by default `Library`
  */
 
 export const SBOM_FILE = 'dist/sbom.cdx.json';
@@ -29,8 +29,9 @@ export function describeNpmPackage({ name, version, license }) {
   return { name, version, license, purl };
 }
 
-function createComponent({ type = 'library', name, license, ...fields }) {
-  const component = new Models.Component(type, name, { ...fields, bomRef: fields.purl });
+function createComponent({ type = 'Library', name, license, ...fields }) {
+  const properties = { ...fields, bomRef: fields.purl };
+  const component = new Models.Component(Enums.ComponentType[type], name, properties);
   component.licenses.add(licences.makeFromString(license));
   return component;
 }
@@ -42,7 +43,7 @@ function createComponent({ type = 'library', name, license, ...fields }) {
  */
 export async function writeSbom(root, parts) {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const keyspan = createComponent({ ...describeNpmPackage(manifest), type: 'application' });
+  const keyspan = createComponent({ ...describeNpmPackage(manifest), type: 'Application' });
   const bom = new Models.Bom({
     serialNumber: Contrib.Bom.Utils.randomSerialNumber(),
     metadata: new Models.Metadata({ component: keyspan, timestamp: new Date() }),

@@ -65,7 +65,7 @@ export function describeNode() {
     license: 'MIT',
     source: `https://nodejs.org/dist/${process.version}/`,
     parts: [
-      { ...program, type: 'application', license: 'MIT' },
+      { ...program, type: 'Application', license: 'MIT' },
       { ...library, license, description: 'The copy inside Node.js, which the HSMs use too.' },
     ],
   };

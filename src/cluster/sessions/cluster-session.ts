@@ -52,6 +52,7 @@ export interface UserChangeRequest {
   readonly password: string;
   readonly logins: ReadonlyMap<HsmId, LoginReference>;
   readonly operation: HsmOperation;
+  // oxlint-disable-next-line typescript/no-generated-empty-object-type -- the operations share no field
   readonly fields: HsmFields<HsmOperation>;
 }
 
