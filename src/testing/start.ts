@@ -39,7 +39,7 @@ export interface KeyspanOptions extends Omit<
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
  * reason. If this process runs under `keyspan check`, `drill` or `permissions`, that command also
- * sees [the calls to this installation](docs/reference/verdicts.md#nested-installations).
+ * sees the calls to this installation (docs/reference/verdicts.md).
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>
