@@ -1,7 +1,7 @@
 /**
  * The audit log's hash chain. Each write ends with a seal: a line that holds the SHA-256 of all
- * bytes from the end of the previous seal (or the start of the file) up to and including its own
- * `,"hash":`. Those bytes include the previous seal's hash. The last field of every line is its
+ * bytes from the end of the previous seal (or the start of the file) up to, but not including, its
+ * own `,"hash":`. Those bytes include the previous seal's hash. The last field of every line is its
  * sequence number, one higher than the previous line's; only a seal's hash comes after it.
  */
 export interface ChainHead {
