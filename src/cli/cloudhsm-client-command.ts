@@ -1,6 +1,9 @@
 import type { Command } from './command.js';
 
-const JCE_VERSION = ['--jce-version <version>', "the version in the jar's file name"] as const;
+const JCE_VERSION = [
+  '--jce-version <version>',
+  "the version number to put in the file name of the JCE provider's jar",
+] as const;
 
 const withPrefix = (command: Command): Command =>
   command.option('--prefix <path>', "the client's folder", '/opt/cloudhsm');
@@ -21,13 +24,13 @@ export function define(program: Command): void {
     .option('--endpoint <url>', 'the AWS endpoint of an installation on another machine')
     .option(
       '--store-access-key',
-      "save the environment's access key for the client; every user of this machine can read it",
+      'save the access key from the environment in a client file that every local user can read',
     )
     .option(...JCE_VERSION)
     .handleLazily(async () => (await import('../cloudhsm-client/install.js')).install);
-  withPrefix(group.add('uninstall', 'remove the files that install wrote')).handleLazily(
-    async () => (await import('../cloudhsm-client/install.js')).uninstall,
-  );
+  withPrefix(
+    group.add('uninstall', 'remove the files that `cloudhsm-client install` wrote'),
+  ).handleLazily(async () => (await import('../cloudhsm-client/install.js')).uninstall);
   group
     .add('jar', "print the path of the JCE provider's jar")
     .option(

@@ -7,10 +7,15 @@ import { MACHINE_OPTIONS, withStartOptions } from './start-options.js';
 export function define(program: Command): void {
   const command = program
     .command('kit')
-    .description('serve a test kit for another language on standard input and output')
+    .description(
+      'run the helper process of a test kit; it exchanges JSON on standard input and output',
+    )
     .requiredOption('--protocol <version>', 'the version of the interface that the kit speaks')
     .option('--share <run>', 'share the installation with the other workers of this test run')
-    .option('--separate', 'start an installation even if there is one to join or share');
+    .option(
+      '--separate',
+      'always start a new installation, even inside `run` or if another worker has one',
+    );
   const refused = ['ephemeral', ...MACHINE_OPTIONS.split(' ')];
   const flags = FLAGS_WITHOUT_RECOVERY.filter(({ long }) => !refused.includes(long));
   withStartOptions(withRouting(command), flags).handle(async () => {

@@ -10,8 +10,8 @@ import { checked } from '../terminal/option-values.js';
 export const caller = (): Option =>
   new Option(
     '--as <who>',
-    'call as a user, role/NAME or ARN instead of the root; "env" uses the access key in the ' +
-      'environment',
+    'call as this IAM user, role/NAME or ARN, instead of the root user; "env" uses the ' +
+      'access key in the environment',
   );
 
 /** The `--cluster` option. Without a help text, it stands for the default cluster if absent. */
@@ -20,15 +20,19 @@ export const clusterOption = (help?: string): Option =>
 
 /** The `--cluster` option of commands that call KMS through a cluster's HSMs. */
 export const entryOption = (): Option =>
-  clusterOption("connect to this cluster's HSMs, and use its region by default");
+  clusterOption(
+    "send the request through this cluster's HSMs; its region becomes the default region",
+  );
 
 /** The `--key` option of commands that use a KMS key, where `app` means `alias/app`. */
-export const keyOption = (help = 'key id, ARN or alias, with or without alias/'): Option =>
-  new Option('--key <id>', help).argParser(toKeyReference);
+export const keyOption = (
+  help = "the key's id, ARN or alias; the prefix alias/ is optional",
+): Option => new Option('--key <id>', help).argParser(toKeyReference);
 
 /** The `--region` option of commands that use a KMS key. */
-export const regionOption = (help = "the key's region, unless its ARN names it"): Option =>
-  new Option('--region <region>', help).argParser(checked(isRegion, 'a region'));
+export const regionOption = (
+  help = "the key's region; not needed if you give the key's ARN",
+): Option => new Option('--region <region>', help).argParser(checked(isRegion, 'a region'));
 
 /** The options of `env` and `run` for working beside another emulator. */
 export const withRouting = (command: Command): Command =>
@@ -40,7 +44,7 @@ export const withRouting = (command: Command): Command =>
     .addOption(
       new Option(
         '--except <services>',
-        'like --per-service, but do not send these services to Keyspan (example: s3,ec2)',
+        'do not point these services at Keyspan (example: s3,ec2); implies --per-service',
       )
         .argParser(parseServices(OPTIONAL_SERVICES))
         .implies({ perService: true }),
@@ -48,7 +52,7 @@ export const withRouting = (command: Command): Command =>
     .addOption(
       new Option(
         '--with <services>',
-        'like --per-service, but also send these services to Keyspan (example: logs,cloudtrail)',
+        'also point these services at Keyspan (example: logs,cloudtrail); implies --per-service',
       )
         .argParser(parseServices(EXTRA_SERVICES))
         .implies({ perService: true }),

@@ -37,9 +37,15 @@ export function define(program: Command): void {
     .option('-f, --follow', 'wait for new lines')
     .option('-n, --lines <n>', 'number of lines', integer(1, LIMITS.audit_tail_max_lines), 20)
     .option('--errors', 'only requests that failed, each with its message')
-    .option('--denied', 'only denials, each with its reason and the statement that would allow it')
+    .option(
+      '--denied',
+      'only denied requests, each with the reason and a policy statement that would allow it',
+    )
     .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
-    .option('--key <key>', 'only this key: an alias, an ARN, an id, or a part of one')
+    .option(
+      '--key <key>',
+      'only the lines about this key; give all or part of its alias, ARN or id',
+    )
     .handle(tailAudit);
   audit
     .add(

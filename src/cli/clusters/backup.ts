@@ -38,13 +38,19 @@ export function define(program: Command): void {
   const fromFile = 'file whose first line is the passphrase; prompted for by default';
   backup.add('list', 'list the backups of all clusters').handle(listBackups);
   backup
-    .add('show', 'show what a backup holds, and what its cluster has gained or changed since')
+    .add(
+      'show',
+      'show what a backup holds, and what was added or changed in the cluster after the backup',
+    )
     .argument('<id>', "the backup's id (backup-…)")
     .handle(showBackup);
   backup
     .add('create', 'back up a cluster now (AWS has no such action)')
     .addOption(clusterOption())
-    .option('--skip-lost', 'leave out the keys that no HSM has any more, and name them')
+    .option(
+      '--skip-lost',
+      'if keys are lost from all HSMs, list them and back up the rest, instead of failing',
+    )
     .handle(createBackup);
   backup
     .add('export', 'write a backup to a file, encrypted with a passphrase')

@@ -23,16 +23,21 @@ export function define(program: Command): void {
     )
     .option(
       '--endpoint <url>',
-      'where the client reaches the AWS endpoint, such as a mapped port: http://HOST:PORT',
+      "the AWS endpoint's URL for this client (http://HOST:PORT), " +
+        'for example if Docker maps the port',
     )
-    .option('--kms-only', 'limit the certificate to KMS: no HSM user logins, PKCS #11 or events')
+    .option(
+      '--kms-only',
+      'allow only KMS requests; the client cannot log in as an HSM user, ' +
+        'use PKCS #11 or get events',
+    )
     .option('--days <n>', 'days of validity; 365 by default', integer(1, 3650))
     .handleLazily(async () => (await import('./issue-certificate.js')).issueCertificate);
   cert
     .add('list', 'list the client certificates')
     .option(
       '--revoked-principals',
-      'instead, list the principals that `cert revoke --principal` has revoked',
+      'list the principals revoked with `cert revoke --principal`, instead of the certificates',
     )
     .handleLazily(async () => (await import('./client-certificates.js')).listCertificates);
   cert

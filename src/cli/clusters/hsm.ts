@@ -14,16 +14,24 @@ const CHANGES = [
   ['start', 'HsmStart', 'start an HSM that was stopped or killed'],
   ['stop', 'HsmStop', 'stop an HSM gracefully; it stays down until started'],
   ['kill', 'HsmKill', 'kill -9 an HSM; it stays down until started'],
-  ['crash', 'HsmCrash', 'kill -9 an HSM; the supervisor restarts it'],
+  ['crash', 'HsmCrash', 'kill -9 an HSM; Keyspan restarts it automatically'],
   ['pause', 'HsmPause', 'suspend an HSM, like a hung machine, until resumed'],
   ['resume', 'HsmResume', 'resume a paused HSM'],
-  ['replace', 'HsmReplace', 'replace an HSM gracefully; the new one gets its ENI'],
-  ['wipe', 'HsmWipe', 'destroy an HSM and its token; a new HSM replaces it'],
+  [
+    'replace',
+    'HsmReplace',
+    "replace an HSM gracefully; the new HSM takes over the old one's network address (ENI)",
+  ],
+  [
+    'wipe',
+    'HsmWipe',
+    'destroy an HSM and its copy of the keys; Keyspan replaces it with a new HSM',
+  ],
 ] as const;
 
 type HsmOptions = ClusterOptions & { readonly id: string };
 
-const HSM = "hsm-…, the start of an id, the HSM's zone, or that zone's letter";
+const HSM = "the HSM's id (or its first characters), or the name or letter of the HSM's zone";
 
 export function define(program: Command): void {
   const hsm = program.add('hsm', "manage the cluster's HSMs");

@@ -17,12 +17,15 @@ interface ConsoleOptions extends SharedOptions {
 
 export function define(program: Command): void {
   program
-    .add('console', 'open the web console in the browser, signed in')
+    .add('console', 'open the web console in your browser, and sign you in')
     .option('--url', 'only print the address')
-    .option('--bind <address>', 'listen on this IP address instead of 127.0.0.1; 0.0.0.0 for all')
+    .option(
+      '--bind <address>',
+      'the IP address to listen on, or 0.0.0.0 for all addresses; 127.0.0.1 by default',
+    )
     .option('--port <port>', 'listen on this port; by default any free one', integer(0, 65_535))
     .addOption(
-      new Option('--close', 'stop serving the console, and sign out every page').conflicts([
+      new Option('--close', 'stop serving the console, and sign out all browsers').conflicts([
         'url',
         'bind',
         'port',

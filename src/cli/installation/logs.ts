@@ -31,10 +31,10 @@ export function define(program: Command): void {
     .option('-f, --follow', 'wait for new lines')
     .option(
       '-n, --lines <n>',
-      'only the last n of the existing lines',
+      'print only the last n lines of the logs so far',
       integer(0, LIMITS.logs_tail_max_lines),
     )
-    .option('--hsm <hsm>', 'only lines about this HSM: its id or its zone')
+    .option('--hsm <hsm>', 'print only the lines about the HSM with this id or in this zone')
     .option('--request <id>', 'only lines about this request, from all processes')
     .handle(logs);
 }

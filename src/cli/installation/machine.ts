@@ -13,11 +13,13 @@ export function define(program: Command): void {
     .option('-o, --output <file>', 'write it to a file that only you can read')
     .handle(invite);
   const machine = program.add('machine', 'the machines of an installation in etcd');
-  machine.add('list', 'list the machines, with their zones and the leader').handle(listMachines);
+  machine
+    .add('list', 'list the machines and their zones, and show which machine is the leader')
+    .handle(listMachines);
   machine
     .add('remove', 'remove a machine that is down, and its HSMs')
     .argument('<name>', "the machine's name, as machine list shows it")
-    .option('--force', 'remove it even if that loses keys that no other machine or backup has')
+    .option('--force', 'remove the machine even if it has the only copy of a key; that key is lost')
     .handle(removeMachine);
 }
 

@@ -17,14 +17,14 @@ import { printResult } from '../../terminal/output.js';
 export function define(program: Command): void {
   const store = program.add('store', "the installation's database");
   store
-    .add('adopt', "keep using Keyspan's database although it is older than the HSMs' files")
+    .add('adopt', "accept a database that is older than the HSMs' files, and continue with it")
     .addOption(clusterOption())
     .handle(adoptStore);
   store
     .add('move', "move a stopped installation's database to etcd, or back to SQLite")
     .requiredOption(
       '--to <store>',
-      'the destination: sqlite, or etcd://HOST:PORT with commas between several hosts',
+      '`sqlite` or etcd://HOST:PORT; separate several etcd hosts with commas',
     )
     .handle(moveStore);
 }

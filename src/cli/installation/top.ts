@@ -17,7 +17,10 @@ export function define(program: Command): void {
   program
     .add('top', 'show HSMs, rates and latencies live; q quits')
     .addOption(clusterOption())
-    .option('--once', 'print a single frame (the default without a terminal)')
+    .option(
+      '--once',
+      'print the figures once and exit (the default if the output is not a terminal)',
+    )
     .handle(top);
 }
 

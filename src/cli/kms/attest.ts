@@ -33,11 +33,14 @@ const REGISTERS = 32;
 export function define(program: Command): void {
   program
     .add('attest', 'create a Nitro enclave attestation document for tests')
-    .requiredOption('--public-key <file>', "the enclave's RSA public key, for which KMS encrypts")
+    .requiredOption(
+      '--public-key <file>',
+      "the enclave's RSA public key; KMS encrypts its response with this key",
+    )
     .option('--pcr <n=hex>', 'a platform configuration register; repeatable', onePair, {})
     .option(
       '--root <file>',
-      'the root CA that signs the document, created if missing; by default in the home',
+      'the file of the root CA that signs the document, by default in the home; created if missing',
     )
     .option('-o, --output <file>', 'output file; by default standard output')
     .handle(makeAttestation);

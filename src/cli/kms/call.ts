@@ -31,7 +31,8 @@ export function define(program: Command): void {
     .argument('<action>', 'name of the operation in the KMS API')
     .argument(
       '[params]',
-      'parameters in JSON, or file://PATH; a field can be fileb://PATH for a blob',
+      'the parameters, as JSON or as file://PATH; to read a binary field from a file, ' +
+        'use fileb://PATH',
       '{}',
     )
     .option('--debug', 'print which HSM served the request')
@@ -42,7 +43,8 @@ export function define(program: Command): void {
     .addOption(entryOption())
     .addOption(
       regionOption(
-        "by default the region of the key's ARN or ciphertext, or else the cluster's region",
+        "the region to call; by default the cluster's, " +
+          'unless a key ARN or ciphertext implies another',
       ),
     )
     .handle(call);

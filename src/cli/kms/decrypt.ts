@@ -22,7 +22,7 @@ export interface DecryptOptions extends RegionOptions {
 
 export function define(program: Command): void {
   program
-    .add('decrypt', 'decrypt the output of encrypt')
+    .add('decrypt', 'decrypt a file that the `encrypt` command wrote')
     .argument('<file>', 'file to decrypt; - is standard input')
     .option('-o, --output <file>', 'output file; written only if the whole input is authentic')
     .addOption(keyOption('reject files encrypted under any other key'))
@@ -33,7 +33,9 @@ export function define(program: Command): void {
       {},
     )
     .addOption(
-      regionOption("the key's region; found automatically unless you use KEYSPAN_CLIENT_DIR"),
+      regionOption(
+        "the key's region; Keyspan finds it for you, except when KEYSPAN_CLIENT_DIR is set",
+      ),
     )
     .addOption(caller())
     .addOption(entryOption())

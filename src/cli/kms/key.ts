@@ -34,7 +34,7 @@ export function define(program: Command): void {
   onKey(
     'show',
     'showKey',
-    'show a key with its materials, the HSMs that hold them, grants and policy',
+    "show a key's materials, grants and policy, and which HSMs hold each material",
   );
   onKey('enable', 'enableKey', 'enable a key').addOption(caller());
   onKey('disable', 'disableKey', 'disable a key, so that it cannot be used').addOption(caller());
@@ -98,7 +98,7 @@ function addSettings(group: Command): void {
 }
 
 function addPublicKey(group: Command): void {
-  const format = 'pem by default, or der for a file that ends in .der';
+  const format = "the default is `pem`, unless the output file's name ends in .der";
   withKey(group.add('public-key', 'export the public key of a key pair, as PEM or DER'))
     .addOption(oneOf('--format <format>', format, ['pem', 'der'], (text) => text.toLowerCase()))
     .option('-o, --output <file>', 'write it to a file')
@@ -132,17 +132,25 @@ function withNewKey(command: Command, specs: readonly string[]): Command {
     .option('--alias <name>', 'an alias, with or without alias/; repeatable', addAlias)
     .option('--description <text>', "the key's description")
     .option('--tag <name=value>', 'a tag; repeatable', onePair, {})
-    .option('--policy <file>', "the key policy; by default the account's IAM policies decide");
+    .option(
+      '--policy <file>',
+      "the key policy; the default policy lets the account's IAM policies control access",
+    );
   return withMembers(command).option('--multi-region', 'make it a multi-Region primary key');
 }
 
 function addCreate(group: Command): void {
   const specs = KEY_SPECS.filter((spec) => spec !== 'SM2');
-  withNewKey(group.add('create', 'create a key; in a pipe, print only its id'), specs)
+  withNewKey(
+    group.add('create', "create a key; if the output is piped, print only the key's id"),
+    specs,
+  )
     .option('--key-store <name>', 'the name or id of a custom key store to create it in')
     .option('--xks-key <id>', 'the id of the external key, for a key in an external key store')
     .addOption(
-      regionOption("the key's region; by default that of the key store or the installation"),
+      regionOption(
+        "the key's region; by default the installation's, or the key store's if you give one",
+      ),
     )
     .addOption(caller())
     .addHelpText('after', KINDS)
@@ -187,7 +195,10 @@ const withPlace = (command: Command, whose: string): Command =>
     });
 
 const withKey = (command: Command): Command =>
-  withPlace(command, "the key's").argument('<key>', 'key id, ARN or alias, with or without alias/');
+  withPlace(command, "the key's").argument(
+    '<key>',
+    "the key's id, ARN or alias; the prefix alias/ is optional",
+  );
 
 /** An option with choices that also accepts the other spellings that `normalize` knows. */
 function oneOf(

@@ -37,7 +37,8 @@ export function define(program: Command): void {
     .addOption(
       new Option(
         '--as <who>',
-        'the caller: a user, role/NAME, an ARN, or env for the access key in the environment',
+        'the caller: a user name, role/NAME or an ARN; ' +
+          '"env" uses the access key in the environment',
       ).conflicts('principal'),
     )
     .option('--principal <arn>', 'the caller by ARN: an account root, a user, a role or a session')
@@ -52,8 +53,11 @@ export function define(program: Command): void {
         'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
       ),
     )
-    .addOption(regionOption("the request's region, unless the key's ARN names it"))
-    .option('--key-policy <file>', "decide as if this were the key's policy, without saving it")
+    .addOption(regionOption("the request's region; not needed if you give the key's ARN"))
+    .option(
+      '--key-policy <file>',
+      "evaluate this file in place of the key's policy; the key is not changed",
+    )
     .option(
       '--context <name=value>',
       "a name-value pair in the request's encryption context; repeatable",

@@ -49,14 +49,14 @@ export function define(program: Command): void {
     .option('--github', 'print lines to append to "$GITHUB_ENV"')
     .option(
       '--socket <path>',
-      'the socket of `pkcs11 forward`, on a machine without an installation',
+      'point applications at this socket of `pkcs11 forward`, instead of a local installation',
     )
     .addOption(clusterOption().conflicts('socket'))
     .addOption(stock())
     .handle(pkcs11Env);
   group
     .add('config', 'print the configuration for OpenSSL, Java, OpenSSH or another tool')
-    .addArgument(new Argument('<tool>', 'what will load the module').choices(TOOLS))
+    .addArgument(new Argument('<tool>', 'the tool to configure').choices(TOOLS))
     .addHelpText('after', CONFIG_EXAMPLE)
     .option('--out <file>', 'write it to a file')
     .addOption(stock())
@@ -65,34 +65,39 @@ export function define(program: Command): void {
     parent
       .add(
         'doctor',
-        'check SoftHSM2, native modules and PKCS #11 applications (exit code 1: problems)',
+        'check SoftHSM2, native modules and PKCS #11 applications; ' +
+          'exit code 1 if there is a problem',
       )
-      .option('--fix', 'install SoftHSM2 if it is missing, and check only what the HSMs need')
+      .option('--fix', 'install SoftHSM2 if it is missing, and check only that the HSMs can run')
       .handle(pkcs11Doctor);
   }
   group
     .add('show', 'show the slots, tokens, mechanisms and objects of a module')
     .option('--module <path>', "any PKCS #11 module; by default Keyspan's own")
     .option('--pin <pin>', 'log in, to see private objects')
-    .option('--token <label>', 'the token that the PIN belongs to, if there are several')
+    .option('--token <label>', 'the token to log in to, if the module has several')
     .handleLazily(async () => (await import('./module-commands.js')).pkcs11Show);
   group
     .add('trace', 'print each call of each application, with the reason for every refusal')
     .option(
       '--errors',
-      'print only the calls that fail, except those that just test for an attribute',
+      'print only failed calls; omit those that only ask whether an object has an attribute',
     )
     .handleLazily(async () => (await import('./trace.js')).pkcs11Trace);
   group
     .add(
       'probe',
-      'check whether a PKCS #11 module can be used as an HSM backend, and write its profile',
+      'test whether the HSMs can use a PKCS #11 module in place of SoftHSM2, ' +
+        'and describe it in JSON',
     )
     .argument('<path>', 'the module')
-    .option('--directory <path>', 'create the token in this empty directory, and keep it')
-    .option('--slot <id>', 'create the token in this slot, which must be empty', Number)
-    .option('--name <name>', 'the name of the profile')
-    .option('--out <file>', 'write the profile to a file')
+    .option(
+      '--directory <path>',
+      'create the test token in this empty directory, and do not delete it afterwards',
+    )
+    .option('--slot <id>', 'create the test token in this slot, which must be empty', Number)
+    .option('--name <name>', "the module's name in the JSON")
+    .option('--out <file>', 'write the JSON to a file, for use as KEYSPAN_HSM_MODULE')
     .handleLazily(async () => (await import('./module-commands.js')).pkcs11Probe);
   withRemote(group.add('forward', 'connect applications on this machine to a remote cluster'))
     .requiredOption('--listen <socket>', 'the unix socket to create for applications')
@@ -100,7 +105,7 @@ export function define(program: Command): void {
   withRemote(
     group.add(
       'stdio',
-      "connect an application through standard input and output (for p11-kit's `remote: |…`)",
+      "relay PKCS #11 calls from standard input to a cluster; for p11-kit's setting `remote: |…`",
     ),
   ).handle(pkcs11Stdio);
 }
@@ -110,10 +115,10 @@ const stock = (): Option =>
 
 const withRemote = (command: Command): Command =>
   command
-    .option('--endpoint <url>', 'ENIs of a cluster on another machine, separated by commas')
+    .option('--endpoint <url>', "the URLs of the remote cluster's HSMs, separated by commas")
     .option(
       '--cluster <id>',
-      'selects the cluster if you use KEYSPAN_CLIENT_DIR, or if clusters share a private address',
+      'the cluster to use; for KEYSPAN_CLIENT_DIR, or if two clusters use the same private IP',
     )
     .option('--ca <file>', 'CA certificate of the cluster')
     .option('--certificate <file>', 'client certificate')

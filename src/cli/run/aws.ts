@@ -16,7 +16,10 @@ export function define(program: Command): void {
       'run the AWS CLI against this installation: keyspan aws cloudhsmv2 describe-clusters',
     )
     .argument('[args...]', 'arguments of the AWS CLI')
-    .option('--home <path>', 'the installation; must come before the arguments of the AWS CLI')
+    .option(
+      '--home <path>',
+      "the installation's directory; put this option before the AWS CLI's arguments",
+    )
     .addOption(caller())
     .helpOption(false)
     .allowUnknownOption()

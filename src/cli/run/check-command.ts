@@ -28,9 +28,12 @@ interface Options extends RunOptions {
 export function define(program: Command): void {
   const description = 'run a command, and report what KMS, IAM or CloudHSM would refuse';
   const command = addRunningCommand(program, 'check', description)
-    .option('--fips', "also apply the rules of FIPS mode, which is AWS's default")
+    .option(
+      '--fips',
+      'also report what a cluster in FIPS mode would refuse; FIPS mode is the default on AWS',
+    )
     .addOption(programOption('check only the calls of this program'))
-    .option('--all', 'print every finding, even if they do not fit on one screen')
+    .option('--all', 'print all findings; by default, a terminal shows only one screen')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')

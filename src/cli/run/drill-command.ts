@@ -18,7 +18,7 @@ type Options = RunOptions & Omit<DrillPlan, 'programs'> & { readonly program?: r
 
 /** `keyspan drill` */
 export function define(program: Command): void {
-  const description = 'repeat a command with each failure that AWS can have';
+  const description = 'run a command repeatedly, injecting a different AWS failure each time';
   const call = new Option(
     '--call <name>',
     'inject failures only into this call, such as C_Decrypt or kms:Decrypt',
@@ -32,7 +32,7 @@ export function define(program: Command): void {
     .option('--severe', 'also inject long-lasting failures; the drill can then take minutes')
     .option(
       '--duration <seconds>',
-      'how long the failures kms-hangs and kms-away last',
+      'the duration of the failures `kms-hangs` and `kms-away`',
       parseTimeout,
     )
     .addOption(programOption("inject failures only into this program's calls"))
@@ -40,7 +40,7 @@ export function define(program: Command): void {
     .addOption(call.conflicts('eachCall'))
     .option(
       '--strict',
-      'also fail if a run is unfinished, inconclusive or never reaches its failure',
+      'also fail if a run\'s result is "UNFINISHED", "inconclusive" or "not reached"',
     )
     .option(
       '--probe <command>',
@@ -53,7 +53,7 @@ export function define(program: Command): void {
     )
     .option(
       '--recover-within <seconds>',
-      'how soon the probes must start to pass again; 30 by default',
+      'how long your server may take to recover after a failure ends; 30 by default',
       parseTimeout,
     )
     .option(
@@ -65,7 +65,7 @@ export function define(program: Command): void {
     .option('--all', 'on a terminal, also list the runs that passed')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
-    .option('--baseline <file>', 'tolerate the runs that already failed in an earlier --report')
+    .option('--baseline <file>', 'do not fail for runs that an earlier --report lists as failed')
     .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
   const rare = ['duration', 'call', 'must-recover', 'junit', 'baseline', 'timeout'];

@@ -14,10 +14,10 @@ type Options = RunOptions & { readonly json?: boolean; readonly expectErrors?: b
 export function define(program: Command): void {
   const description = 'run a command, and print the IAM policy that it needs';
   const command = addRunningCommand(program, 'permissions', description)
-    .option('--json', 'with --as, print the comparison as JSON')
+    .option('--json', 'with --as: print the missing and unused permissions as JSON')
     .addOption(expectErrorsOption());
   withInstallationOptions(command, {
-    as: 'instead of a policy, print the permissions that role/NAME or a user lacks or does not use',
+    as: 'print no policy; list the missing and unused permissions of this role (role/NAME) or user',
     common: 'as include-test-key json seed account region keep-logs',
   });
   handleRun(command, async ({ json, expectErrors, ...rest }: Options, words) => {

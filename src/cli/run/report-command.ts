@@ -25,9 +25,15 @@ export function define(program: Command): void {
   const reset = new Option('--reset', 'forget the calls recorded so far');
   program
     .add('report', 'check the calls recorded so far, or print the IAM policy that they need')
-    .argument('[dir]', 'read the recorded calls from this folder, which --reports wrote')
+    .argument(
+      '[dir]',
+      'a folder with recorded calls; an installation writes one if you start it with --reports',
+    )
     .addOption(policy.conflicts(OF_CHECK))
-    .option('--as <who>', 'only the requests of role/NAME, a user, an ARN, or root')
+    .option(
+      '--as <who>',
+      'include only this caller\'s requests: role/NAME, a user name, an ARN or "root"',
+    )
     .option('--all', 'print the whole report; by default, a terminal shows one screen')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')

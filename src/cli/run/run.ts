@@ -47,7 +47,7 @@ export function define(program: Command): void {
     )
     .option(
       '--check-fail',
-      'exit with 1 if --check has new findings, or if no call reached Keyspan',
+      'exit with 1 if --check has findings that are not in the baseline, or saw no call at all',
     )
     .addOption(drill.argParser(parseNames).conflicts('check'))
     .option('--drill-report <file>', "also write the drill's report as JSON")

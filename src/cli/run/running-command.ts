@@ -50,7 +50,7 @@ export const addRunningCommand = (program: Command, name: string, description: s
 
 const COMMON = 'cloudhsm token seed as hsms keep-logs';
 const HELP = {
-  as: 'run with the permissions of role/NAME, a user or an ARN',
+  as: 'run the command as this IAM role or user: role/NAME, a user name or an ARN',
   common: `softhsm ${COMMON} region keep-aws per-service`,
 };
 
@@ -60,7 +60,7 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
     .option('--as <who>', help.as)
     .option(
       '--include-test-key',
-      'with --as: requests with the default access key, "test", also act as the role',
+      'apply --as even to requests that are signed with the default access key, "test"',
     )
     .option('--home <path>', "the installation's directory; by default a temporary folder")
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')

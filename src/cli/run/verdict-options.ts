@@ -6,7 +6,10 @@ export const expectErrorsOption = (): Option =>
   new Option('--expect-errors', 'pass even if every AWS request of the program has failed');
 
 export const failOnWasteOption = (): Option =>
-  new Option('--fail-on-waste', 'also fail for wasteful habits, such as a login per operation');
+  new Option(
+    '--fail-on-waste',
+    'also fail if the program wastes calls, for example by logging in for every operation',
+  );
 
 /** `--program` of a check or drill. Programs are known by their names, so a folder is dropped. */
 export const programOption = (help: string): Option =>

@@ -22,7 +22,7 @@ export function define(program: Command): void {
       'advance the simulated clock and wait for rotations and deletions that become due',
     )
     .argument('<duration>', '30d, 12h, 2w, or a combination of w, d, h, m and s')
-    .option(force, 'allow moving back: keyspan clock advance --force -- -1d')
+    .option(force, 'allow a negative duration: keyspan clock advance --force -- -1d')
     .handle(advanceClock);
   clock
     .add('reset', "reset the simulated clock to the machine's clock")

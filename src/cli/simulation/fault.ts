@@ -32,17 +32,17 @@ function parseDelay(text: string): number {
 export function define(program: Command): void {
   const fault = program.add('fault', 'make a call slow or fail').addHelpText('after', EXAMPLE);
   fault
-    .add('add', 'make a call or an operation slow, fail or hang, or crash its process')
+    .add('add', 'inject a fault: a delay, an error, a lost reply or a crash')
     .option('--call <function>', "an application's PKCS #11 call, such as C_Sign")
     .option('--action <action>', "an application's AWS request, such as kms:Decrypt or kms:*")
     .option(
       '--hsm <id>',
-      'the target: an HSM\'s id or zone, "next" (the next HSM that starts) or "daemon"',
+      'where to inject the fault: an HSM\'s id or zone, "next" (the next HSM to start) or "daemon"',
     )
     .addOption(clusterOption().conflicts(['call', 'action']))
     .option(
       '--operation <name>',
-      'an operation of the HSM, or a step of the daemon; by default any',
+      'with --hsm: the internal operation to hit, such as `encrypt`; by default any',
     )
     .addOption(
       new Option(
@@ -60,7 +60,7 @@ export function define(program: Command): void {
       parseDelay,
     )
     .option('--error <code>', 'fail with an error such as CKR_DEVICE_ERROR or ThrottlingException')
-    .option('--drop', 'never reply; with --action, close the connection')
+    .option('--drop', 'send no reply; for an AWS request (--action), close the connection')
     .option('--crash', 'kill -9 the process')
     .addHelpText('after', EXAMPLE)
     .handle(addFault);
@@ -72,7 +72,7 @@ export function define(program: Command): void {
       "the fault's number, as fault list shows it; by default all faults",
       integer(1, 999_999_999),
     )
-    .option('--hsm <id>', 'the HSM that has the fault, if the fault was added with --hsm')
+    .option('--hsm <id>', 'if you added the fault with --hsm, give the same value here')
     .addOption(clusterOption())
     .handle(clearFaults);
 }

@@ -8,7 +8,7 @@ export const withAdmin = (command: Command): Command =>
     .option('--admin <name>', 'the admin to log in as; by default the user named "admin"')
     .option(
       '--admin-password-file <file>',
-      "file whose first line is the admin's password; needed only if you chose that password",
+      "read the admin's password from this file's first line; not needed if Keyspan generated it",
     );
 
 /** Adds `--password-file`, and refuses `--password` without repeating its value. */

@@ -5,7 +5,7 @@ import { clusterOption } from '../shared-options.js';
 import { withAdmin, withPasswordFile } from './password-options.js';
 
 const NAME = 'letters, digits and underscores';
-const OWN_ROLE = 'the role that the user must have; by default either';
+const OWN_ROLE = 'fail unless the user has this role';
 const NEW_PASSWORD =
   'file whose first line is the new password; by default it is read from standard input';
 
@@ -21,7 +21,7 @@ export function define(program: Command): void {
         .addOption(clusterOption()),
     ).option('--approval <file>', 'signed quorum token file, if the change needs approval');
   user
-    .add('list', 'list the users, with their roles and locks')
+    .add('list', 'list the users and their roles, and show who is locked out')
     .addOption(clusterOption())
     .handleLazily(async () => (await load()).listUsers);
   withPasswordFile(
@@ -38,18 +38,23 @@ export function define(program: Command): void {
   user
     .add(
       'sign-token',
-      "sign a quorum token file of cloudhsm-cli with an approver's key; needs no daemon",
+      "sign a quorum token file with an approver's key; works without a running installation",
     )
     .argument(
       '<file>',
-      'the file that quorum token-sign generate wrote; the signature is added to it',
+      'the file from `cloudhsm-cli quorum token-sign generate`; ' +
+        'the signature is added to this file',
     )
     .requiredOption('--key <file>', "the approver's private key")
-    .option('--username <name>', "the approver's name; not needed for a registration token")
+    .option(
+      '--username <name>',
+      "the approver's name; omit it if the token file is for registering a key or logging in",
+    )
     .addOption(
       new Option(
         '--role <role>',
-        "the approver's role; by default it follows from the token",
+        "the approver's role; the default is admin, " +
+          'or crypto-user if the token file refers to a key',
       ).choices(CLI_ROLES),
     )
     .option(

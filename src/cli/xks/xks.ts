@@ -35,7 +35,11 @@ export function define(program: Command): void {
     .option('-o, --out <file>', 'write it to a file that only you can read')
     .option(PREFIX, prefixText)
     .addOption(new DefaultClusterOption("the crypto-user's cluster"))
-    .option('--user <name>', 'the crypto-user; by default the one that `up` created')
+    .option(
+      '--user <name>',
+      'the crypto-user whose keys the credential gives access to; ' +
+        'by default the one that `up` created',
+    )
     .option(
       '--password-file <file>',
       "file whose first line is the user's password; prompted for by default",
@@ -53,7 +57,8 @@ export function define(program: Command): void {
   xks
     .add(
       'policy',
-      'set which requests are allowed under a URI path prefix; without a file, all are',
+      "set which requests Keyspan's XKS proxy allows for a URI path prefix; " +
+        'omit the file to allow all',
     )
     .argument('[file]', 'a policy in JSON (docs/guides/external-key-stores.md)')
     .option(PREFIX, prefixText)
@@ -80,21 +85,27 @@ function addCheck(xks: Command): void {
     .option('--private-key <file>', "PEM file with the client certificate's private key")
     .option('--principal <arn>', "a caller that the proxy's authorization allows")
     .option('--kms-key <arn>', "a KMS key that the proxy's authorization allows")
-    .option('--save <file>', "keep this run's ciphertexts and IVs for --verify")
+    .option(
+      '--save <file>',
+      "save this run's ciphertexts and IVs, so that a later run can --verify them",
+    )
     .option(
       '--verify <file>',
       'decrypt the ciphertexts of an earlier --save, for example after a restart or a rotation',
     )
     .option('--other-key <id>', 'a second key, which must not decrypt the data of the first', keyId)
     .option('--disabled-key <id>', 'a key that is disabled', keyId)
-    .option('--unusable-key <id>', 'a key whose usage excludes encryption or decryption', keyId)
+    .option('--unusable-key <id>', 'a key whose `keyUsage` lacks ENCRYPT or DECRYPT', keyId)
     .option('--other-credential <file>', 'a second credential for the same URI path prefix')
     .option(
       '--other-certificate <file>',
-      'PEM file with a client certificate that must be refused, and its key',
+      'PEM file with a client certificate and its key; the proxy must refuse this certificate',
     )
     .option('--denied-principal <arn>', "a caller that the proxy's authorization denies")
-    .option('--all', 'list every clause that was checked (the default in a pipe)')
+    .option(
+      '--all',
+      'list every clause of the specification that was checked (the default if output is piped)',
+    )
     .option('--report <file>', 'write the report as JSON')
     .option('--junit <file>', "write the report in JUnit's XML format")
     .option(
