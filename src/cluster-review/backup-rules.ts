@@ -107,11 +107,12 @@ export const BACKUP_RULES = {
     expectation: 'The cluster has a current backup',
     harm: 'If the HSMs are lost, every key that is in no backup is lost with them.',
     example:
-      'a three-day-old backup is too old for a running cluster. It is enough for a cluster ' +
-      'without HSMs, whose keys cannot change.',
+      'a three-day-old backup is too old for a running cluster. The same backup is recent enough ' +
+      "for a cluster without HSMs, because that cluster's keys cannot change.",
     remedy:
-      'If the cluster has no HSM and its backup is pending deletion, run restore-backup within ' +
-      'seven days. Otherwise add an HSM, which makes AWS take a backup.',
+      'If the cluster has no HSM and its backup is pending deletion, run `aws cloudhsmv2 ' +
+      'restore-backup` before the seven-day waiting period ends. Otherwise add an HSM, which ' +
+      'makes AWS take a backup.',
     source: `inferred from the ${guide('manage-backups')}`,
     exempt: unlessActive,
     *judge({ evidence, cluster, atMs }) {
@@ -156,8 +157,8 @@ export const BACKUP_RULES = {
     expectation: 'Another region has a copy of a backup',
     harm: "While the cluster's region is unavailable, you cannot restore the keys anywhere.",
     remedy:
-      'Copy a backup to another region. It must be newer than your last change to keys, users ' +
-      'or policies.',
+      'Copy a backup to another region. Choose a backup that is newer than your last change to ' +
+      'keys, users or policies.',
     source: guide('copy-backup-to-region'),
     exempt: unlessActive,
     *judge(given) {
@@ -182,11 +183,12 @@ export const BACKUP_RULES = {
       "The copy in another region is not older than the trust anchors' certificates, or than a " +
       'listed key store',
     harm:
-      'A cluster that is restored from this backup refuses the clients of the newer trust ' +
-      'anchor. It also gets back the users and passwords that the backup has.',
+      'A cluster that is restored from this backup refuses clients whose certificates come from ' +
+      'the newer trust anchor. That cluster also has the old users and passwords from the backup.',
     example:
       'you copied a backup in March, and moved the clients to a new CA in June. The copy trusts ' +
-      'only the old CA. A copy that is older than the key store counts too.',
+      "only the old CA. This rule also reports a copy that is older than the cluster's KMS key " +
+      'store.',
     remedy: 'Copy a new backup to the other region, and test the copy by restoring it.',
     source: `inferred from the ${guide('backups')}`,
     exempt: (given) => unlessActive(given) || unlessComparable(given),
@@ -202,8 +204,9 @@ export const BACKUP_RULES = {
       'have intended this.',
     example: "on Wednesday you restored Monday's backup, although Tuesday's backup was ready.",
     remedy:
-      'Restore the newest backup into a new cluster. Then replicate the keys and users that only ' +
-      'the present cluster has, and move its key store.',
+      'Restore the newest backup into a new cluster. If any keys and users exist only in the ' +
+      'reviewed cluster, replicate them to the new cluster. Then move the KMS key store to the ' +
+      'new cluster.',
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) ||

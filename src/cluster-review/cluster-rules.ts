@@ -153,7 +153,9 @@ export const CLUSTER_RULES = {
     title: 'a degraded HSM',
     problem: 'The cluster or one of its HSMs is degraded',
     expectation: 'Neither the cluster nor an HSM is degraded',
-    harm: 'A degraded HSM serves no clients. If its creation has failed, it never recovers.',
+    harm:
+      'A degraded HSM serves no clients. An HSM that is degraded because its creation failed ' +
+      'never recovers.',
     remedy:
       'Unless AWS is replacing the degraded HSM, add a new HSM and then delete the degraded ' +
       "HSM. Never delete the cluster's last HSM.",
@@ -183,8 +185,8 @@ export const CLUSTER_RULES = {
     expectation: 'The cluster spans at least two availability zones',
     harm: 'An outage of this zone stops every client.',
     remedy:
-      'Add an HSM in another zone. A cluster with only one subnet must be replaced, which is ' +
-      'easiest before initialization.',
+      'Add an HSM in another zone. If the cluster has only one subnet, you must replace the ' +
+      'cluster. Replacing it is easiest before you initialize it.',
     source: guide('bp-cluster-management'),
     exempt: (given) => given.cluster.State !== 'UNINITIALIZED' && unlessRunning(given),
     judge: judgeZones,
@@ -214,11 +216,13 @@ export const CLUSTER_RULES = {
     problem: 'A certificate of the cluster has expired, or expires within a year',
     expectation: "The cluster's certificate is valid for another year",
     harm: 'A cluster is initialized only once, so its certificate cannot be replaced afterwards.',
-    example: 'a certificate with 200 days left is advice, and an expired certificate is a fault.',
+    example:
+      'the review gives advice if a certificate expires in 200 days, and reports a fault if it ' +
+      'has expired.',
     remedy:
-      "Before initialization, sign a certificate that lasts ten years. Afterwards, ask AWS's " +
-      'support.',
-    source: "inferred, because AWS's reaction is unknown",
+      'If the cluster is not initialized yet, sign a certificate that is valid for ten years. ' +
+      "Otherwise ask AWS's support.",
+    source: 'inferred. It is not known what AWS does when the certificate expires',
     exempt: unlessHsms,
     judge: judgeExpiry,
   },
@@ -227,7 +231,7 @@ export const CLUSTER_RULES = {
     title: 'an HSM that cannot be verified',
     problem: "The HSM's identity cannot be verified",
     expectation: "The HSM's certificate matches the CSR, and chains to both roots",
-    harm: 'You would entrust your keys to something that may not be a genuine HSM.',
+    harm: 'The device may not be a genuine HSM, so your keys may not be safe in it.',
     remedy:
       'Do not initialize the cluster. Download the root certificates for this HSM type again, ' +
       "or ask AWS's support.",
@@ -241,10 +245,11 @@ export const CLUSTER_RULES = {
     problem: 'The given certificates cannot initialize the cluster',
     expectation: 'The given certificates can initialize the cluster',
     harm: 'Either InitializeCluster refuses these certificates, or clients refuse them afterwards.',
-    example: 'the file of `--signed-cert` was issued for the CSR of another cluster.',
+    example:
+      "the certificate that you pass to `--signed-cert` was issued for another cluster's CSR.",
     remedy:
-      'If the trust anchor lacks a certificate of the chain, add that certificate. Otherwise ' +
-      "sign this cluster's CSR again, with a valid CA.",
+      'If a certificate of the chain is missing from the `--trust-anchor` file, add it to that ' +
+      "file. Otherwise sign this cluster's CSR again, with a valid CA.",
     source: guide('initialize-cluster'),
     exempt: unlessUninitialized,
     judge: judgeClaim,

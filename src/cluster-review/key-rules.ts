@@ -121,8 +121,8 @@ export const KEY_RULES = {
       "Anyone who learns the owner's password can wrap the private key with a key of their own, " +
       'and take it away.',
     remedy:
-      'Set wrap-with-trusted on the key, which cannot be undone. Generate new keys with ' +
-      'extractable=false.',
+      "Set the key's attribute `wrap-with-trusted` to true. You cannot undo this change. " +
+      'Generate new keys with `extractable=false`.',
     source: guide('bp-hsm-key-management'),
     exempt: unlessRunning,
     judge: judgeExports,
@@ -136,8 +136,8 @@ export const KEY_RULES = {
       'The owner of the wrapping key can wrap another key, decrypt the result, and so read the ' +
       "other key's secret.",
     remedy:
-      'Stop trusting the wrapping key, but keep it for unwrapping. Trust a new key that cannot ' +
-      'decrypt.',
+      "Set the wrapping key's attribute `trusted` to false, but keep the key for unwrapping. " +
+      'Mark a new key that cannot decrypt as trusted.',
     source: `inferred from the ${guide('bp-application-integration')}`,
     exempt: unlessRunning,
     judge: judgeEach({
@@ -152,7 +152,9 @@ export const KEY_RULES = {
     title: 'a key whose quorum cannot be reached',
     problem: 'Too few users of a key can approve to reach its quorum',
     expectation: 'The quorum of each listed key can be reached',
-    harm: 'Depending on which quorum it is, nobody can use the key, or nobody can manage it.',
+    harm:
+      "If this is the key's usage quorum, nobody can use the key. If it is the management " +
+      'quorum, nobody can manage the key.',
     example:
       'using a key needs 2 approvals. Its owner has registered an approval key, but the only ' +
       'user who shares the key has not.',

@@ -41,10 +41,11 @@ export const MTLS_RULES = {
     problem: 'Mutual TLS may lock everyone out of the cluster',
     expectation: 'A trust anchor lasts another 90 days, and the user admin exists',
     harm:
-      'Only the user admin can switch mutual TLS off, and only from a client that can still ' +
-      'connect. A restored backup has the same settings.',
+      'Only the user named admin can switch mutual TLS off, and that user needs a client that ' +
+      'can still connect. Restoring a backup also restores its mutual TLS settings.',
     example: 'mutual TLS is enforced, and the only trust anchor expires next month.',
-    remedy: 'Register a new trust anchor, and move all clients to it. Never delete the user admin.',
+    remedy:
+      'Register a new trust anchor, and move all clients to it. Never delete the user named admin.',
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
       unlessMtlsSupported(given) ||

@@ -66,13 +66,14 @@ export const NETWORK_RULES = {
     problem: "The cluster's security group admits every IP address",
     expectation: "The security group opens the HSMs' ports to some hosts, but not to every address",
     harm:
-      'Any host that can reach an HSM can lock its users with wrong passwords, or erase the HSM ' +
-      'without logging in.',
+      'Any host that can reach an HSM can lock out HSM users by trying wrong passwords. It can ' +
+      'also erase the HSM without logging in.',
     example:
-      'a rule admits 0.0.0.0/0 to port 2223. This rule also reports the opposite: a group that ' +
-      "admits nobody to the HSMs' ports.",
+      'the security group opens port 2223 to 0.0.0.0/0. The review also reports the opposite ' +
+      "problem: a group that admits nobody to the HSMs' ports.",
     remedy:
-      "Admit your clients, and revoke the open range. Keep the group's rule for its own members.",
+      'Add an inbound rule for your clients, and revoke the rule that admits every address. Keep ' +
+      "the rule that admits the security group's own members.",
     source: guide('configure-sg'),
     exempt: unlessHsms,
     judge: judgeGroup,
@@ -86,8 +87,8 @@ export const NETWORK_RULES = {
       'The HSMs are more exposed than necessary, and KMS refuses such a cluster for a key ' +
       'store.',
     remedy:
-      "Move the hosts that need the internet to another subnet. Then give the cluster's subnet " +
-      'a route table without the gateway.',
+      "Move the hosts that need the internet to another subnet. Then give the cluster's subnet a " +
+      'route table that has no route to the internet gateway.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge(given) {

@@ -158,16 +158,16 @@ export const STORE_RULES = {
     problem: "The cluster's KMS key store does not work, or cannot connect again",
     expectation: 'The KMS key store has the user, the subnets and the settings that it needs',
     harm:
-      'The KMS keys in this key store are unusable, either now or after its next ' +
-      'disconnection.',
+      'The KMS keys in this key store are unusable now, or will remain unusable after the next ' +
+      'time that the key store is disconnected.',
     example:
       'the key store is CONNECTED, but a subnet of the cluster has been deleted. The next ' +
-      'attempt to connect will fail. A restored cluster also answers for the key store of any ' +
-      'cluster that it descends from, if that cluster is gone or has no HSMs. With a trial of ' +
-      'the KMS keys, each key whose material the cluster lacks is a fault too.',
+      'attempt to connect will fail. This rule also reports [KMS keys whose material is missing, ' +
+      'and a key store that still uses the old cluster after a restore](#key-stores).',
     remedy:
-      'Repair the cause. Disconnect the key store only if it has failed, or before you change ' +
-      'kmsuser or move the store. Replicate missing material from a cluster that has it.',
+      'Repair the cause that the review reports. Leave the key store connected, unless it has ' +
+      "failed or you are about to change kmsuser or move the key store. If a KMS key's material " +
+      'is missing, replicate the material from a cluster that has it.',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
     exempt: unlessStore,

@@ -149,15 +149,17 @@ export const USER_RULES = {
     problem: 'A quorum can be lowered by fewer admins than it requires',
     expectation: 'Lowering a quorum needs at least as many admins as the quorum itself',
     harm:
-      'The higher quorum protects nothing, because fewer admins can lower it first and then act ' +
-      'alone.',
+      'The quorum protects nothing, because a smaller group of admins can lower its value and ' +
+      'then act without the others.',
     example:
       'the service "user" has the value 3, and the service "quorum" has 2. Two admins can lower ' +
       '"user" to 2, and then manage users.',
     remedy:
-      'First make sure that there is one more approver than the highest quorum value. Then ' +
-      'raise the service "quorum" to this value.',
-    source: `${guide('quorum-auth-chsm-cli-min-value')}; inferred for the service cluster`,
+      'Find the highest quorum value, and make sure that the cluster has more approvers than ' +
+      'that value. Then raise the quorum value of the service "quorum" to that value.',
+    source:
+      `${guide('quorum-auth-chsm-cli-min-value')}. ` +
+      'For the service "cluster", the rule is inferred',
     exempt: unlessQuorum,
     *judge({ evidence }) {
       const { quorum = 1, ...others } = needValues(evidence);
@@ -178,15 +180,17 @@ export const USER_RULES = {
     problem: 'Too few admins can approve to reach a quorum',
     expectation: 'Enough admins can approve to reach each quorum',
     harm:
-      'The commands that need this quorum are blocked. If the quorum for changing quorums ' +
-      'cannot be reached either, they may be blocked for good.',
+      'The commands that need this quorum are blocked. If there are also too few approvers to ' +
+      'change the quorum values, the commands may be blocked permanently.',
     example:
       'a quorum has the value 3. The cluster has four admins, but only two have registered an ' +
       'approval key.',
     remedy:
       'Have more admins register an approval key, or lower the quorum value. Restoring a backup ' +
       'is the last resort.',
-    source: `${guide('best-practices')} of 2023; counting the keys is inferred`,
+    source:
+      `${guide('best-practices')} of 2023. ` +
+      'Keyspan infers that only admins with an approval key count',
     exempt: unlessQuorum,
     judge: compareApprovers((approvers, needed) => approvers < needed, restoreApprovers),
   },
@@ -213,10 +217,11 @@ export const USER_RULES = {
       'such a difference.',
     example:
       'a user was created while an HSM was joining the cluster, so the new HSM lacks the user. ' +
-      'A key with the value "inconsistent" in an attribute counts too.',
+      'This rule also reports a key if one of its attributes shows the value "inconsistent".',
     remedy:
-      'Depending on what differs, finish creating or deleting the user, reset the password, ' +
-      'create the user again, or repeat the setting or the change to the key.',
+      'If a setting or a key differs, repeat the change that you made to it. If a user differs, ' +
+      'the fix depends on the difference: finish creating or deleting the user, reset the ' +
+      'password, or create the user again.',
     source: guide('troubleshoot-sdk5-inconsistent-value'),
     exempt: unlessRunning,
     judge: findDisagreements,
@@ -228,8 +233,8 @@ export const USER_RULES = {
     expectation: 'No HSM user is locked',
     harm: 'A locked user cannot log in until an admin resets the password.',
     remedy:
-      'Stop the program that uses a wrong password, and then reset the password. For kmsuser, ' +
-      'disconnect the key store first.',
+      'Stop the program that uses a wrong password, and then reset the password. If the locked ' +
+      'user is kmsuser, disconnect the KMS key store first.',
     source: guide('cloudhsm_cli-login'),
     exempt: unlessRunning,
     *judge({ evidence }) {

@@ -26,23 +26,24 @@ const MISSING = {
 const PERMISSION = { kind: 'permission', error: 'AccessDeniedException' } as const;
 const PARTITION = {
   kind: 'partition',
-  reason: 'an ARN is valid only in the partition that it begins with, such as aws or aws-cn',
+  reason: 'each ARN names a partition, such as aws or aws-cn, and is valid only in that partition',
   advice:
     "Do not hard-code the ARN's partition. Take it from the ARN that GetCallerIdentity " +
     'returns, or from aws_partition in Terraform.',
 } as const;
 
-const CLIENT = { kind: 'request', error: 'an error of the client' } as const;
+const CLIENT = { kind: 'request', error: 'a client-side error' } as const;
 const MEASURED =
   '[measurements](https://github.com/RadiumGu/pix-proxy-samples/blob/HEAD/README-CloudHSM.md)';
 
 const LOG_KEY = {
   kind: 'request',
   advice:
-    'In the key policy, allow kms:Encrypt, kms:Decrypt, kms:ReEncryptFrom, kms:ReEncryptTo, ' +
-    'kms:GenerateDataKey, kms:GenerateDataKeyWithoutPlaintext and kms:DescribeKey to the service ' +
-    'logs.REGION.amazonaws.com. A condition on kms:EncryptionContext:aws:logs:arn must match an ' +
-    "ARN that ends in the group's name.",
+    'In the key policy, allow the service principal logs.REGION.amazonaws.com to call ' +
+    'kms:Encrypt, kms:Decrypt, kms:ReEncryptFrom, kms:ReEncryptTo, kms:GenerateDataKey, ' +
+    'kms:GenerateDataKeyWithoutPlaintext and kms:DescribeKey. If the policy has a condition on ' +
+    'kms:EncryptionContext:aws:logs:arn, the condition must match an ARN that ends in the log ' +
+    "group's name.",
 } as const;
 const LOG_KEY_GUIDE = 'CloudWatch Logs guide, "Encrypt log data in CloudWatch Logs using AWS KMS"';
 
@@ -59,7 +60,9 @@ const CERTAIN_RULES = {
     title: 'a grant that names a missing user or role',
     problem: 'KMS refuses a grant for a user or role that does not exist',
     error: 'InvalidArnException',
-    source: `${issue('hashicorp/terraform-provider-aws', 3038)}; inferred for retiring principals`,
+    source:
+      `${issue('hashicorp/terraform-provider-aws', 3038)}. ` +
+      "The rule is inferred for a grant's retiring principal",
   },
   'trust-policy-principal': {
     ...MISSING,
@@ -81,7 +84,7 @@ const CERTAIN_RULES = {
     problem: 'AWS denies access to a user or role that was deleted and created again',
     error: 'AccessDeniedException or AccessDenied',
     reason: 'AWS binds policies and grants to a unique id, and a recreated principal gets a new id',
-    advice: 'Save the policy or create the grant again after you recreate the user or role.',
+    advice: 'After you recreate the user or role, save the policy again or create the grant again.',
     source: issue('Nike-Inc/cerberus', 25),
   },
   'deleted-principal': {
@@ -98,7 +101,7 @@ const CERTAIN_RULES = {
     kind: 'principal',
     title: 'a principal in another partition',
     problem: 'AWS refuses a principal whose ARN belongs to another partition',
-    error: 'the error for a missing principal',
+    error: 'the same error as for a missing principal',
     source: issue('aws-ia/terraform-aws-eks-blueprints', 299),
   },
   'resource-partition': {
@@ -106,13 +109,15 @@ const CERTAIN_RULES = {
     title: 'a policy with a resource in another partition',
     problem: 'AWS refuses a policy whose resource belongs to another partition',
     error: 'MalformedPolicyDocument or MalformedPolicy',
-    source: `${issue('terraform-aws-modules/terraform-aws-atlantis', 83)}; inferred for S3`,
+    source:
+      `${issue('terraform-aws-modules/terraform-aws-atlantis', 83)}. ` +
+      'The rule is inferred for S3',
   },
   'parameter-partition': {
     ...PARTITION,
     title: 'a parameter that begins with arn:aws: in another partition',
     problem: 'AWS cannot find a resource by an ARN from another partition',
-    error: 'the error for a missing resource',
+    error: 'the same error as for a missing resource',
     source: 'inferred',
   },
   'multi-region-permission': {
@@ -148,7 +153,7 @@ const CERTAIN_RULES = {
     error: 'CloudHsmAccessDeniedException',
     reason:
       "CloudHSM uses the caller's permissions to manage security groups and network interfaces",
-    advice: "Add the EC2 action to the caller's policy.",
+    advice: "Add the EC2 action that the finding names to the caller's policy.",
     source: "AWS's Service Authorization Reference, and the CloudHSM guide's example policies",
   },
   'key-policy-permission': {
@@ -157,7 +162,9 @@ const CERTAIN_RULES = {
     problem: 'KMS refuses a key policy that would lock out the caller',
     error: 'MalformedPolicyDocumentException',
     reason: 'KMS refuses a key policy that its author could not change afterwards',
-    advice: "Add kms:PutKeyPolicy to the caller's policy, or let the key policy allow it.",
+    advice:
+      "Grant kms:PutKeyPolicy to the caller, either in the caller's IAM policy or in the key " +
+      'policy.',
     source: 'KMS guide, "Permissions for creating KMS keys"',
   },
   'ownership-permission': {
@@ -174,7 +181,7 @@ const CERTAIN_RULES = {
     title: "a request with a role's access key, but without its session token",
     problem: "AWS refuses a role's access key without the matching session token",
     error: 'UnrecognizedClientException, InvalidClientTokenId or InvalidAccessKeyId',
-    reason: "a role's credentials are temporary, and are valid only together with their token",
+    reason: "a role's temporary credentials are valid only with their session token",
     advice:
       'Pass the access key together with its own AWS_SESSION_TOKEN, or let the SDK find the ' +
       'credentials by itself.',
@@ -185,7 +192,9 @@ const CERTAIN_RULES = {
     title: "a template's placeholder in the partition, region or account of a policy's resource",
     problem: 'IAM refuses a policy with an unfilled placeholder in an ARN',
     error: 'MalformedPolicyDocument',
-    reason: 'IAM rejects the ARN as malformed. In Keyspan it matches nothing, even in a Deny',
+    reason:
+      'IAM rejects the ARN as malformed. In Keyspan, the ARN matches no resource, even in a Deny ' +
+      'statement',
     advice: 'Replace the placeholder with its value before you use the policy.',
     source: issue('serverless/serverless', 3967),
   },
@@ -212,27 +221,32 @@ const CERTAIN_RULES = {
     title: 'a log group with a KMS key that CloudWatch Logs cannot use',
     problem: 'CloudWatch Logs refuses a KMS key that it cannot use',
     error: 'AccessDeniedException or InvalidParameterException',
-    reason: "Logs needs an enabled symmetric key in the group's region, whose policy admits Logs",
+    reason:
+      "the key must be enabled, symmetric and in the log group's region. Its key policy must " +
+      'give CloudWatch Logs access',
     source:
       `${issue('hashicorp/terraform-provider-aws', 29_282)}; ${LOG_KEY_GUIDE}. ` +
-      'The error is inferred unless the policy is the cause or the key is disabled',
+      'These sources give the error for a disabled key and for a key policy that gives no ' +
+      'access. For other causes, the error is inferred',
   },
   'missing-wait': {
     kind: 'request',
     title: 'a request that came before a slow operation had ended, and never succeeded',
     problem: 'AWS refuses a request that does not wait for a slow operation',
     error: "the action's error for a resource that is not ready",
-    reason: 'the operation takes minutes on AWS, so the request has no effect',
+    reason:
+      'the earlier operation takes minutes on AWS, so this request would arrive too early and ' +
+      'have no effect',
     advice:
       'Poll until the cluster, HSM, backup or key store is ready, or retry the request. Make ' +
       'the script stop if a request fails.',
-    source: `${MEASURED}; inferred for most actions`,
+    source: `${MEASURED}. For most actions, the rule is inferred`,
   },
   'token-attribute': {
     ...CLIENT,
     title: 'token among the attributes of a new key',
     problem: 'AWS\'s cloudhsm-cli refuses the attribute "token" for a new key',
-    reason: "AWS's cloudhsm-cli refuses this attribute",
+    reason: 'AWS\'s cloudhsm-cli does not accept "token" as a key attribute',
     advice: 'Remove "token" from the attributes. For a session key, use --session.',
     source: "[a user's script](https://github.com/Gyuho-Song/aws-cloudhsm-benchmark)",
   },
@@ -240,15 +254,19 @@ const CERTAIN_RULES = {
     ...CLIENT,
     title: 'a quorum value of 0 for a new key',
     problem: "AWS's cloudhsm-cli refuses a quorum value of 0 for a new key",
-    reason: "AWS's cloudhsm-cli refuses this value",
-    advice: 'For a key without a quorum, omit both quorum options. Otherwise use 2 to 8.',
-    source: 'CloudHSM guide, which gives quorum values the range 2 to 8',
+    reason: "AWS's cloudhsm-cli does not accept 0 as a quorum value",
+    advice:
+      'For a key without a quorum, omit both options that set its quorum values. For a key with ' +
+      'a quorum, use values from 2 to 8.',
+    source: 'CloudHSM guide, which says that quorum values range from 2 to 8',
   },
   'enforcement-login': {
     ...CLIENT,
     title: 'get-enforcement without a login',
     problem: "AWS's cloudhsm-cli refuses cluster mtls get-enforcement without a login",
-    reason: "AWS's cloudhsm-cli needs an admin or a crypto-user for this command",
+    reason:
+      "AWS's cloudhsm-cli runs cluster mtls get-enforcement only for an admin or crypto-user who " +
+      'is logged in',
     advice: 'Log in first.',
     source: 'CloudHSM guide, "cluster mtls get-enforcement"',
   },
@@ -259,7 +277,7 @@ const CERTAIN_RULES = {
     problem: 'On AWS, an HSM misses changes that are made while it joins the cluster',
     reason: 'AWS reports success, but the new HSM never gets the change, so logins fail at random',
     advice: 'Wait until every HSM is ACTIVE before you make the change.',
-    source: `${MEASURED}; inferred for quorum values`,
+    source: `${MEASURED}. For quorum values, the rule is inferred`,
   },
 } satisfies Record<string, AwsRule>;
 
@@ -273,7 +291,8 @@ const UNCERTAIN_RULES = {
     problem: 'AWS may refuse a principal from another account',
     reason: 'AWS refuses a principal that does not exist, and Keyspan does not know this account',
     advice:
-      "Make sure that the principal exists, and that its account has enabled the key's region.",
+      "Make sure that the principal exists, and that the key's region is enabled in the " +
+      "principal's account.",
     source: issue('aws/aws-cdk', 26_482),
   },
   'orphaned-policy': {
@@ -281,7 +300,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'reading a key policy or bucket policy that is bound to a deleted user or role',
     problem: 'AWS shows a deleted user or role in a policy by its id, not by its ARN',
-    reason: 'AWS returns the old unique id instead of the ARN, and refuses to save that text again',
+    reason:
+      "AWS returns the deleted principal's unique id in place of its ARN, and refuses to save a " +
+      'policy that contains this id',
     advice: 'If you edit and save this policy, first remove the ids that begin with AROA or AIDA.',
     source: CERTAIN_RULES['deleted-principal'].source,
   },
@@ -299,8 +320,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'a service principal whose region is unknown or needs an opt-in',
     problem: 'AWS may refuse a service principal because of its region',
-    reason: 'AWS refuses it unless the region exists and the account has enabled it',
-    advice: "Check the region's spelling, and that your account has enabled it.",
+    reason: 'AWS refuses the principal unless its region exists and is enabled in your account',
+    advice:
+      "Check the region's spelling, and make sure that the region is enabled in your account.",
     source: `inferred from ${issue('awslabs/landing-zone-accelerator-on-aws', 1054)}`,
   },
   'ec2-permission': {
@@ -308,7 +330,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'a request without the other EC2 or Route 53 permissions that AWS lists for it',
     problem: 'CloudHSM may refuse a request whose caller lacks network permissions',
-    reason: 'AWS lists these permissions for the action, but does not say when it needs them',
+    reason:
+      'AWS lists these permissions for the action, but does not say in which cases they are ' +
+      'required',
     advice: "Add these actions to the caller's policy.",
     source: "inferred from AWS's Service Authorization Reference",
   },
@@ -354,7 +378,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'a kms:ViaService that ends in .amazonaws.com.cn',
     problem: 'A condition on kms:ViaService may never match on AWS',
-    reason: 'the value ends in .amazonaws.com in every partition, so this never matches',
+    reason:
+      'AWS sets kms:ViaService to a name that ends in .amazonaws.com in every partition, so the ' +
+      'condition never matches',
     advice: 'End the value with .amazonaws.com.',
     source: 'KMS guide, "AWS KMS condition keys"',
   },
@@ -363,7 +389,8 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'a condition with an ARN in another partition',
     problem: 'A condition with an ARN from another partition may never match on AWS',
-    reason: 'AWS saves the policy, but none of its own ARNs matches the value',
+    reason:
+      'AWS saves the policy, but the ARN in the condition never matches an ARN in your partition',
     source: 'inferred',
   },
   'region-partition': {
@@ -372,8 +399,9 @@ const UNCERTAIN_RULES = {
     title: 'a request to a region in another partition than the installation',
     problem: 'Keyspan cannot check the ARNs of a request to another partition',
     reason:
-      'Keyspan judges ARNs by its own partition, so it accepts the wrong ones for this region',
-    advice: 'Start a new installation, and name this region with --region.',
+      "Keyspan checks ARNs against the installation's partition, so it accepts ARNs that AWS " +
+      'would refuse in this region',
+    advice: "Start a new installation, and pass the request's region to --region.",
     source: 'inferred',
   },
   'replica-region': {
@@ -400,7 +428,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'a log group with a KMS key that CloudWatch Logs may not be allowed to use',
     problem: 'CloudWatch Logs may be unable to use the KMS key of a log group',
-    reason: 'AWS does not say which actions Logs tries, or which other condition keys it sets',
+    reason:
+      'AWS does not document which KMS actions CloudWatch Logs tries. CloudWatch Logs may also ' +
+      'set undocumented condition keys',
     source: LOG_KEY_GUIDE,
   },
   'kmsuser-password': {
@@ -417,7 +447,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'deleting an HSM user who is logged in, or changing their password',
     problem: 'CloudHSM may refuse to change or delete a user who is logged in',
-    reason: "AWS's guide rules this out while the user is logged in, but names no error",
+    reason:
+      "AWS's guide says that you cannot make these changes while the user is logged in, but does " +
+      'not say which error occurs',
     advice: 'Log the user out first.',
     source: 'CloudHSM guide, "user delete" and "user change-password"',
   },
@@ -437,7 +469,9 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'copying or restoring a backup that lacks changes to keys, users or policies',
     problem: 'A backup lacks the latest changes to its cluster',
-    reason: 'AWS takes backups only daily, at activation, and when an HSM joins or leaves',
+    reason:
+      "AWS does not back up each change. It takes a backup once a day, at the cluster's " +
+      'activation, and when an HSM joins or leaves',
     advice:
       'If you need these changes, add an HSM to trigger a new backup, and use that backup. To ' +
       'see what a backup lacks, run keyspan backup show BACKUP.',

@@ -7,7 +7,7 @@ const PARAMETER = { ...MECHANISM, rv: 'MECHANISM_PARAM_INVALID' } as const;
 const IV = {
   kind: 'iv',
   clients: COMPONENTS,
-  reason: 'CloudHSM generates the IV itself, with 12 bytes',
+  reason: 'CloudHSM generates the 12-byte IV itself',
   advice:
     'Pass a buffer of 12 zero bytes as the IV. CloudHSM writes its own IV into the buffer, so ' +
     'store that IV with the ciphertext.',
@@ -37,12 +37,12 @@ export const MECHANISM_RULES = {
     clients: LIBRARY,
     title: 'CKM_AES_KEY_WRAP or CKM_AES_KEY_WRAP_PAD',
     problem: 'CloudHSM refuses the standard AES key wrap mechanisms',
-    reason: 'CloudHSM lists this mechanism, but refuses it',
+    reason: "this mechanism is in CloudHSM's list of mechanisms, but calls that use it fail",
     advice:
       `Use ${citeMechanism('CLOUDHSM_AES_KEY_WRAP_NO_PAD')} or ` +
       `${citeMechanism('CLOUDHSM_AES_KEY_WRAP_ZERO_PAD')}.`,
     adviceNeeds: ['cloudhsm-feature'],
-    source: 'probe; inferred for unwrapping',
+    source: 'probe. The rule is inferred for unwrapping',
   },
   parameter: {
     ...PARAMETER,
@@ -50,7 +50,7 @@ export const MECHANISM_RULES = {
     problem: 'CloudHSM refuses the parameter of a mechanism',
     reason: 'CloudHSM limits the lengths of tags, IVs, labels and additional data',
     advice: "Correct the mechanism's parameter.",
-    source: 'guide; the code is inferred',
+    source: 'guide. The error code is inferred',
   },
   'oaep-mgf': {
     ...PARAMETER,
@@ -58,16 +58,19 @@ export const MECHANISM_RULES = {
     title: 'OAEP with another hash in MGF1',
     problem: 'CloudHSM refuses RSA-OAEP with two different hashes',
     reason: 'CloudHSM needs the same hash for OAEP and for its mask function, MGF1',
-    advice: 'Give hashAlg and mgf the same hash, such as CKM_SHA256 and CKG_MGF1_SHA256.',
-    source: 'guide; the code is inferred',
+    advice:
+      'Use the same hash in the fields hashAlg and mgf, such as CKM_SHA256 and CKG_MGF1_SHA256.',
+    source: 'guide. The error code is inferred',
   },
   'ecdh-standard-kdf': {
     ...PARAMETER,
     clients: LIBRARY,
     title: 'ECDH with a standard KDF',
     problem: 'CloudHSM refuses ECDH with a standard KDF constant',
-    reason: 'CloudHSM has only its own constants for the KDFs of X9.63',
-    advice: "Set kdf to CloudHSM's constant for your hash, such as CKD_CLOUDHSM_X963_SHA256_KDF.",
+    reason: 'CloudHSM accepts the X9.63 KDFs only under its own vendor-defined constants',
+    advice:
+      "Set the field kdf to CloudHSM's constant for your hash, such as " +
+      'CKD_CLOUDHSM_X963_SHA256_KDF.',
     adviceNeeds: ['cloudhsm-feature'],
     source: 'inferred; the guide lists only vendor KDFs',
   },
@@ -76,7 +79,7 @@ export const MECHANISM_RULES = {
     title: 'ECDH without a KDF',
     problem: 'CloudHSM refuses ECDH without a KDF, unless its client is configured for it',
     liftedBy: 'ecdhWithoutKdf',
-    reason: 'ECDH with CKD_NULL needs configure-pkcs11 --enable-ecdh-without-kdf',
+    reason: "ECDH with CKD_NULL is off by default in CloudHSM's client",
     advice:
       'Use a KDF such as CKD_CLOUDHSM_X963_SHA256_KDF, or run configure-pkcs11 ' +
       '--enable-ecdh-without-kdf on each client.',
@@ -98,8 +101,10 @@ export const MECHANISM_RULES = {
     title: 'EdDSA with a context',
     problem: 'CloudHSM refuses EdDSA with a context',
     reason: 'CloudHSM supports Ed25519 and Ed25519ph only with an empty context',
-    advice: 'Set ulContextDataLen to 0, and make the context part of the message on both sides.',
-    source: 'guide; the code is inferred',
+    advice:
+      'Set ulContextDataLen to 0. Have both the signer and the verifier include the context in ' +
+      'the message instead.',
+    source: 'guide. The error code is inferred',
   },
   'gcm-iv': {
     ...IV,
@@ -131,8 +136,10 @@ export const MECHANISM_RULES = {
     title: 'more data than one operation takes',
     problem: 'CloudHSM refuses this much data in one operation',
     rv: 'DATA_LEN_RANGE',
-    reason: 'CloudHSM limits the data of one operation',
-    advice: 'Split the data, or process it in the application with a data key or a hash.',
+    reason: 'CloudHSM limits how much data one operation can process',
+    advice:
+      'Split the data. Alternatively, have your application encrypt the data with a data key, or ' +
+      'hash the data before signing.',
     source: 'guide',
   },
 } as const satisfies RuleTable;
@@ -144,13 +151,13 @@ const LOGIN = {
   clients: LIBRARY,
   reason: 'on CloudHSM, every object belongs to a crypto-user',
   advice: 'Call C_Login first.',
-  source: 'guide, by which every key is private',
+  source: 'the guide, which says that `CKA_PRIVATE` is true for every key',
 } as const;
 
 const FORK = {
   kind: 'call',
   clients: LIBRARY,
-  source: 'inferred from PKCS #11, by which a child is a new application',
+  source: 'inferred from the PKCS #11 standard, which treats a child process as a new application',
 } as const;
 
 export const CALL_RULES = {
@@ -159,7 +166,7 @@ export const CALL_RULES = {
     title: 'a function that CloudHSM does not have',
     problem: 'CloudHSM does not support a PKCS #11 function that the program calls',
     reason: 'CloudHSM does not have this function',
-    advice: 'Use the plain encrypt, decrypt, digest, sign and verify functions.',
+    advice: 'Use the basic functions, such as C_Encrypt, C_Decrypt, C_Digest, C_Sign and C_Verify.',
     source: 'guide',
   },
   'change-key': {
@@ -167,7 +174,8 @@ export const CALL_RULES = {
     clients: ['pkcs11', 'openssl'],
     title: "changing a key's attributes",
     problem: "CloudHSM does not let PKCS #11 change a key's attributes",
-    reason: 'CloudHSM has this function only for certificates',
+    reason:
+      'through PKCS #11, CloudHSM lets you change the attributes of certificates, but not of keys',
     advice: 'Set the attribute when you create the key, or use cloudhsm-cli key set-attribute.',
     source: 'guide',
   },
@@ -175,9 +183,9 @@ export const CALL_RULES = {
     ...CALL,
     title: 'an Update call with a single-part mechanism',
     problem: 'CloudHSM refuses multi-part operations with this mechanism',
-    reason: 'the mechanism is single-part only on CloudHSM',
+    reason: 'CloudHSM supports this mechanism only in single-part operations',
     advice: 'Pass all the data in one call.',
-    source: 'guide; the code is inferred',
+    source: 'guide. The error code is inferred',
   },
   'read-only-session': {
     ...CALL,
@@ -187,7 +195,7 @@ export const CALL_RULES = {
     rv: 'SESSION_READ_ONLY',
     reason: 'CloudHSM needs a read-write session even for session objects',
     advice: 'Pass CKF_SERIAL_SESSION and CKF_RW_SESSION to C_OpenSession.',
-    source: 'probe. The guide says that such a session cannot be opened',
+    source: 'probe. According to the guide, a read-only session cannot even be opened',
   },
   'session-count': {
     ...CALL,
@@ -196,7 +204,7 @@ export const CALL_RULES = {
     rv: 'SESSION_COUNT',
     reason: 'CloudHSM allows an application at most 1,024 open sessions',
     advice: 'Close sessions after use, or keep them in a pool.',
-    source: "the guide's quotas; the code is inferred",
+    source: "the guide's quotas. The error code is inferred",
   },
   'saved-handle': {
     ...CALL,
@@ -204,9 +212,11 @@ export const CALL_RULES = {
     title: 'using a handle that another process obtained',
     problem: 'CloudHSM refuses a key handle that was saved from another run',
     rv: 'KEY_HANDLE_INVALID',
-    reason: 'with Client SDK 5, a handle is valid only in the run that obtained it',
-    advice: 'Store the label or id of the key, and call C_FindObjects in each run.',
-    source: "the guide's page on migrating to Client SDK 5; the code is from AWS re:Post",
+    reason: 'with Client SDK 5, a handle is valid only in the process that obtained it',
+    advice:
+      "Store the key's label or id, and find the key with C_FindObjects each time your program " +
+      'runs.',
+    source: "the guide's page on migrating to Client SDK 5. The error code is from AWS re:Post",
   },
   lockout: {
     ...CALL,
@@ -215,8 +225,9 @@ export const CALL_RULES = {
     problem: 'CloudHSM locks a user after five wrong PINs in a row',
     rv: 'PIN_LOCKED',
     reason: 'CloudHSM locks the user until an admin sets a new password',
-    advice: 'Do not retry a wrong PIN. Use a separate HSM user for tests that try one.',
-    source: 'guide; the code is inferred',
+    advice:
+      'Do not retry a wrong PIN. If a test tries a wrong PIN, give that test its own HSM user.',
+    source: 'guide. The error code is inferred',
   },
   'limited-write': {
     ...CALL,
@@ -226,14 +237,15 @@ export const CALL_RULES = {
     rv: 'FUNCTION_FAILED',
     reason: 'a cluster is in limited-write mode while its HSM type changes',
     advice: 'Use session keys, or wait until the cluster is ACTIVE.',
-    source: 'guide; the code is inferred',
+    source: 'guide. The error code is inferred',
   },
   'fork-login': {
     ...FORK,
     title: "relying on the parent's login after a fork",
     problem: 'CloudHSM does not pass a login on to a forked process',
     rv: 'USER_NOT_LOGGED_IN',
-    reason: "a login belongs to its process's connection to the cluster",
+    reason:
+      'each process has its own connection to the cluster, and must log in on that connection',
     advice: 'In the child, call C_Initialize, C_OpenSession and C_Login.',
   },
   'fork-session-key': {
@@ -269,8 +281,8 @@ export const CALL_RULES = {
     problem: 'CloudHSM refuses a logout when nobody is logged in',
     outcome: 'tolerated',
     rv: 'USER_NOT_LOGGED_IN',
-    reason: 'PKCS #11 defines an error for this case, although SoftHSM2 returns none',
-    advice: 'Log out once, or ignore the error.',
+    reason: 'the standard requires this error, although SoftHSM2 does not return it',
+    advice: 'Call C_Logout only once after a login, or ignore the error.',
     source: 'inferred from PKCS #11',
   },
   'token-init': {
@@ -311,7 +323,6 @@ const FIPS = {
   clients: ALL_CLIENTS,
   isFipsOnly: true,
   rv: 'FUNCTION_FAILED',
-  reason: 'a cluster in FIPS mode does not allow it',
 } as const;
 
 export const FIPS_RULES = {
@@ -322,23 +333,29 @@ export const FIPS_RULES = {
     liftedBy: 'ecdsaWithWeakHash',
     reason: 'in FIPS mode, the hash must be as strong as the key',
     advice: 'Use SHA-256 with P-256, SHA-384 with P-384, and SHA-512 with P-521.',
-    source: 'guide, and the probe for SHA-1. Inferred for `CKM_ECDSA`, by the length of its input',
+    source:
+      'guide. The probe tested SHA-1. For `CKM_ECDSA` the rule is inferred, and Keyspan treats ' +
+      'the length of the input as the length of the hash',
   },
   'fips-rsa-pkcs': {
     ...FIPS,
     title: 'encrypting, decrypting, wrapping or unwrapping with CKM_RSA_PKCS',
     problem: 'CloudHSM in FIPS mode refuses RSA encryption with PKCS #1 v1.5 padding',
+    reason: 'FIPS mode does not allow PKCS #1 v1.5 padding for these operations',
     advice: 'Use CKM_RSA_PKCS_OAEP.',
     source:
-      'guide; the code is inferred. For decrypting, the probe got `CKR_ENCRYPTED_DATA_INVALID`, ' +
-      'and so does Keyspan',
+      'guide. The error code is inferred. For decryption, Keyspan returns ' +
+      "`CKR_ENCRYPTED_DATA_INVALID`, as the probe's cluster did",
   },
   'fips-des3': {
     ...FIPS,
     title: 'triple DES',
     problem: 'CloudHSM in FIPS mode refuses triple DES',
+    reason: 'FIPS mode does not allow triple DES',
     advice: 'Use AES.',
-    source: 'guide and probe. CloudHSM can still decrypt with such a key, but Keyspan cannot',
+    source:
+      'guide and probe. In FIPS mode, CloudHSM can still decrypt with a triple DES key, but ' +
+      'Keyspan cannot',
   },
   'fips-ed25519': {
     ...FIPS,
@@ -346,6 +363,7 @@ export const FIPS_RULES = {
     title: 'Ed25519',
     problem: 'CloudHSM in FIPS mode refuses Ed25519',
     rv: 'ATTRIBUTE_VALUE_INVALID',
+    reason: 'FIPS mode does not allow Ed25519',
     advice: 'Use ECDSA with P-256 and SHA-256.',
     source: 'guide and probe',
   },
@@ -354,8 +372,11 @@ export const FIPS_RULES = {
     kind: 'key-size',
     title: 'generating a generic secret of less than 14 bytes',
     problem: 'CloudHSM in FIPS mode refuses to generate a secret this short',
+    reason: 'FIPS mode does not allow generating a secret this short',
     advice: 'Generate a secret of at least 16 bytes.',
-    source: "the probe for 1 byte, and 16 work. The limit is inferred from NIST's 112 bits",
+    source:
+      'in the probe, a 1-byte secret failed and a 16-byte secret worked. The limit of 14 bytes ' +
+      "is inferred from NIST's minimum of 112 bits",
   },
 } as const satisfies RuleTable;
 
@@ -366,7 +387,8 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: 'a search for private keys before the login',
     problem: 'CloudHSM may find no keys if the program searches before it logs in',
-    reason: 'users report that programs which search first then find no key on CloudHSM',
+    reason:
+      'users report that a program finds no keys on CloudHSM if it searches before it logs in',
     advice: 'Call C_Login before the first search. With libp11, set FORCE_LOGIN.',
     source: 'issues 389 and 421 of `mtrojnar/osslsigncode` on GitHub',
   },
@@ -384,7 +406,8 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: 'CKA_DERIVE=true on a public key',
     problem: 'CloudHSM may refuse a public key with CKA_DERIVE=true',
-    reason: 'one user reports that CloudHSM refuses it, although the guide allows it',
+    reason:
+      'one user reports that CloudHSM refuses such a public key, although the guide allows it',
     advice: 'Set CKA_DERIVE only on the private key.',
     source: 'one question on AWS re:Post',
   },
@@ -394,7 +417,8 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: 'a second token key of the same class with the same CKA_ID',
     problem: 'CloudHSM may refuse two keys with the same CKA_ID',
-    reason: 'users report that CloudHSM refuses it, but their reports predate hsm2m.medium',
+    reason:
+      'users report that CloudHSM refuses the second key, but their reports predate hsm2m.medium',
     advice: 'Give each key or key pair its own CKA_ID.',
     source:
       'issue 65 of `aws-samples/aws-cloudhsm-pkcs11-examples` and issue 26 of ' +
@@ -406,7 +430,9 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: 'OAEP with another hash in MGF1, from Java',
     problem: "CloudHSM's JCE provider may refuse RSA-OAEP with two different hashes",
-    reason: "AWS's PKCS #11 library needs the same hash in both places, and its provider may too",
+    reason:
+      "AWS's PKCS #11 library needs the same hash for OAEP and MGF1. AWS's JCE provider may have " +
+      'the same restriction',
     advice: 'Give OAEPParameterSpec and its MGF1ParameterSpec the same hash.',
     source: "inferred from the guide's rule for PKCS #11",
   },
@@ -416,7 +442,7 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: 'an empty OAEP label whose pointer is not NULL',
     problem: 'CloudHSM may refuse an empty OAEP label whose pointer is not NULL',
-    reason: 'one project reports that CloudHSM refuses it in C_UnwrapKey',
+    reason: 'one project reports that CloudHSM refuses such a label in C_UnwrapKey',
     advice: 'Set pSourceData to NULL if ulSourceDataLen is 0.',
     source: 'a note in Cosmian KMS, which is tested on a real cluster',
   },
@@ -426,8 +452,10 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: 'decrypting with OAEP or without padding in the OpenSSL provider',
     problem: "CloudHSM's OpenSSL provider may refuse OAEP and raw RSA decryption",
-    reason: "it works with Keyspan's provider, but AWS's may have only PKCS #1 v1.5",
-    advice: 'Try it on a real cluster, or decrypt through PKCS #11.',
+    reason:
+      "Keyspan's provider can decrypt in these ways, but AWS's provider may support only PKCS #1 " +
+      'v1.5 padding',
+    advice: 'Test the decryption on a real cluster, or decrypt through PKCS #11.',
     source: "inferred from the guide's list of the provider's mechanisms",
   },
 } as const satisfies RuleTable;

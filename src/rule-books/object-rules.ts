@@ -20,11 +20,11 @@ export const TEMPLATE_RULES = {
     ...INVALID,
     title: 'a type of key that the call does not take',
     problem: 'CloudHSM refuses this type of key',
-    reason: 'CloudHSM does not take such a key in this call',
+    reason: 'CloudHSM does not accept this key type in this call',
     advice: 'Use CKK_RSA, CKK_EC, CKK_AES or, for an HMAC, CKK_GENERIC_SECRET.',
     source:
-      'probe for `CKK_EC_EDWARDS` and HMAC types such as `CKK_SHA256_HMAC`; guide for importing ' +
-      'ML-DSA keys, inferred for unwrapping them',
+      'the probe tested `CKK_EC_EDWARDS` and HMAC types such as `CKK_SHA256_HMAC`. The guide ' +
+      'rules out importing ML-DSA keys, and Keyspan infers the same for unwrapping them',
   },
   'always-private': {
     ...INVALID,
@@ -32,7 +32,8 @@ export const TEMPLATE_RULES = {
     problem: 'CloudHSM refuses keys that are visible without a login',
     reason: 'on CloudHSM, CKA_PRIVATE is true for every key, even a public key',
     advice: "Set CKA_PRIVATE to true in the key's template.",
-    source: 'guide; the code by the probe for public keys, inferred for others',
+    source:
+      'guide. The probe saw this error code for public keys, and Keyspan infers it for other keys',
   },
   'always-sensitive': {
     ...INVALID,
@@ -41,19 +42,21 @@ export const TEMPLATE_RULES = {
     reason: 'on CloudHSM, CKA_SENSITIVE is true for every secret or private key',
     advice: 'Remove CKA_SENSITIVE from the template. To export the key, use C_WrapKey.',
     source:
-      'guide for key pairs, Besu for deriving, inferred elsewhere. That deriving accepts true is ' +
-      'inferred from the probe; the guide says read-only',
+      'the guide covers key pairs, Besu covers derived keys, and the other cases are inferred. ' +
+      'The guide calls the attribute read-only for derived keys. Keyspan still accepts the value ' +
+      'true for them, because the probe suggests that CloudHSM does',
   },
   'attribute-misplaced': {
     ...ATTRIBUTE,
     title: 'an attribute that does not belong to the call or the kind of key',
     problem: 'CloudHSM refuses an attribute for this call or this kind of key',
     rv: 'TEMPLATE_INCONSISTENT',
-    reason: 'CloudHSM does not take this attribute here, whatever its value',
+    reason: 'in this template, CloudHSM refuses the attribute regardless of its value',
     advice: LEAVE_OUT,
     source:
-      'guide. That a flag is refused even if it is false is inferred. The probe got ' +
-      '`CKR_ATTRIBUTE_TYPE_INVALID` for `CKA_VALUE_LEN` when unwrapping, and so does Keyspan',
+      'guide. Keyspan infers that CloudHSM refuses even a flag that is set to false. For ' +
+      '`CKA_VALUE_LEN` in `C_UnwrapKey`, Keyspan returns `CKR_ATTRIBUTE_TYPE_INVALID`, as the ' +
+      "probe's cluster did",
   },
   'attribute-unknown': {
     ...ATTRIBUTE,
@@ -62,7 +65,7 @@ export const TEMPLATE_RULES = {
     rv: 'ATTRIBUTE_TYPE_INVALID',
     reason: 'keys on CloudHSM do not have this attribute',
     advice: LEAVE_OUT,
-    source: 'probe for `CKA_ALLOWED_MECHANISMS`, inferred for others',
+    source: 'the probe tested `CKA_ALLOWED_MECHANISMS`. The rule is inferred for other attributes',
   },
   'attribute-read-only': {
     ...ATTRIBUTE,
@@ -80,16 +83,16 @@ export const TEMPLATE_RULES = {
     rv: 'TEMPLATE_INCOMPLETE',
     reason: 'CloudHSM requires this attribute',
     advice: 'Add the attribute to the template.',
-    source: 'guide, which calls the code `CKR_ATTRIBUTE_INCOMPLETE`',
+    source: 'the guide, which gives the error code as `CKR_ATTRIBUTE_INCOMPLETE`',
   },
   'attribute-value': {
     ...ATTRIBUTE,
     clients: COMPONENTS,
     title: 'a value that an attribute cannot have',
     problem: 'CloudHSM refuses the value of an attribute',
-    reason: 'CloudHSM does not accept this template',
-    advice: "Correct this attribute in the call's template.",
-    source: 'guide and PKCS #11; the codes are inferred',
+    reason: 'CloudHSM does not accept this value for the attribute',
+    advice: "Correct the attribute's value in the template.",
+    source: 'guide and the PKCS #11 standard. The error codes are inferred',
   },
   'label-length': {
     ...INVALID,
@@ -114,7 +117,7 @@ export const TEMPLATE_RULES = {
     problem: "CloudHSM refuses a flag in a certificate's template",
     reason: 'on CloudHSM, every certificate is a public, modifiable token object',
     advice: LEAVE_OUT,
-    source: 'guide; the code is inferred',
+    source: 'guide. The error code is inferred',
   },
   'certificate-storage': {
     ...ATTRIBUTE,
@@ -123,7 +126,7 @@ export const TEMPLATE_RULES = {
     problem: 'CloudHSM refuses certificates, unless its client is configured for them',
     rv: 'FUNCTION_FAILED',
     liftedBy: 'certificateStorage',
-    reason: 'CloudHSM has certificates only after configure-pkcs11 --enable-certificate-storage',
+    reason: "certificate storage is off by default in CloudHSM's client",
     advice:
       'Keep certificates in files, or run configure-pkcs11 --enable-certificate-storage on each ' +
       'client.',
@@ -136,8 +139,10 @@ export const TEMPLATE_RULES = {
     title: 'using a key whose template did not allow that use',
     problem: 'CloudHSM refuses to use a key in a way that its template did not allow',
     rv: 'KEY_FUNCTION_NOT_PERMITTED',
-    reason: 'uses are false by default, except that a generated secret key can sign and verify',
-    advice: "Set each use in the key's template.",
+    reason:
+      'usage flags such as CKA_ENCRYPT are false by default. The exceptions are CKA_SIGN and ' +
+      'CKA_VERIFY on a generated secret key',
+    advice: "For each operation that you need, set its flag to true in the key's template.",
     source: 'guide',
   },
   'default-extractable': {
@@ -167,7 +172,9 @@ export const TEMPLATE_RULES = {
     title: "a search by a flag that a key's template left out",
     problem: 'CloudHSM returns different keys for this search',
     outcome: 'different',
-    reason: "a key's template left out this flag, which CloudHSM lacks or gives another default",
+    reason:
+      "the key's template did not set this flag. On CloudHSM, the flag has a different default " +
+      'or does not exist',
     advice: 'Search by CKA_LABEL or CKA_ID instead, or set the flag when you create the key.',
     source: 'guide',
   },
@@ -187,9 +194,9 @@ export const TEMPLATE_RULES = {
     problem: 'CloudHSM cannot return an attribute that the program reads',
     outcome: 'tolerated',
     rv: 'ATTRIBUTE_TYPE_INVALID',
-    reason: 'CloudHSM does not have it for this kind of key',
+    reason: 'on CloudHSM, this kind of key does not have the attribute',
     advice: 'Make sure that the program continues without the attribute, as most do.',
-    source: 'guide; the probe for `CKA_KEY_GEN_MECHANISM`',
+    source: 'guide. The probe tested `CKA_KEY_GEN_MECHANISM`',
   },
 } as const satisfies RuleTable;
 
@@ -201,8 +208,8 @@ export const SIZE_RULES = {
     reason: 'RSA takes 2048 to 4096 bits in steps of 256, and a generic secret up to 800 bytes',
     advice: 'Use a key of a supported size, such as RSA with 2048 bits or AES with 32 bytes.',
     source:
-      'probe; inferred for deriving. For importing a private RSA key, the probe got ' +
-      '`CKR_FUNCTION_FAILED`, and so does Keyspan',
+      'probe. The rule is inferred for derived keys. For an imported private RSA key, Keyspan ' +
+      "returns `CKR_FUNCTION_FAILED`, as the probe's cluster did",
   },
   curve: {
     ...SIZE,
@@ -220,7 +227,9 @@ export const SIZE_RULES = {
     rv: 'FUNCTION_FAILED',
     reason: 'a cluster of hsm2m.medium holds 16,666 keys, of which 3,333 may be asymmetric',
     advice: 'Delete unused keys, or store them wrapped outside the HSM.',
-    source: "the guide's quotas. The code is inferred, and so is that a pair counts as two keys",
+    source:
+      "the guide's quotas. The error code is inferred. Keyspan also infers that a key pair " +
+      'counts as two keys',
   },
   'certificate-count': {
     kind: 'call',
@@ -228,7 +237,9 @@ export const SIZE_RULES = {
     title: 'more certificates than a cluster holds',
     problem: 'CloudHSM refuses to store this many certificates',
     rv: 'FUNCTION_FAILED',
-    reason: 'a cluster of hsm2m.medium holds 60 certificates, and one of hsm1.medium holds none',
+    reason:
+      'an hsm2m.medium cluster holds at most 60 certificates. An hsm1.medium cluster cannot ' +
+      'store certificates',
     advice: 'Delete unused certificates, or keep them in files.',
     source: 'guide',
   },
