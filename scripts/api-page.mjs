@@ -25,29 +25,31 @@ examples, see [Test kits](../guides/test-kits.md) and
 
 ## Short forms of KMS's methods
 
-\`createKey\` also returns the fields of \`KeyMetadata\` at the top level. Besides AWS's parameters,
-\`client.kms\` accepts these forms:
+The methods of \`client.kms\` take the same parameters as AWS's API. Some also have a short form:
 
 - \`describeKey(id)\`, \`enableKey(id)\`, \`disableKey(id)\` and \`rotateKeyOnDemand(id)\`
 - \`createAlias({ name, targetKeyId })\`, \`updateAlias({ name, targetKeyId })\` and
   \`deleteAlias(name)\`
 - \`generateRandom(bytes)\`
 
-A string in place of a blob is read as base64. The first string that you pass as \`Plaintext\` or
-\`Message\` causes the process warning \`KeyspanStringAsBase64\`.
+\`createKey\` returns \`KeyMetadata\` as AWS does, and copies its fields to the top level of the
+result.
+
+If you pass a string for a binary parameter, Keyspan reads the string as base64. The first time you
+do so for \`Plaintext\` or \`Message\`, the client emits the warning \`KeyspanStringAsBase64\`.
 
 ## How a stream can lose data
 
-\`encryptStream\` cannot see what happened to its source before the call, or what happens to a
-stream that the source wraps. In these cases, it can encrypt incomplete data without an error:
+\`encryptStream\` cannot always detect that part of its source has already been consumed. In the
+following cases, it can encrypt incomplete data without reporting an error:
 
 | case | what to do |
 |---|---|
-| The source was read before the call, or a loop over it had begun | Open the data again |
-| Each retry wraps the same stream again: \`file.pipe(createGzip())\` | Reuse the first wrapper |
-| A wrapper like \`Readable.from(generator)\` has closed your generator | Pass the generator |
+| Your code began to read or iterate over the source before calling \`encryptStream\` | Open the data again |
+| Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\` | Reuse the first wrapper |
+| A wrapper like \`Readable.from(generator)\` has closed your generator | Pass the generator itself |
 | You pass a wrapper, and other code reads the stream inside it | Give the data only one reader |
-| Other code shares an iterator that is not a generator | Give the data only one reader |
+| The source is an iterator but not a generator, and other code also reads from it | Give the data only one reader |
 | Other code closes the source iterator before its end | To cancel, stop reading the output and leave the source open |
 | An iterable returns the same iterator twice | Return a new iterator each time |
 

@@ -21,9 +21,9 @@ const isAwsError = (code) =>
 const FAMILIES = [
   {
     title: 'Returned by the service',
-    text: `These errors have the same names as on AWS. IAM and STS shorten some names, such
-as \`AccessDenied\` and \`ValidationError\`. The client library throws each error as a
-\`ServiceError\`, and the command line exits with 254.
+    text: `These errors have the same names as on AWS. IAM and STS use shorter names for
+some errors, such as \`AccessDenied\` and \`ValidationError\`. The client library throws each error
+as a \`ServiceError\`. The \`keyspan\` command exits with code 254.
 
 The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
@@ -31,37 +31,41 @@ The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
   },
   {
     title: 'Returned by EC2',
-    text: `Besides the codes below, EC2 returns \`InvalidParameterValue\`. For the common errors, its
-codes differ from those of the other services: \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
-\`RequestLimitExceeded\`.`,
+    text: `Besides the codes below, EC2 returns \`InvalidParameterValue\`. EC2 has its own
+names for the errors that all services share, such as \`AuthFailure\`, \`InvalidAction\`,
+\`InternalError\` and \`RequestLimitExceeded\`.`,
     owns: (code) => code in EC2_ERRORS,
   },
   {
     title: 'Installation errors',
-    text: `These come from the daemon, the client library and the command line. The command line
-exits with 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and \`KeyspanDeadlineExceeded\`,
-and with 252 for \`KeyspanUsage\`. For the others, it exits with 254 if the daemon refused the
-request, and otherwise with 1.`,
+    text: `These errors come from the daemon, the client library and the \`keyspan\` command. The
+command's exit code is:
+
+- 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and \`KeyspanDeadlineExceeded\`
+- 252 for \`KeyspanUsage\`
+- 254 for any other error that the daemon returns
+- 1 in all other cases`,
     owns: (code) => code.startsWith('Keyspan'),
   },
   {
     title: 'Store errors',
-    text: `These errors come from Keyspan's database. They appear in logs, and when
-\`keyspan up\` cannot use a home.`,
+    text: `These errors come from Keyspan's database, the *store*. You see them in logs, or when
+\`keyspan up\` cannot open the installation's data.`,
     owns: (code) => code.startsWith('Store'),
   },
   {
     title: 'Vault errors',
-    text: `A vault is the cluster that holds KMS keys. Callers of KMS never see these
-codes, and get an AWS error instead. HSM users (\`client.session\`, \`cloudhsm-cli\`) get
-\`VaultBusy\`, \`VaultNotDurable\`, \`VaultTimeout\` and \`VaultUnavailable\` unchanged.
-The client library retries each of those except \`VaultNotDurable\`.`,
+    text: `A vault is the cluster that holds KMS keys. KMS converts these codes to AWS errors.
+HSM users, who log in with \`client.session\` or \`cloudhsm-cli\`, can get \`VaultBusy\`,
+\`VaultTimeout\`, \`VaultUnavailable\` and \`VaultNotDurable\`. The client library retries the first
+three.`,
     owns: (code) => code.startsWith('Vault'),
   },
   {
     title: 'HSM errors',
-    text: `HSM users get these codes, or \`KeyspanRefused\` if the cluster's HSMs disagree.
-Callers of KMS get an AWS error instead. The client library retries \`HsmBusy\`.`,
+    text: `You get these codes when you work as an HSM user. If the cluster's HSMs give different
+answers, you get \`KeyspanRefused\`. KMS converts these codes to AWS errors.
+The client library retries \`HsmBusy\`.`,
     owns: (code) => code.startsWith('Hsm'),
   },
 ];
@@ -100,14 +104,14 @@ AWS's codes, which are not repeated here.
 
 ## Common mistakes
 
-Keyspan keeps AWS's messages, even where they do not name the cause. For these mistakes,
-\`keyspan audit tail --errors\` shows the cause:
+Keyspan returns the same error messages as AWS, and some of them do not explain the cause. Run
+\`keyspan audit tail --errors\` to see the cause of the following mistakes:
 
 - a file name passed to the AWS CLI without \`file://\`
 - a policy that is not JSON
 - an alias without \`alias/\`
-- a PIN that lacks the user name (\`user:password\`)
-- enforcing mutual TLS on the cluster of a connected key store
+- a PIN that is only a password, instead of \`user:password\`
+- enforcing mutual TLS on a cluster while a key store is connected to it
 
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->
 `;

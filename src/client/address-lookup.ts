@@ -16,8 +16,8 @@ export interface LookupOptions extends AddressSources {
   /** selects the cluster, if HSMs of several clusters have the same address */
   readonly clusterId?: string | undefined;
   /**
-   * `http://HOST:PORT` of an installation's AWS endpoint, through which to reach its ENIs. The
-   * client then needs a certificate.
+   * Tunnels the connections to the ENIs through this AWS endpoint, given as `http://HOST:PORT`. A
+   * client needs a certificate to use the tunnel.
    */
   readonly tunnel?: string | undefined;
 }
@@ -25,7 +25,7 @@ export interface LookupOptions extends AddressSources {
 export interface FoundCluster {
   readonly id: string;
   readonly region: string;
-  /** `wss://…` of each HSM, beginning with the one whose address was given */
+  /** the `wss://` URL of each HSM. If you passed `address`, that HSM comes first */
   readonly endpoints: readonly string[];
   /**
    * the `EniIp` of each HSM, without duplicates. Connect to `endpoints`, never to these addresses
@@ -39,7 +39,8 @@ const HSM_PORTS: ReadonlySet<string> = new Set(['', '2223', '2224', '2225']);
 /**
  * Finds a cluster by the `EniIp` of one of its HSMs, by its id, or by both.
  * @returns undefined if there is no such HSM
- * @throws KeyspanError KeyspanUsage if the address is ambiguous, KeyspanConnection
+ * @throws KeyspanError KeyspanUsage if several clusters use the address. Throws KeyspanError
+ * (KeyspanConnection) if the installation or the HSM cannot be reached
  */
 export async function findCluster(
   options: LookupOptions & { readonly address?: string | undefined },

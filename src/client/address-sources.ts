@@ -16,14 +16,14 @@ import { downloadAddresses } from './remote/public-files.js';
 
 /** Where to look up the addresses of HSMs. */
 export interface AddressSources {
-  /** the installation on this machine; by default KEYSPAN_HOME or `~/.keyspan` */
+  /** the home directory of the local installation; by default `KEYSPAN_HOME` or `~/.keyspan` */
   readonly home?: string | undefined;
   /**
-   * the AWS endpoint of another installation, where the client looks up a cluster that it does not
-   * find in `home`; by default AWS_ENDPOINT_URL_CLOUDHSM_V2 or AWS_ENDPOINT_URL
+   * the AWS endpoint to ask if the cluster is not in the installation at `home`. The default is
+   * `AWS_ENDPOINT_URL_CLOUDHSM_V2` or `AWS_ENDPOINT_URL`
    */
   readonly awsEndpoint?: string | undefined;
-  /** PEM or DER: a CA to trust if `awsEndpoint` uses HTTPS, besides those that Node.js trusts */
+  /** an additional CA to trust if `awsEndpoint` uses HTTPS, in PEM or DER */
   readonly ca?: string | Uint8Array | undefined;
 }
 

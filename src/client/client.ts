@@ -50,12 +50,13 @@ export type * from '../protocol/hsm/session.js';
 export type * from '../protocol/hsm/session-results.js';
 
 /**
- * A client for one cluster. It keeps one WebSocket to one ENI with many requests in flight, and
- * fails over to another ENI when the connection is lost. In-flight requests are then resent until
- * their deadline; mutating requests carry an idempotency token.
+ * A client for one cluster. It sends concurrent requests over one WebSocket to one ENI. If the
+ * connection is lost, the client connects to another ENI and resends each unanswered request until
+ * its deadline. Requests that change data carry an idempotency token.
  *
- * The server is trusted if its certificate chains to `ca` and its common name begins with `HSM:`.
- * The address is not checked, because a cluster's certificate may have no subjectAltName.
+ * The client trusts a server whose certificate chains to `ca` and has a common name that begins
+ * with `HSM:`. The client does not check the server's address, because a cluster's certificate may
+ * have no subjectAltName.
  */
 export class KeyspanClient {
   /** the typed KMS API */
@@ -89,10 +90,9 @@ export class KeyspanClient {
   }
 
   /**
-   * Connects to the first reachable ENI. Without `endpoints`, it uses the folder of
-   * KEYSPAN_CLIENT_DIR, or else the variables of `keyspan env`.
-   * @throws ServiceError if the service rejects this client; KeyspanError (KeyspanConnection) if no
-   * ENI is reachable
+   * Connects to the first reachable ENI. If you omit `endpoints`, see `EnvironmentOptions`.
+   * @throws ServiceError if the service rejects this client, or KeyspanError (KeyspanConnection) if
+   * no ENI is reachable
    */
   static async connect(options: ClientOptions | EnvironmentOptions = {}): Promise<KeyspanClient> {
     const complete = await completeOptions(options);
@@ -113,10 +113,11 @@ export class KeyspanClient {
   }
 
   /**
-   * Sends a request. With CBOR, blobs are Uint8Arrays in both directions.
-   * @throws ServiceError if the service rejects the request; KeyspanError (KeyspanConnection,
-   * KeyspanDeadlineExceeded, ValidationException, ThrottlingException) if it fails in the client;
-   * the abort reason if `signal` is aborted
+   * Sends a request. With the default subprotocol, CBOR, binary parameters and results are
+   * Uint8Arrays.
+   * @throws ServiceError if the service rejects the request. Throws KeyspanError
+   * (KeyspanConnection, KeyspanDeadlineExceeded, ValidationException or ThrottlingException) if the
+   * request fails in the client. If `signal` is aborted, throws the signal's reason
    */
   call(action: string, params: object = {}, options: CallOptions = {}): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {

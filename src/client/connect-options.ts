@@ -12,20 +12,21 @@ import {
 /** Which cluster to connect to, and how. `ClientIdentity` holds the credentials. */
 export interface ConnectOptions extends LookupOptions {
   /**
-   * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. Once connected,
-   * the client learns additional ENIs from the daemon. If you give an HSM's private address, such
-   * as 10.42.0.10, the client asks the installation where that HSM really listens.
+   * The URL of each ENI, as `wss://ADDRESS:PORT/v1/REGION`. The client uses the first one that it
+   * can reach. Once connected, the client learns additional ENIs from the daemon. If you give an
+   * HSM's private address, such as 10.42.0.10, the client asks the installation where that HSM
+   * really listens.
    */
   readonly endpoints: readonly string[];
-  /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
+  /** the CA that signed the cluster's certificate (`customerCA.crt`), in PEM or DER */
   readonly ca: string | Uint8Array;
   /** CBOR by default. With JSON, `call` takes and returns blobs in base64. */
   readonly subprotocol?: Subprotocol;
   /** how long a request may take, including retries; 15 s by default */
   readonly requestTimeoutMs?: number;
   /**
-   * how long `connect` keeps trying; by default 10 s, or 10 minutes if the ENIs are reachable but
-   * slow. Every endpoint is tried at least once.
+   * how long `connect` keeps trying. The default is 10 s, which extends to 10 minutes if the ENIs
+   * are reachable but slow. The client tries every endpoint at least once.
    */
   readonly connectTimeoutMs?: number;
   /** the client abandons an ENI that is silent for this long; 3 s by default */
@@ -35,8 +36,9 @@ export interface ConnectOptions extends LookupOptions {
   /** @internal */
   readonly isSetUp?: boolean;
   /**
-   * With `credentials`: a certificate chain from one of the cluster's trust anchors, and its key.
-   * A cluster that enforces mutual TLS accepts no client without them.
+   * The client's certificate chain and private key for mutual TLS. The chain must lead to one of
+   * the cluster's trust anchors. Required if the cluster enforces mutual TLS. You must also pass
+   * `credentials`.
    */
   readonly mtls?:
     | { readonly certificate: string | Uint8Array; readonly privateKey: string | Uint8Array }
@@ -46,16 +48,20 @@ export interface ConnectOptions extends LookupOptions {
 export type ClientOptions = ConnectOptions & ClientIdentity;
 
 /**
- * Without `endpoints`, the cluster and the credentials come from a client folder, or else from the
- * variables of `keyspan env`. Any option that you pass overrides the folder and the variables.
+ * The options of `connect` when you omit `endpoints`. The client reads the cluster's address and
+ * the credentials from the folder `clientDir`. If no folder is set, the client uses the variables
+ * that `keyspan env` prints. Options that you pass override both sources.
  */
 export interface EnvironmentOptions extends Partial<
   Omit<ConnectOptions, 'endpoints' | 'home' | 'awsEndpoint'>
 > {
   readonly endpoints?: undefined;
-  /** a folder from `keyspan cert issue --out`; by default KEYSPAN_CLIENT_DIR */
+  /** a folder that `keyspan cert issue --out` created; by default `KEYSPAN_CLIENT_DIR` */
   readonly clientDir?: string | undefined;
-  /** an access key in place of the certificate. With `tunnel`, it also needs `mtls` */
+  /**
+   * an access key to use instead of the client certificate. If you use `tunnel`, you must also pass
+   * `mtls`
+   */
   readonly credentials?: ClientIdentity['credentials'];
 }
 

@@ -20,14 +20,16 @@ import { classifyFailure } from './failure-causes.js';
 /** The identity of a client: a certificate, or an access key that signs the WebSocket handshake. */
 export type ClientIdentity =
   | {
-      /** PEM or DER; its URI subjectAltName is the principal's ARN */
+      /**
+       * the client's certificate, in PEM or DER. Its subjectAltName holds the caller's ARN as a URI
+       */
       readonly certificate: string | Uint8Array;
       /** PEM or DER, not encrypted */
       readonly privateKey: string | Uint8Array;
       readonly credentials?: undefined;
     }
   | {
-      /** instead of a certificate: an access key of a user, a role session or an account root */
+      /** the access key of an IAM user, a role session or an account's root user */
       readonly credentials: CredentialSource;
       readonly certificate?: undefined;
       readonly privateKey?: undefined;

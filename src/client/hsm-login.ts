@@ -24,8 +24,8 @@ export interface SessionOptions {
   /** by default the cluster that the client is connected to */
   readonly cluster?: string;
   /**
-   * For a user with a second factor: signs a token with the user's key (RSA PKCS #1 v1.5 with
-   * SHA-256). Called once per HSM.
+   * Required if the user has a second factor. The client calls this function once per HSM. It must
+   * sign `token` with the user's MFA key (RSA PKCS #1 v1.5 with SHA-256).
    */
   readonly secondFactor?: (token: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 }

@@ -17,8 +17,9 @@ export class HsmQuorum {
 
   /**
    * Generates one token per HSM, valid for ten minutes and only for this login. Approvers sign
-   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. To
-   * register a key, pass `service: 'registration'` and sign each token separately with that key.
+   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. To get
+   * tokens for registering an MFA or quorum key, pass `service: 'registration'`. Sign each of those
+   * tokens separately, with the key that you are registering.
    */
   async generate(
     request: ActionParams<'QuorumGenerate'>,
@@ -43,7 +44,9 @@ export class HsmQuorum {
     await this.#login.call('QuorumSetValue', request, options);
   }
 
-  /** Deletes the user's own tokens or, for admins, those of all users. */
+  /**
+   * Deletes the user's own quorum tokens. An admin can pass `'all'` to delete every user's tokens.
+   */
   async delete(scope: 'user' | 'all', options?: CallOptions): Promise<void> {
     await this.#login.call('QuorumDelete', { scope }, options);
   }

@@ -38,7 +38,7 @@ export interface FoundKeys<K> {
   readonly keys: readonly K[];
   /** the total number of matching keys */
   readonly total: number;
-  /** whether more keys follow; pass the last reference as `after` to get them */
+  /** whether more keys follow. To get them, pass this page's last `key-reference` as `after` */
   readonly more: boolean;
 }
 
@@ -48,18 +48,17 @@ export interface KeyPair {
 }
 
 /**
- * An HSM user's login on all HSMs of a cluster, independent of the ENI in use. If the login expires
- * (after half an hour of inactivity, or when the daemon restarts), a session without a second
- * factor logs in again automatically, but its session keys are lost. A rejected password is never
- * retried.
+ * An HSM user's login to all HSMs of a cluster. The login stays valid when the client switches to
+ * another ENI. It expires after 30 minutes of inactivity, or when the daemon restarts, and its
+ * session keys are then lost. After an expiry, the session logs in again automatically, unless the
+ * user has a second factor. The session never retries a rejected password.
  *
- * Every method throws the same errors as `KeyspanClient.call`. Keys are identified by their
- * references.
+ * Every method throws the same errors as `KeyspanClient.call`. To specify a key, pass its
+ * `key-reference`.
  */
 export class HsmSession implements AsyncDisposable {
   readonly username: string;
   readonly role: CliRole;
-  /** quorum approvals (M of N) */
   readonly quorum: HsmQuorum;
   readonly #login: HsmLogin;
   readonly #cluster: string | undefined;
@@ -102,7 +101,7 @@ export class HsmSession implements AsyncDisposable {
     return (await this.#login.call('KeyGenerate', request, options)).key;
   }
 
-  /** Generates a key pair. This can take seconds for a large RSA key. */
+  /** Generates a key pair. */
   generateKeyPair(request: GenerateKeyPairRequest, options: CallOptions = {}): Promise<KeyPair> {
     return this.#login.call('KeyGeneratePair', request, options);
   }
@@ -165,8 +164,8 @@ export class HsmSession implements AsyncDisposable {
 
   /**
    * Copies a key to another cluster.
-   * @param to a session of the same user, or of an admin, on the destination cluster, which must
-   * have the same backup history
+   * @param to a session on the destination cluster, logged in as the same user or as an admin. The
+   * two clusters must share a backup history
    */
   async replicateKey(
     reference: string,
@@ -197,7 +196,7 @@ export class HsmSession implements AsyncDisposable {
 
   /**
    * Copies a user to another cluster. Admins only.
-   * @param to a session of an admin on the destination cluster, which must have the same backup
+   * @param to an admin's session on the destination cluster. The two clusters must share a backup
    * history
    */
   async replicateUser(user: CliUser, to: HsmSession, options?: CallOptions): Promise<ListedUser> {
@@ -226,7 +225,10 @@ export class HsmSession implements AsyncDisposable {
     return this.#login.call('UserChangeMfa', request, options);
   }
 
-  /** Registers the user's key for approvals. It needs signed tokens, like `changeMfa`. */
+  /**
+   * Registers the key with which the user signs quorum approvals. Pass signed registration tokens,
+   * as for `changeMfa`.
+   */
   changeQuorum(request: ChangeQuorumRequest, options?: CallOptions): Promise<CliUser> {
     return this.#login.call('UserChangeQuorum', request, options);
   }

@@ -24,7 +24,7 @@ export type KmsRequest<A extends KmsAction> = Flat<
 /** The result of an action. Blobs are bytes, timestamps are seconds since 1970. */
 export type KmsResponse<A extends KmsAction> = Flat<KmsAnswer<A>>;
 
-/** Name-value pairs that a ciphertext is bound to; not secret (KMS API, EncryptionContextType). */
+/** Name-value pairs that a ciphertext is bound to. They are not secret. */
 export type EncryptionContext = Readonly<Record<string, string>>;
 
 type Metadata = KmsResponse<'CreateKey'>['KeyMetadata'];
@@ -81,8 +81,9 @@ interface ShortForms {
 }
 
 /**
- * The KMS API with types and AWS's names: `sign` performs Sign. Blobs are Uint8Arrays with either
- * subprotocol. Every method throws what `KeyspanClient.call` throws.
+ * A typed method for each KMS action. For example, the method `sign` calls the action Sign. Binary
+ * values are Uint8Arrays with both CBOR and JSON. Every method throws the same errors as
+ * `KeyspanClient.call`.
  */
 export type KmsActions = Omit<Methods, keyof ShortForms | 'createKey'> & {
   readonly [M in keyof ShortForms]: ShortForms[M] & Methods[M];

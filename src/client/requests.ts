@@ -19,7 +19,7 @@ export interface CallOptions {
   readonly timeoutMs?: number;
   /**
    * The idempotency token. A request that is sent twice with the same token within ten minutes runs
-   * only once. By default one is generated for each mutating request.
+   * only once. By default, the client generates a token for each request that changes data.
    */
   readonly token?: string;
   readonly signal?: AbortSignal;

@@ -1,9 +1,9 @@
 import type { ErrorDetail } from '../core/errors/detail.js';
 
 /**
- * An error response from the service. `code` is the API's error name (`InvalidCiphertextException`,
- * `AccessDeniedException`, ...); compare that, not the message. Failures that the client detects
- * itself (no connection, a deadline, a damaged file) are KeyspanErrors.
+ * An error response from the service. `code` is the error's name, such as `AccessDeniedException`.
+ * For a failure that the client detects itself, such as a lost connection, it throws
+ * `KeyspanError`.
  */
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';

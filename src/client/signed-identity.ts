@@ -1,8 +1,8 @@
 import { signingHeaders, type Credentials } from '../protocol/aws/signing.js';
 
 /**
- * An access key, or a function that provides one for each connection, since temporary credentials
- * expire. The credential providers of AWS's SDKs can be used.
+ * An access key, or a function that returns one, such as a credential provider of AWS's SDK. The
+ * client calls the function for each new connection.
  */
 export type CredentialSource = Credentials | (() => Credentials | Promise<Credentials>);
 

@@ -16,7 +16,8 @@ export const ERRORS = {
   ExpiredTokenException: 'the session of these credentials has expired',
   IncompleteSignatureException: "part of the request's signature is missing or malformed",
   InternalFailure: 'an internal error',
-  InvalidSignatureException: 'the signature does not match the request, its scope or the time',
+  InvalidSignatureException:
+    'the signature is wrong, or its credential scope or its date is invalid',
   MissingAuthenticationTokenException: 'the request is not signed',
   RequestEntityTooLargeException: 'the request is larger than the endpoint accepts',
   SerializationException: 'the request is malformed',
@@ -27,7 +28,8 @@ export const ERRORS = {
   // AWS: CloudHSM
   CloudHsmAccessDeniedException: 'the caller is not allowed to do this',
   CloudHsmInternalFailureException: 'an internal error; the request can be retried',
-  CloudHsmInvalidRequestException: 'the request is invalid, not possible now, or not supported',
+  CloudHsmInvalidRequestException:
+    "the request is invalid or unsupported, or the resource's current state does not allow it",
   CloudHsmResourceLimitExceededException: 'a quota has been reached',
   CloudHsmResourceNotFoundException: 'unknown cluster, HSM or backup',
   CloudHsmServiceException: 'the service failed',
@@ -35,10 +37,13 @@ export const ERRORS = {
   ...EC2_ERRORS,
   // AWS: CloudWatch Logs and CloudTrail
   InvalidEventCategoryException: 'the event category is not `insight`',
-  InvalidLookupAttributesException: 'the lookup attribute is invalid, or there is more than one',
+  InvalidLookupAttributesException:
+    'the request has an invalid lookup attribute, or more than one lookup attribute',
   InvalidMaxResultsException: 'the page size is out of range',
-  InvalidNextTokenException: 'the token is invalid, or came from a request with other parameters',
-  InvalidParameterException: 'a parameter, filter pattern or token of CloudWatch Logs is invalid',
+  InvalidNextTokenException:
+    'the NextToken is invalid, or came from a request with other parameters',
+  InvalidParameterException:
+    'a request to CloudWatch Logs has an invalid parameter, filter pattern or pagination token',
   InvalidTimeRangeException: 'the time range is invalid',
   ResourceAlreadyExistsException: 'the log group exists already',
   ResourceNotFoundException: 'unknown log group or stream',
@@ -47,21 +52,22 @@ export const ERRORS = {
   DeleteConflict: 'other resources are still attached to this one and must be removed first',
   EntityAlreadyExists: 'a user, group, role or policy with this name exists',
   InvalidInput: 'a parameter conflicts with the others',
-  InvalidParameterValue: 'a value is invalid for EC2, or session tags conflict with each other',
+  InvalidParameterValue:
+    'an EC2 parameter has an invalid value, or the session tags of an STS request conflict',
   NoSuchEntity: 'unknown user, group, role, policy or access key',
-  PackedPolicyTooLarge: "the session's policies and tags do not fit into its token",
+  PackedPolicyTooLarge: 'the session policies and session tags are too large for the session token',
   PolicyNotAttachable: 'the policy is reserved for a service-linked role',
-  UnmodifiableEntity: 'only its service may change a service-linked role',
+  UnmodifiableEntity: 'a service-linked role can be changed only by the service that owns it',
   // AWS: KMS
   AlreadyExistsException: 'a resource with this name exists',
   CloudHsmClusterInUseException:
-    'the CloudHSM cluster, or a related one, already belongs to a key store',
+    'a key store already uses this CloudHSM cluster, or a cluster with the same backup history',
   CloudHsmClusterInvalidConfigurationException:
-    'the CloudHSM cluster has too few active HSMs, or its security group lacks rules',
+    'the CloudHSM cluster has too few active HSMs, or its security group lacks a required rule',
   CloudHsmClusterNotActiveException: 'the CloudHSM cluster is not initialized and activated',
   CloudHsmClusterNotFoundException: 'unknown CloudHSM cluster',
   CloudHsmClusterNotRelatedException:
-    'the CloudHSM cluster does not share a backup history with that of the key store',
+    "the CloudHSM cluster does not share a backup history with the key store's current cluster",
   ConflictException: 'an automatic rotation of the key is about to begin',
   CustomKeyStoreHasCMKsException: 'the key store still has KMS keys',
   CustomKeyStoreInvalidStateException: 'the connection state of the key store does not allow this',
@@ -84,7 +90,7 @@ export const ERRORS = {
   InvalidGrantTokenException: 'the grant token did not come from CreateGrant',
   InvalidImportTokenException: 'the import token is invalid, or for another KMS key',
   InvalidKeyUsageException: "the KMS key's usage does not allow this operation",
-  InvalidMarkerException: 'the marker did not come from a list call',
+  InvalidMarkerException: 'the Marker is not a NextMarker from an earlier response',
   KeyUnavailableException: 'the KMS key is temporarily unavailable; try again',
   KMSInvalidMacException: 'the MAC is wrong',
   KMSInvalidSignatureException: 'the signature is wrong',
@@ -95,7 +101,8 @@ export const ERRORS = {
   NotAuthorizedException: 'the name is reserved',
   NotFoundException: 'unknown key or alias',
   TagException: 'a tag is invalid',
-  UnsupportedOperationException: 'the operation is not supported, or not for this key',
+  UnsupportedOperationException:
+    'the operation is not supported at all, or is not supported for this key',
   XksKeyAlreadyInUseException: 'another KMS key of the key store uses the external key',
   XksKeyInvalidConfigurationException:
     'the external key is disabled, or is not an AES key that can encrypt and decrypt',
@@ -112,35 +119,38 @@ export const ERRORS = {
   XksProxyVpcEndpointServiceInvalidConfigurationException:
     "the endpoint service does not meet KMS's requirements",
   XksProxyVpcEndpointServiceNotFoundException:
-    'the endpoint service is unknown, or does not allow KMS',
+    'the endpoint service does not exist, or KMS is not one of its allowed principals',
   // HSM: errors returned by an HSM's authority
   HsmAlreadyExists: 'the HSM already has a user or key with this name',
   HsmAttributeRefused: 'a key attribute cannot have this value',
   HsmBadFrame: 'the frame is malformed',
-  HsmBadRecord: 'a masked object or record is not authentic or not readable',
+  HsmBadRecord: 'the HSM cannot read or authenticate an encrypted key or a stored record',
   HsmBusy: "the HSM's queue is full",
   HsmCredentialsRefused: 'wrong user name or password',
   HsmDataInvalid: 'the data or its authentication tag is wrong',
   HsmDeadlineExceeded: 'the deadline passed before the HSM started the request',
   HsmDeviceError: 'the token failed',
-  HsmEpochStale: 'the frame refers to an earlier membership of the cluster',
-  HsmFactorRefused: 'the key cannot be registered, or it did not sign a token of this login',
+  HsmEpochStale: "the request was sent before the latest change to the cluster's set of HSMs",
+  HsmFactorRefused:
+    'the MFA or quorum key cannot be registered, or a signed token is invalid for this login',
   HsmFull: 'the cluster holds as many keys or certificates as CloudHSM allows',
   HsmKeyNotFound: 'the HSM has no such key, or the session may not see it',
   HsmKeyUnproven: "the HSM's copy of the key failed its integrity check",
   HsmMechanismInvalid: 'the HSM does not support this mechanism for this key',
   HsmMechanismParamInvalid: "the mechanism's parameter is invalid",
   HsmMfaRequired: 'the user must log in with a second factor',
-  HsmMtlsRefused: 'the trust anchors or the enforcement of mutual TLS cannot be changed this way',
+  HsmMtlsRefused:
+    'the HSM refuses this change to the trust anchors or to the enforcement of mutual TLS',
   HsmMtlsRequired: 'the cluster enforces mutual TLS, and the client has no trusted certificate',
   HsmNotLoggedIn: 'the request needs a logged-in session',
   HsmPartMissing: 'a part of Keyspan is missing or damaged; run keyspan doctor',
   HsmPhase: 'the operation is not allowed in the present state of the HSM',
-  HsmProtocol: 'hello frames do not match: version, HSM id or cluster id',
+  HsmProtocol: 'the HSM and its peer disagree on the version, the HSM id or the cluster id',
   HsmQuorumRefused: 'Quorum Failed',
   HsmQuorumRequired: 'Quorum approval is required for this operation',
-  HsmQuorumValueRefused: 'the service cannot require this number of approvals now',
-  HsmRecordStale: 'the HSM has a newer record of this key, or a different one of the same revision',
+  HsmQuorumValueRefused:
+    'the quorum value exceeds the number of admins, or conflicts with another quorum value',
+  HsmRecordStale: 'the HSM already has a newer or conflicting revision of this key',
   HsmRoleRefused: "the user's role does not allow this",
   HsmUsageRefused: "the key's attributes do not allow this",
   HsmUserLocked: 'the user is locked after too many wrong passwords',
@@ -150,11 +160,10 @@ export const ERRORS = {
   VaultBusy: 'the queues of all HSMs are full',
   VaultDataInvalid: 'the data or its authentication tag is wrong',
   VaultKeyMissing: 'no HSM holds this key',
-  VaultNotDurable:
-    'the key could not be stored on as many HSMs as the key-availability rule requires',
+  VaultNotDurable: 'the key could not be stored on the required number of HSMs',
   VaultTimeout: NO_ANSWER,
   VaultUnavailable: 'no HSM is active',
-  VaultUnsupported: 'the vault does not support this for the key',
+  VaultUnsupported: 'the cluster or key store that holds the key does not support this operation',
   // store
   StoreClosed: 'the store is closed',
   StoreCompacted: 'the requested revision was compacted',
@@ -164,9 +173,10 @@ export const ERRORS = {
   StoreFenced: 'the leader changed during the request, which may or may not have taken effect',
   StoreFull: 'etcd has used up its space quota and refuses changes',
   StoreInUse: 'another daemon uses this store',
-  StoreOutcomeUnknown: 'etcd stopped answering during a change, which may or may not have happened',
-  StoreSessionLost: 'the store session ended, and its entries were deleted',
-  StoreTooLarge: 'a key, a value or a commit exceeds its limit',
+  StoreOutcomeUnknown:
+    'etcd stopped answering during a write; the write may or may not have taken effect',
+  StoreSessionLost: "the daemon's database session ended, and the session's entries were deleted",
+  StoreTooLarge: 'a database key, value or transaction is too large',
   StoreUnavailable: 'etcd did not answer within the deadline; nothing was changed',
   StoreVersion: 'the store was written by a newer version of Keyspan',
   // the installation
@@ -175,8 +185,8 @@ export const ERRORS = {
   KeyspanConnection: 'the connection failed or was lost',
   KeyspanDeadlineExceeded: 'the deadline passed',
   KeyspanNotRunning: 'no daemon is running for this home',
-  KeyspanRefused: 'the daemon refuses the request in its present state',
-  KeyspanUnavailable: 'the leader or another machine cannot be reached; the request had no effect',
+  KeyspanRefused: "the daemon's current state does not allow the request",
+  KeyspanUnavailable: 'a machine of the installation cannot be reached; the request had no effect',
   KeyspanUsage: 'the command was called incorrectly',
   KeyspanFileFormat: 'the file was not written by `keyspan encrypt`, or it was changed',
 } as const;
@@ -191,8 +201,8 @@ interface KeyspanErrorOptions {
 }
 
 /**
- * An expected failure, with a stable code, a message for the caller, and a cause that is only
- * logged.
+ * An error that Keyspan throws on purpose. It has a stable `code`, and a `message` for the caller.
+ * Its `cause` is only for logs.
  */
 export class KeyspanError extends Error {
   override readonly name = 'KeyspanError';

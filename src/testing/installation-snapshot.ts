@@ -13,7 +13,7 @@ export class InstallationSnapshot implements AsyncDisposable {
     this.id = id;
   }
 
-  /** Deletes the snapshot, which frees its memory in the daemon. */
+  /** Deletes the snapshot. */
   async delete(): Promise<void> {
     await callOperator(this.#home, 'SnapshotDelete', { id: this.id });
   }

@@ -34,11 +34,14 @@ export interface AwsAccess {
   readonly endpoint: string;
   readonly region: string;
   readonly credentials: Credentials;
-  /** with the option `tls`: makes the client trust the installation's CA */
+  /** makes the client trust the installation's CA. Present only if the option `tls` is set */
   readonly requestHandler?: { readonly httpsAgent: { readonly ca: string } };
 }
 
-/** An AWS account, with the access key of its root, or of the role or user that `as` named. */
+/**
+ * An AWS account and credentials for it. `keyspan.account()` returns the root user's credentials,
+ * and `as()` returns those of a role or user.
+ */
 export interface TestAccount {
   /** twelve digits */
   readonly id: string;
@@ -49,10 +52,7 @@ export interface TestAccount {
   readonly as: (who: string) => Promise<TestAccount>;
 }
 
-/**
- * A fault needs one of `call`, `action` and `hsm`. For example, `hsm: 'a'` selects the HSM in zone
- * a.
- */
+/** A fault to inject. Set exactly one of `call`, `action` and `hsm` to choose its target. */
 export interface TestFault extends Partial<FaultSettings> {}
 
 interface Found {
@@ -72,8 +72,9 @@ export class Keyspan implements AsyncDisposable {
   /** where the installation listens */
   readonly endpoints: InstallationStatus['endpoints'];
   /**
-   * the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them. Here
-   * `KEYSPAN_PKCS11_MODULE` is a module that finds this installation even if no variable is set
+   * the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them. The
+   * module at `KEYSPAN_PKCS11_MODULE` connects to this installation even in a process that lacks
+   * these variables
    */
   readonly env: Readonly<Record<string, string>>;
   /** the installation's PKCS #11 module, and its first token */
@@ -142,8 +143,8 @@ export class Keyspan implements AsyncDisposable {
   /**
    * Returns a `Keyspan` object for one test. Calling `stop` on that object ends the test: it clears
    * the test's faults, brings HSMs back up, resets the clock, and deletes the test's tokens and
-   * snapshots. Before a test disturbs the installation, for example by killing an HSM, it waits for
-   * the tests of other processes to end.
+   * snapshots. A call that would disturb other tests, such as killing an HSM, first waits until the
+   * running tests in other processes have ended.
    */
   async beginTest(name: string): Promise<Keyspan> {
     return await this.beginTestOf({ pid: process.pid }, name);
@@ -157,7 +158,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Describes the calls refused since `beginTest`, with the reasons, or returns an empty string.
+   * Describes each call that Keyspan has refused since `beginTest`, and why. Returns an empty
+   * string if there were none.
    */
   async refusals(): Promise<string> {
     return await this.refusalsDuring('this test');
@@ -181,9 +183,10 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Creates an empty token in the `softhsm` profile. In the other profiles, it creates a crypto
-   * user who has no keys. In those profiles, a loaded module can log in only one user at a time, so
-   * `ownModule` gives the new user a separate copy of the module.
+   * Creates a PKCS #11 login that has no keys yet. If `pkcs11Profile` is `softhsm`, the method
+   * creates a new token. Otherwise it creates a crypto user. A loaded module can log in only one
+   * crypto user at a time. To use several users at once, set `ownModule`, which gives the new user
+   * a separate copy of the module.
    */
   async token(options: { readonly ownModule?: boolean | undefined } = {}): Promise<TestToken> {
     this.#test?.requireRunning();
@@ -194,7 +197,7 @@ export class Keyspan implements AsyncDisposable {
 
   /**
    * Selects an HSM, to take it down and bring it back.
-   * @param name `a` for the HSM in zone a, or an id
+   * @param name the HSM's id, or the letter of its zone, such as `a`
    */
   hsm(name: string): TestHsm {
     return new TestHsm(this.#home, name, () => this.#beforeHsmsChange());
@@ -219,8 +222,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Lists the faults. A fault that was added with `call` or `action` stays listed after it fires,
-   * and `fired` counts how often it did.
+   * Lists the faults. A fault that targets a `call` or an `action` stays in the list after it
+   * fires. Its field `fired` says how many times it has fired.
    */
   async faults(): Promise<OperatorResults['FaultList']['faults']> {
     return (await callOperator(this.#home, 'FaultList')).faults;
@@ -233,7 +236,10 @@ export class Keyspan implements AsyncDisposable {
     await callOperator(this.#home, 'FaultClear');
   }
 
-  /** Connects a client, as the account's root or with an access key. `stop` closes it. */
+  /**
+   * Connects a client as the account's root user, or with `credentials` if you pass them. `stop`
+   * closes the client.
+   */
   async client(credentials: Credentials = this.aws.credentials): Promise<KeyspanClient> {
     const client = await KeyspanClient.connect({
       endpoints: orderEndpoints(await callOperator(this.#home, 'Status')),
@@ -266,10 +272,10 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Returns the settings for clients that have exactly the permissions of a role or a user:
-   * `new KMSClient((await keyspan.as('role/backend')).aws)`. No trust policy is needed.
+   * Returns the settings that make a client act as an IAM role or user: `new KMSClient((await
+   * keyspan.as('role/backend')).aws)`. A role's trust policy does not need to allow this.
    * @param who `role/NAME`, a user's name, or an ARN
-   * @param account where a name is looked up
+   * @param account the account that contains the role or user
    */
   async as(who: string, account: string = this.accountId): Promise<TestAccount> {
     const env = replaceCaller(this.env, await readRoleVariables(this.#home, who, account));
@@ -298,8 +304,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Takes a snapshot of keys, policies, users, HSM users with their keys, and the simulated time,
-   * for `restore`.
+   * Takes a snapshot that you can pass to `restore`. It contains keys, policies, users, HSM users
+   * with their keys, and the simulated time.
    * @throws KeyspanError KeyspanRefused if there are too many snapshots
    */
   async snapshot(): Promise<InstallationSnapshot> {
@@ -321,8 +327,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Closes the clients. If this object came from `beginTest`, it also ends the test. If it came
-   * from `startKeyspan`, it also stops the installation.
+   * Closes the clients. On an object from `beginTest`, `stop` also ends the test. On an object from
+   * `startKeyspan`, `stop` also stops the installation.
    */
   async stop(): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));

@@ -4,8 +4,8 @@ import type { Home } from '../core/home-paths.js';
 import type { ClockStatus } from '../protocol/keyspan/operator.js';
 
 /**
- * The installation's simulated clock, which governs key deletion, rotation and dates in policies.
- * Signatures and certificates use the machine's clock.
+ * The installation's simulated clock. Keyspan uses it for scheduled key deletion, key rotation and
+ * date conditions in policies. Signatures and certificates use the machine's real clock.
  */
 export class SimulatedClock {
   readonly #home: Home;
@@ -23,7 +23,8 @@ export class SimulatedClock {
 
   /**
    * Advances the clock, and returns when everything that became due has been processed.
-   * @param by a duration such as `30d`, `12h` or `1w2d`, or milliseconds; `-1d` moves it back
+   * @param by a number of milliseconds, or a duration such as `30d`, `12h` or `1w2d`. A negative
+   * value, such as `-1d`, moves the clock back
    * @throws KeyspanError KeyspanUsage for an invalid duration
    */
   async advance(by: string | number): Promise<Date> {

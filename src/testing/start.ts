@@ -23,8 +23,8 @@ import { KeyspanError } from '../core/errors.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/reference/configuration.md), in
- * camel case. Unlike on the command line, `faults` is on by default. Options that spread an
- * installation over several machines cause an error.
+ * camel case. The option `faults` defaults to `true` here, but to `false` on the command line.
+ * Options for running on several machines, such as `store` and `join`, cause an error.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,
@@ -38,9 +38,9 @@ export interface KeyspanOptions extends Omit<
 
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
- * reason. If this process runs under `keyspan check`, `drill` or `permissions`, that command also
- * sees the calls to this installation (docs/reference/verdicts.md).
- * @throws KeyspanError if it cannot start; nothing is left behind then
+ * reason. If you run this process with `keyspan check`, `drill` or `permissions`, the command's
+ * verdict includes the calls to this installation (docs/reference/verdicts.md).
+ * @throws KeyspanError if the installation cannot start. A failed start leaves nothing behind
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>
   startNested(options, 'separate', readOuterCommands());

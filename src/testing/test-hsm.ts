@@ -20,7 +20,10 @@ export class TestHsm {
     this.#name = name;
   }
 
-  /** @throws KeyspanError KeyspanUsage when there is no such HSM */
+  /**
+   * Returns the HSM's status.
+   * @throws KeyspanError KeyspanUsage if the HSM does not exist
+   */
   async status(): Promise<HsmStatus> {
     const { cluster } = await callOperator(this.#home, 'Status');
     const hsms = cluster?.hsms ?? [];
@@ -33,29 +36,29 @@ export class TestHsm {
     throw new KeyspanError('KeyspanUsage', `There is no HSM ${name}. The HSMs are ${known}.`);
   }
 
-  /** Kills its process. It stays down until `start`. */
+  /** Kills the HSM's process. The HSM stays down until you call `start`. */
   async kill(): Promise<void> {
     await this.#change('HsmKill', 'KILLED');
   }
 
-  /** Stops it cleanly. It stays down until `start`. */
+  /** Stops the HSM cleanly. The HSM stays down until you call `start`. */
   async stop(): Promise<void> {
     await this.#change('HsmStop', 'STOPPED');
   }
 
-  /** Suspends it until `start`, to simulate a machine that hangs. */
+  /** Suspends the HSM until you call `start`, to simulate a machine that hangs. */
   async pause(): Promise<void> {
     await this.#change('HsmPause', 'PAUSED');
   }
 
-  /** Kills its process, which then restarts automatically. */
+  /** Kills the HSM's process, which then restarts automatically. */
   async crash(): Promise<void> {
     const { id } = await this.status();
     await this.#beforeChange();
     await callOperator(this.#home, 'HsmCrash', { id });
   }
 
-  /** Starts or resumes it, and returns when it is back in service. */
+  /** Starts or resumes the HSM, and returns when the HSM is back in service. */
   async start(): Promise<void> {
     await this.#change('HsmStart', 'ACTIVE');
   }

@@ -10,9 +10,12 @@ import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';
 import { provideHomeModule } from '../native-files/home-module.js';
 import { callOperator } from '../installation/operator-client.js';
 
-/** What a PKCS #11 application needs. */
+/** The values that a PKCS #11 application needs to log in to a token. */
 export interface TestToken {
-  /** the path of a module that reaches this installation, whatever the environment says */
+  /**
+   * the path of a PKCS #11 module that connects to this installation, regardless of environment
+   * variables
+   */
   readonly module: string;
   readonly label: string;
   readonly slot: number;

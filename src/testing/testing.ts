@@ -12,9 +12,9 @@ export type { TestToken } from './test-token.js';
 export { startKeyspan, type KeyspanOptions };
 
 /**
- * Connects to the installation named by the environment, which `keyspan run`, `shareKeyspan` or
- * `keyspan up` started. Calling `stop` on the result closes its clients, and leaves the
- * installation running.
+ * Connects to an installation that `keyspan run`, `shareKeyspan` or `keyspan up` has started. The
+ * environment variables determine which one. Calling `stop` on the result closes its clients, but
+ * leaves the installation running.
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
@@ -30,11 +30,15 @@ interface Shared {
 let shared: Shared | undefined;
 
 /**
- * For the global setup of a test runner: starts one installation for all workers, and adds its
- * variables to the environment that they inherit. Repeated calls share the installation. Inside
- * `keyspan run`, the new installation inherits that command's `fips` and `enforce`, unless
- * `options` sets them. The command's other options are ignored with a warning.
- * @returns a function that releases the installation, which stops once every caller has released it
+ * Starts one installation for all workers of a test runner, and sets its variables in
+ * `process.env`. Call this function in the runner's global setup. Repeated calls share the
+ * installation.
+ *
+ * If the tests run inside `keyspan run`, the new installation inherits `--fips` and `--enforce`
+ * from that command. You can override both in `options`. The installation does not inherit the
+ * other options of `keyspan run`, and Keyspan warns about them.
+ * @returns a function that releases the installation. The installation stops when every caller has
+ * released it
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
   const mine = (shared ??= { starting: startForSuite(options), users: 0 });

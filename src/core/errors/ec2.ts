@@ -2,11 +2,12 @@
 export const EC2_ERRORS = {
   AddressLimitExceeded: 'the account has its maximum of Elastic IP addresses in this region',
   CannotDelete: 'a default security group cannot be deleted',
-  CidrConflict: "the address block overlaps another of the VPC's",
+  CidrConflict: 'the address block overlaps another address block of the VPC',
   CidrLimitExceeded: 'the VPC has its maximum of address blocks',
   DefaultSubnetAlreadyExistsInAvailabilityZone: 'the zone already has a default subnet',
   DefaultVpcAlreadyExists: 'the account already has a default VPC in this region',
-  DefaultVpcDoesNotExist: 'the account has no default VPC in this region, and no room for one',
+  DefaultVpcDoesNotExist:
+    'the account has no default VPC in this region, and has reached its quota of VPCs',
   DependencyViolation: 'other resources still use this one',
   DryRunOperation: 'the request would have succeeded, but DryRun is set',
   DuplicateSubnetsInSameZone: 'a VPC endpoint can have only one subnet in each zone',
@@ -81,7 +82,7 @@ export const EC2_ERRORS = {
   UnauthorizedOperation: 'the caller is not allowed to do this',
   UnknownParameter: 'the action has no such parameter, or Keyspan does not support it',
   Unsupported: 'Keyspan does not support this, for example IPv6 addresses',
-  VPCIdNotSpecified: 'no VPC is named, and there is no default VPC',
+  VPCIdNotSpecified: 'the request specifies no VPC, and there is no default VPC',
   VpcEndpointLimitExceeded: 'there would be too many VPC endpoints or endpoint services',
   VpcLimitExceeded: 'the account has its maximum of VPCs in this region (`vpcsPerRegion`)',
 } as const;

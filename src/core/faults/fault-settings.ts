@@ -4,20 +4,23 @@ import type { FaultAction, FaultRule } from './fault-rules.js';
 
 /** Where a fault strikes, and which of the four actions it takes. */
 export interface FaultSettings {
-  /** an HSM, `next` for the next one that starts, or `daemon` */
+  /**
+   * the id or zone letter of the target HSM. Use `next` for the next HSM that starts, or `daemon`
+   * for the daemon itself
+   */
   readonly hsm?: string;
-  /** with `hsm`: one of its operations; by default any */
+  /** the operation of `hsm` that triggers the fault. By default, any operation does */
   readonly operation?: string;
-  /** an application's PKCS #11 function, such as `C_Sign` */
+  /** the PKCS #11 function that triggers the fault, such as `C_Sign` */
   readonly call?: string;
-  /** an application's AWS action, such as `kms:Decrypt` */
+  /** the AWS action that triggers the fault, such as `kms:Decrypt` */
   readonly action?: string;
   readonly when: 'before' | 'after';
   readonly nth: number;
   readonly times: number;
   /** milliseconds */
   readonly delay?: number;
-  /** a PKCS #11 error (`CKR_…`) or, with `action`, an error code of that AWS service */
+  /** the error to return: an AWS error code if `action` is set, and otherwise a `CKR_…` code */
   readonly error?: string;
   readonly drop?: boolean;
   readonly crash?: boolean;

@@ -8,7 +8,8 @@ import type { DaemonOptions } from '../../settings/flags.js';
 
 export interface TokenOption {
   /**
-   * the tokens to create, each as `LABEL:PIN[:SO_PIN]`; giving any selects the `softhsm` profile
+   * the PKCS #11 tokens to create, each as `LABEL:PIN[:SO_PIN]`. This option also sets
+   * `pkcs11Profile` to `softhsm`
    */
   readonly token?: string | readonly string[];
 }

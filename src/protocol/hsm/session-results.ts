@@ -23,7 +23,9 @@ export interface UserStrategy {
   readonly status: 'enabled' | 'disabled' | 'inconsistent';
 }
 
-/** A user on all HSMs of a cluster. `inconsistent` means that the HSMs differ. */
+/**
+ * An HSM user, as listed across a cluster. A field is `inconsistent` if the HSMs disagree on it.
+ */
 export interface ListedUser {
   readonly username: string;
   readonly role: string;
@@ -42,18 +44,21 @@ export interface CliUser {
 }
 
 export interface ChangedUser extends CliUser {
-  /** HSMs that missed the change. They reject the user's logins until the user's next change */
+  /**
+   * the HSMs that missed this change. They reject the user's logins until you repeat the change
+   * while they are in service
+   */
   readonly 'missed-by'?: readonly string[];
 }
 
-/** A token of one HSM, to be signed (SHA-256, PKCS #1 v1.5, RSA-2048). */
+/** A challenge from one HSM, which a user must sign (SHA-256, PKCS #1 v1.5, RSA-2048). */
 export interface UnsignedToken {
   readonly hsm: string;
   /** the data to sign */
   readonly token: Uint8Array;
 }
 
-/** The tokens of all HSMs for one purpose. */
+/** One entry in the list of quorum tokens. It combines the tokens from all HSMs. */
 export type ListedToken =
   | {
       readonly username: string;

@@ -178,7 +178,7 @@ export const HSM_SESSION_ACTIONS = {
     { namesCluster: true, console: 'button' },
   ),
   UserLogout: action(object({ session }), returns(), { console: 'button' }),
-  /** lets a check mention that a command of `cloudhsm-cli` has used an option that AWS's lacks */
+  // tells `keyspan check` that `cloudhsm-cli` was run with an option that AWS's CLI lacks
   CliExtensionUsed: action(
     object({ session, extension: oneOf(...CLI_EXTENSION_NAMES) }),
     returns(),
@@ -210,7 +210,7 @@ export const HSM_SESSION_ACTIONS = {
     returns<ChangedUser & { readonly receipt?: string }>(),
     { console: 'button' },
   ),
-  /** registers a key as second factor; without `publicKey`, removes it */
+  // registers `publicKey` as the second factor. Omit `publicKey` to remove the second factor
   UserChangeMfa: action(
     object({
       session,
@@ -225,15 +225,13 @@ export const HSM_SESSION_ACTIONS = {
     }),
     returns<ChangedUser>(),
   ),
-  /** registers the user's key for approvals */
+  // registers the user's key for approvals
   UserChangeQuorum: action(
     object({ session, publicKey: pem, tokens: signedTokens }),
     returns<CliUser>(),
   ),
-  /**
-   * copies a user to a cluster of the same family; `destination` is an admin's session in that
-   * cluster
-   */
+  // copies a user to a cluster with the same backup history. `destination` is an admin's session on
+  // that cluster
   UserReplicate: action(
     object({ session, destination: session, username, role }),
     returns<{ readonly user: ListedUser }>(),
@@ -259,7 +257,7 @@ export const HSM_SESSION_ACTIONS = {
   ),
   QuorumDelete: action(object({ session, scope: oneOf('user', 'all') }), returns()),
   // mutual TLS: for admins
-  /** registers a root, or a CA with its issuers, in PEM */
+  /** registers a trust anchor in PEM: a root certificate, or a CA's certificate with its chain */
   MtlsRegisterTrustAnchor: action(
     object({
       session,
@@ -273,8 +271,8 @@ export const HSM_SESSION_ACTIONS = {
     returns(),
   ),
   /**
-   * only for the user `admin`, on a connection with a certificate from a trust anchor. Returns
-   * `cutsOffKms` if a custom key store is connected to the cluster
+   * only the user `admin` can call this action, and only with a client certificate that chains to a
+   * trust anchor. Returns `cutsOffKms` if a custom key store is connected to the cluster
    */
   MtlsSetEnforcement: action(
     object({ session, level: oneOf(...MTLS_LEVELS), approval: approved }),
@@ -334,7 +332,7 @@ export const HSM_SESSION_ACTIONS = {
     returns<{ readonly publicKey: DescribedKey; readonly privateKey: DescribedKey }>(),
     { createsKey: true },
   ),
-  /** imports a public key: SubjectPublicKeyInfo in PEM */
+  // imports a public key: SubjectPublicKeyInfo in PEM
   KeyImport: action(
     object({
       session,
@@ -348,7 +346,7 @@ export const HSM_SESSION_ACTIONS = {
     returns<{ readonly key: DescribedKey }>(),
     { createsKey: true },
   ),
-  /** returns the public key: SubjectPublicKeyInfo in PEM */
+  // returns the public key: SubjectPublicKeyInfo in PEM
   KeyPublic: action(object({ session, key: keyReference }), returns<{ readonly pem: string }>(), {
     isReadOnly: true,
   }),
@@ -397,10 +395,8 @@ export const HSM_SESSION_ACTIONS = {
     returns<{ readonly key: DescribedKey }>(),
     { createsKey: true },
   ),
-  /**
-   * copies a key to a cluster of the same family; `destination` is a session of the user or an
-   * admin in that cluster
-   */
+  // copies a key to a cluster with the same backup history. `destination` is a session on that
+  // cluster, of the same user or an admin
   KeyReplicate: action(
     object({ session, destination: session, key: keyReference }),
     returns<{ readonly key: DescribedKey }>(),
@@ -437,7 +433,7 @@ export const HSM_SESSION_ACTIONS = {
   ),
 };
 
-/** The name of an action of HSM users, as listed in docs/reference/websocket.md. */
+/** The name of an action that an HSM user can call, as listed in docs/reference/websocket.md. */
 export type HsmSessionAction = keyof typeof HSM_SESSION_ACTIONS;
 export type HsmSessionParams<A extends HsmSessionAction> = Params<(typeof HSM_SESSION_ACTIONS)[A]>;
 /** The result of each action. */

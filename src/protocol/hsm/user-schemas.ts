@@ -42,7 +42,7 @@ export const publicKey = bytes({ min: 64, max: 1_024 });
 /** How a protocol encodes bytes: raw only, or also as base64. */
 export type BytesSchema = typeof bytes;
 
-/** A token of an HSM with a user's signature. */
+/** A challenge from one HSM, and the user's signature over it. */
 export interface SignedToken {
   readonly token: Uint8Array;
   readonly signature: Uint8Array;

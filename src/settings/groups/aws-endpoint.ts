@@ -7,7 +7,7 @@ export const ENDPOINT_SETTINGS = {
   port: {
     type: types.port,
     flag: '--port <port>',
-    help: 'port of the AWS endpoint; 0 is any free port; up uses 4599 by default, if it is free',
+    help: 'port of the AWS endpoint (0 picks a free port); keyspan up tries 4599 by default',
   },
   /** The access key id of the account's root user, by default `test`. */
   accessKeyId: {
@@ -15,7 +15,7 @@ export const ENDPOINT_SETTINGS = {
     secret: true,
     pairedWith: 'secretAccessKey',
   },
-  /** The secret of that access key, by default `test`. */
+  /** The root user's secret access key, by default `test`. */
   secretAccessKey: {
     type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
     secret: true,
@@ -25,18 +25,18 @@ export const ENDPOINT_SETTINGS = {
     type: types.choice('verify', 'any'),
     default: 'verify',
     flag: '--auth <mode>',
-    help: '"verify" accepts only known access keys; "any" treats unknown keys as root (for CI)',
+    help: '"verify" accepts only known access keys; "any" treats unknown keys as the root user',
   },
   /** See [HTTPS](docs/guides/aws-endpoint.md#connect-over-https). */
   tls: {
     type: types.boolean,
     default: false,
     flag: '--tls',
-    help: 'point AWS clients at the HTTPS endpoint and its CA, for policies that require TLS',
+    help: "make AWS clients use HTTPS and trust Keyspan's CA, for policies that require TLS",
   },
   /**
-   * Lets a header say which [AWS service](docs/reference/kms.md#requests-through-a-service) a
-   * request came through. Any caller can forge the header.
+   * Lets a client claim, in an HTTP header, that its request came [through an AWS
+   * service](docs/reference/kms.md#requests-through-a-service). Any caller can forge the header.
    */
   trustServiceHeader: { type: types.boolean, default: false },
   /** It sets `aws:SourceVpc`. */
@@ -52,12 +52,13 @@ export const ENDPOINT_SETTINGS = {
     help: 'evaluate policies as if every request came through this VPC endpoint',
   },
   /**
-   * With `auth: any`, treats every request as one for the installation's region, as local-kms does.
+   * Ignores the region of each request and uses the installation's region, as local-kms does.
+   * Applies only if `auth` is `any`.
    */
   singleRegion: { type: types.boolean, default: false },
   /**
-   * With `auth: any`, an unknown access key of twelve digits normally selects the account with that
-   * id. This setting turns that off.
+   * If `auth` is `any`, Keyspan normally treats an unknown 12-digit access key id as an account id.
+   * Set `singleAccount` to turn that off.
    */
   singleAccount: { type: types.boolean, default: false },
 
@@ -73,7 +74,7 @@ export const ENDPOINT_SETTINGS = {
     type: types.boolean,
     default: true,
     flag: '--no-closing-line',
-    help: 'do not say at the end how many requests AWS would refuse',
+    help: 'do not print the final count of requests that AWS would have refused',
   },
   /**
    * See [Checking programs in
@@ -82,6 +83,6 @@ export const ENDPOINT_SETTINGS = {
   reports: {
     type: types.path,
     flag: '--reports <dir>',
-    help: 'keep an up-to-date record of calls in this folder, for keyspan report DIR',
+    help: 'keep the recorded calls in this folder; to judge them, run: keyspan report DIR',
   },
 } as const satisfies Record<string, Setting>;

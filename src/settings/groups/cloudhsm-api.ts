@@ -7,14 +7,14 @@ export const CLOUDHSM_SETTINGS = {
     type: types.fraction,
     default: 0,
     flag: '--time-scale <factor>',
-    help: 'duration of CloudHSM operations: 0 is instant (default), 1 is as long as on AWS',
+    help: 'how long CloudHSM operations take, from 0 (instant, the default) to 1 (as on AWS)',
   },
   /** See [Finding missing waits](docs/guides/cloudhsm-api.md#finding-missing-waits). */
   requireWaits: {
     type: types.boolean,
     default: false,
     flag: '--require-waits',
-    help: "keep AWS's slow operations in progress until a client polls or retries",
+    help: 'operations that are slow on AWS stay in progress until a client polls or retries',
   },
   /** How many clusters an account may have in one region. */
   clustersPerRegion: { type: types.integer(0, 1_000), default: 4 },
@@ -25,7 +25,10 @@ export const CLOUDHSM_SETTINGS = {
    * raises the quota of Elastic IP addresses.
    */
   vpcsPerRegion: { type: types.integer(0, 1_000), default: 5 },
-  /** Zones in which `CreateHsm` fails, and which EC2 does not list for CloudHSM. */
+  /**
+   * `CreateHsm` fails in these zones. EC2 also omits them from the zones of CloudHSM's endpoint
+   * service.
+   */
   zonesWithoutCloudHsm: {
     type: types.listOf(
       types.matching(
@@ -36,6 +39,6 @@ export const CLOUDHSM_SETTINGS = {
     ),
     default: [],
   },
-  /** Allows new clusters of type `hsm1.medium`, which AWS refuses. */
+  /** Lets you create clusters of type `hsm1.medium`. AWS refuses to create them. */
   allowHsm1: { type: types.boolean, default: false },
 } as const satisfies Record<string, Setting>;

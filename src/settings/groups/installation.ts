@@ -86,13 +86,13 @@ export const INSTALLATION_SETTINGS = {
     help: 'the AWS region',
   },
   /**
-   * Stores the KMS keys of these regions in [separate
-   * clusters](docs/reference/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
+   * Maps a region to [the cluster that stores its KMS
+   * keys](docs/reference/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
    */
   regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
   /**
-   * An existing cluster keeps its account. For ids that are not 12 digits, see [local-kms's
-   * ids](docs/reference/services.md#free-ids).
+   * An existing cluster keeps its account. A seed from local-kms can use [an id of another
+   * length](docs/reference/services.md#free-ids).
    */
   account: {
     type: { schema: accountOfKeys, expected: '12 digits' },
@@ -100,7 +100,7 @@ export const INSTALLATION_SETTINGS = {
     flag: '--account <id>',
     help: 'the AWS account',
   },
-  /** It cannot be changed after the first start. On macOS the default is `ports`. */
+  /** You cannot change the mode after the first start. On macOS the default is `ports`. */
   eniMode: {
     type: types.choice('addresses', 'ports'),
     // only Linux can listen on every address in 127/8
@@ -113,7 +113,7 @@ export const INSTALLATION_SETTINGS = {
     type: types.string(256),
     default: '127.0.0.1',
     flag: '--bind <address>',
-    help: 'the address to listen on, for clients on other machines; 0.0.0.0 is all addresses',
+    help: 'the address to listen on; set it to accept remote clients (0.0.0.0 is all addresses)',
   },
   names: {
     type: types.listOf(types.serverName, 64),
@@ -126,11 +126,14 @@ export const INSTALLATION_SETTINGS = {
     flag: '--seed <file>',
     help: 'create the same keys, tokens and accounts at every start (docs/guides/seeds.md)',
   },
-  /** How often the HSMs are compared and [repaired](docs/reference/cluster-failures.md#repair). */
+  /**
+   * How often Keyspan compares the HSMs and [repairs](docs/reference/cluster-failures.md#repair)
+   * any differences.
+   */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   /**
-   * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default. `up
-   * --timeout` limits only how long the command waits.
+   * How long the daemon waits for its HSMs to start. `KEYSPAN_TIMEOUT_FACTOR` multiplies the
+   * default. `keyspan up --timeout` does not change this limit.
    */
   startTimeoutSeconds: {
     type: types.integer(1, 3_600),

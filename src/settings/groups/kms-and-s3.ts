@@ -15,11 +15,14 @@ function requestQuotas(given: unknown): boolean | Record<string, number> {
 export const KMS_SETTINGS = {
   /** How long a change to a key policy or alias takes to become effective, by default 0. */
   consistencyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
-  /** How long a new key gives `NotFoundException`, by default 0. Seeded keys are never delayed. */
+  /**
+   * How long requests for a new key fail with `NotFoundException`, by default 0. Keys from a seed
+   * are available at once.
+   */
   newKeyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
   /**
-   * `true` throttles requests at AWS's quotas. A map from actions to requests per second does too,
-   * but overrides the quotas of those actions.
+   * `true` throttles requests at AWS's quotas. A map such as `{ Decrypt: 3 }` sets the requests per
+   * second for the listed actions. Other actions keep AWS's quotas.
    */
   requestQuotas: { type: { schema: requestQuotas } },
 };
@@ -39,8 +42,8 @@ export const KMS_AND_S3_SETTINGS = {
     help: "like --enforce, but only for AWS's rules about IAM users and roles",
   },
   /**
-   * The delay before a new grant takes effect. Until then, a request must pass the grant token to
-   * use the grant. A retired or revoked grant keeps working for the same time.
+   * The delay before a new grant takes effect. Until then, using the grant requires its grant
+   * token. Retiring or revoking a grant has the same delay.
    */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   /** The root certificates for [attestation documents](docs/guides/kms.md#nitro-enclaves). */

@@ -19,7 +19,7 @@ export const MACHINE_SETTINGS = {
   advertise: {
     type: types.address,
     flag: '--advertise <address>',
-    help: 'HOST[:PORT] at which the other machines reach this one; 127.0.0.1:4600 by default',
+    help: 'the address at which other machines reach this machine; 127.0.0.1:4600 by default',
   },
   /** Later starts reuse the value. */
   shared: {
@@ -27,11 +27,11 @@ export const MACHINE_SETTINGS = {
     flag: '--shared <directory>',
     help: 'a directory that all machines mount, for backups and S3 objects',
   },
-  /** By default, the least used of zones a, b and c. The zone cannot be changed later. */
+  /** The default is the least used of a, b and c. You cannot change it later. */
   zone: {
     type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
     flag: '--zone <zone>',
-    help: "this machine's availability zone, as a letter or a name",
+    help: "this machine's availability zone, as a letter or a full zone name",
   },
   /** It cannot be changed later. */
   machine: {
@@ -43,8 +43,8 @@ export const MACHINE_SETTINGS = {
     help: "this machine's name; by default its host name",
   },
   /**
-   * How long a machine keeps serving without contact with etcd. When a machine dies, changes wait
-   * this long. The default is longer than an etcd election (up to 3 s).
+   * How long a machine keeps serving if it cannot reach etcd. If a machine dies, write requests
+   * wait up to this long. The default outlasts an etcd election (up to 3 s).
    */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 } as const satisfies Record<string, Setting>;

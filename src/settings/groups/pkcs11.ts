@@ -8,24 +8,22 @@ export const PKCS11_SETTINGS = {
     type: types.choice('pkcs11', 'cloudhsm', 'softhsm'),
     default: 'pkcs11',
     flag: '--pkcs11-profile <name>',
-    help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
+    help: "make the module act like a standard token (default), CloudHSM's library or SoftHSM2",
   },
   /** The programs keep [their own token directories](docs/guides/switch-from-softhsm.md). */
   softhsm: {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
-    help: 'for programs that load SoftHSM2: watch their calls (Linux)',
+    help: 'watch the PKCS #11 calls of programs that load SoftHSM2 (Linux only)',
   },
-  /**
-   * Keyspan then [watches that library](docs/guides/switch-from-softhsm.md) instead of SoftHSM2.
-   */
+  /** Keyspan then does not [watch SoftHSM2](docs/guides/switch-from-softhsm.md). */
   module: {
     type: types.path,
     flag: '--module <path>',
-    help: 'for programs that load this PKCS #11 library: watch their calls (Linux)',
+    help: 'watch the calls of programs that load the PKCS #11 library at this path (Linux only)',
   },
-  /** Installs [Keyspan's version of that client](docs/guides/cloudhsm-client.md). */
+  /** Keyspan installs [its own version of the client](docs/guides/cloudhsm-client.md). */
   cloudhsm: {
     type: types.boolean,
     default: false,
@@ -37,11 +35,11 @@ export const PKCS11_SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--record-calls',
-    help: 'record every PKCS #11 call, for keyspan report',
+    help: 'record every PKCS #11 call; to judge the calls, run: keyspan report',
   },
   /**
-   * The user to log in as when a PIN has no user name, by default the crypto-user that `up`
-   * created.
+   * The HSM user to log in as when a PIN contains only a password. The default is the crypto user
+   * that `keyspan up` created.
    */
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
@@ -55,7 +53,7 @@ export const PKCS11_SETTINGS = {
     help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
   },
   /**
-   * The secret that clients of `pkcs11Port` must send. Required if `bind` is not a loopback
+   * The secret that clients must send to `pkcs11Port`. Required if `bind` is not a loopback
    * address, unless `auth` is `any`.
    */
   pkcs11Secret: {

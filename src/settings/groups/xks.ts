@@ -17,24 +17,24 @@ export const XKS_SETTINGS = {
     help: 'serve the XKS proxy API, for external key stores of AWS KMS; 0 is any free port',
   },
   /**
-   * A host name to add to the proxy's generated certificate, which already covers `localhost` and
-   * its addresses.
+   * A host name to add to the certificate that Keyspan generates for the proxy. The certificate
+   * always covers `localhost`, 127.0.0.1 and ::1.
    */
   xksHostname: { type: types.hostname },
   /** Your own TLS certificate for the proxy, with its chain. */
   xksCertificate: { type: types.path, pairedWith: 'xksPrivateKey' },
-  /** The private key of that certificate. */
+  /** The private key for `xksCertificate`. */
   xksPrivateKey: { type: types.path },
   /**
-   * Clients must present a certificate from one of these CAs. AWS KMS presents no client
-   * certificate, so it then cannot connect.
+   * Requires clients to present a certificate from a CA in this file. If you set it, AWS KMS cannot
+   * connect, because KMS presents no client certificate.
    */
   xksClientCa: { type: types.path },
   /** The common name that client certificates must have. */
   xksClientName: { type: types.string(256) },
 
   // external key stores
-  /** The addresses at which KMS may connect to proxies. All others are refused. */
+  /** Keyspan's KMS connects only to proxies at these addresses. */
   keyStoreAddresses: {
     type: types.listOf(
       types.matching(isAddressRange, 'an address or a block such as 10.0.0.0/8'),
@@ -46,9 +46,12 @@ export const XKS_SETTINGS = {
   keyStoreCa: { type: types.path },
   /** A client certificate for proxies that request one. The real AWS KMS presents none. */
   keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
-  /** The private key of that certificate. */
+  /** The private key for `keyStoreCertificate`. */
   keyStorePrivateKey: { type: types.path },
-  /** Where the proxy behind a VPC endpoint service listens: `{ PRIVATE-DNS-NAME: 'HOST:PORT' }`. */
+  /**
+   * Maps a VPC endpoint service's private DNS name to its proxy's address: `{ PRIVATE-DNS-NAME:
+   * 'HOST:PORT' }`.
+   */
   keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema), kind: 'map' }, default: {} },
   /** How long a proxy has to respond. The default is what AWS allows. */
   keyStoreTimeoutMs: { type: types.integer(1, 10_000), default: XKS_BOUNDS.answer_ms },

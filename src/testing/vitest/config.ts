@@ -25,14 +25,11 @@ export interface VitestOptions
     RoutingOptions {
   /** the path of a seed file */
   readonly seed?: string;
-  /** starts an installation even if there is one to join or share */
+  /** always starts a new installation, instead of reusing one that is already running */
   readonly separate?: boolean;
 }
 
-/**
- * A plugin for vitest. This type does not depend on Vite's types, so it works with every version of
- * Vite.
- */
+/** A Vitest plugin. This type works with every version of Vite. */
 export interface VitestPlugin {
   readonly name: string;
   readonly config: (config: object) => void;
@@ -52,9 +49,9 @@ interface TestConfig {
 const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
 
 /**
- * Starts Keyspan for a vitest project, and points every test at it:
- * `plugins: [keyspan({ hsms: 2 })]`.
- * @throws KeyspanError KeyspanUsage if an option has a value of the wrong kind
+ * Returns a Vitest plugin that starts Keyspan and points every test at it: `plugins: [keyspan({
+ * hsms: 2 })]`.
+ * @throws KeyspanError KeyspanUsage if an option has the wrong type
  */
 export function keyspan(options: VitestOptions = {}): VitestPlugin {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
