@@ -43,15 +43,16 @@ do so for \`Plaintext\` or \`Message\`, the client emits the warning \`KeyspanSt
 \`encryptStream\` cannot always detect that part of its source has already been consumed. In the
 following cases, it can encrypt incomplete data without reporting an error:
 
-| case | what to do |
-|---|---|
-| Your code began to read or iterate over the source before calling \`encryptStream\` | Open the data again |
-| Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\` | Reuse the first wrapper |
-| A wrapper like \`Readable.from(generator)\` has closed your generator | Pass the generator itself |
-| You pass a wrapper, and other code reads the stream inside it | Give the data only one reader |
-| The source is an iterator but not a generator, and other code also reads from it | Give the data only one reader |
-| Other code closes the source iterator before its end | To cancel, stop reading the output and leave the source open |
-| An iterable returns the same iterator twice | Return a new iterator each time |
+- Your code began to read the source before calling \`encryptStream\`. Open the data again.
+- Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\`. Reuse
+  the first wrapper instead.
+- A wrapper like \`Readable.from(generator)\` has closed your generator. Pass the generator itself.
+- You pass a wrapper, and other code reads the stream inside it. Give the data only one reader.
+- The source is an iterator but not a generator, and other code also reads from it. Give the data
+  only one reader.
+- Other code closes the source iterator before its end. To cancel, stop reading the output and leave
+  the source open.
+- An iterable returns the same iterator twice. Return a new iterator each time.
 
 <!-- generated from the types and doc comments: node scripts/api-page.mjs -->
 `;

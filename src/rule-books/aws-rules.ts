@@ -246,7 +246,7 @@ const CERTAIN_RULES = {
     ...CLIENT,
     title: 'token among the attributes of a new key',
     problem: 'AWS\'s cloudhsm-cli refuses the attribute "token" for a new key',
-    reason: 'AWS\'s cloudhsm-cli does not accept "token" as a key attribute',
+    reason: 'AWS\'s cloudhsm-cli does not accept "token" among the attributes of a new key',
     advice: 'Remove "token" from the attributes. For a session key, use --session.',
     source: "[a user's script](https://github.com/Gyuho-Song/aws-cloudhsm-benchmark)",
   },

@@ -52,7 +52,8 @@ export interface UserChangeRequest {
   readonly password: string;
   readonly logins: ReadonlyMap<HsmId, LoginReference>;
   readonly operation: HsmOperation;
-  // oxlint-disable-next-line typescript/no-generated-empty-object-type -- the operations share no field
+  // the operations have no field in common
+  // oxlint-disable-next-line typescript/no-generated-empty-object-type
   readonly fields: HsmFields<HsmOperation>;
 }
 

@@ -44,7 +44,7 @@ export const MACHINE_SETTINGS = {
   },
   /**
    * How long a machine keeps serving if it cannot reach etcd. If a machine dies, write requests
-   * wait up to this long. The default outlasts an etcd election (up to 3 s).
+   * wait up to this long. The default outlasts an etcd election (3 s).
    */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 } as const satisfies Record<string, Setting>;
