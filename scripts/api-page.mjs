@@ -44,8 +44,8 @@ do so for \`Plaintext\` or \`Message\`, the client emits the warning \`KeyspanSt
 following cases, it can encrypt incomplete data without reporting an error:
 
 - Your code began to read the source before calling \`encryptStream\`. Open the data again.
-- Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\`. Reuse
-  the first wrapper instead.
+- Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\`.
+  Reuse the first wrapper instead.
 - A wrapper like \`Readable.from(generator)\` has closed your generator. Pass the generator itself.
 - You pass a wrapper, and other code reads the stream inside it. Give the data only one reader.
 - The source is an iterator but not a generator, and other code also reads from it. Give the data

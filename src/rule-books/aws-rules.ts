@@ -101,7 +101,7 @@ const CERTAIN_RULES = {
     kind: 'principal',
     title: 'a principal in another partition',
     problem: 'AWS refuses a principal whose ARN belongs to another partition',
-    error: 'the same error as for a missing principal',
+    error: "AWS's error for a principal that does not exist",
     source: issue('aws-ia/terraform-aws-eks-blueprints', 299),
   },
   'resource-partition': {
@@ -117,7 +117,7 @@ const CERTAIN_RULES = {
     ...PARTITION,
     title: 'a parameter that begins with arn:aws: in another partition',
     problem: 'AWS cannot find a resource by an ARN from another partition',
-    error: 'the same error as for a missing resource',
+    error: "AWS's error for a resource that does not exist",
     source: 'inferred',
   },
   'multi-region-permission': {
