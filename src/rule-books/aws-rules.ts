@@ -101,7 +101,7 @@ const CERTAIN_RULES = {
     kind: 'principal',
     title: 'a principal in another partition',
     problem: 'AWS refuses a principal whose ARN belongs to another partition',
-    error: "AWS's error for a principal that does not exist",
+    error: 'the error for a principal that does not exist',
     source: issue('aws-ia/terraform-aws-eks-blueprints', 299),
   },
   'resource-partition': {
@@ -117,7 +117,7 @@ const CERTAIN_RULES = {
     ...PARTITION,
     title: 'a parameter that begins with arn:aws: in another partition',
     problem: 'AWS cannot find a resource by an ARN from another partition',
-    error: "AWS's error for a resource that does not exist",
+    error: 'the error for a resource that does not exist',
     source: 'inferred',
   },
   'multi-region-permission': {
@@ -158,7 +158,7 @@ const CERTAIN_RULES = {
   },
   'key-policy-permission': {
     ...PERMISSION,
-    title: 'giving a key a policy that leaves the decision to IAM, without kms:PutKeyPolicy',
+    title: 'setting a key policy that delegates to IAM, when the caller lacks kms:PutKeyPolicy',
     problem: 'KMS refuses a key policy that would lock out the caller',
     error: 'MalformedPolicyDocumentException',
     reason: 'KMS refuses a key policy that its author could not change afterwards',
@@ -231,7 +231,7 @@ const CERTAIN_RULES = {
   },
   'missing-wait': {
     kind: 'request',
-    title: 'a request that came before a slow operation had ended, and never succeeded',
+    title: 'a request that was sent before a slow operation finished, and never succeeded',
     problem: 'AWS refuses a request that does not wait for a slow operation',
     error: "the action's error for a resource that is not ready",
     reason:
@@ -244,7 +244,7 @@ const CERTAIN_RULES = {
   },
   'token-attribute': {
     ...CLIENT,
-    title: 'token among the attributes of a new key',
+    title: 'setting the attribute "token" on a new key in cloudhsm-cli',
     problem: 'AWS\'s cloudhsm-cli refuses the attribute "token" for a new key',
     reason: 'AWS\'s cloudhsm-cli does not accept "token" among the attributes of a new key',
     advice: 'Remove "token" from the attributes. For a session key, use --session.',
@@ -339,7 +339,7 @@ const UNCERTAIN_RULES = {
   'permission-condition': {
     kind: 'permission',
     outcome,
-    title: 'one of the permissions above that depends on a condition about the resource',
+    title: 'an additional permission that a policy allows only under a condition on the resource',
     problem: 'AWS may deny a request, because a permission that it needs has a condition',
     reason: 'AWS does not say which condition keys it sets when it checks this permission',
     advice: 'Try the request on AWS, or allow the action without the condition.',
@@ -348,7 +348,7 @@ const UNCERTAIN_RULES = {
   'unknown-variable': {
     kind: 'request',
     outcome,
-    title: "a placeholder in a condition or in a resource's name that is no policy variable",
+    title: 'a condition or resource name with a placeholder that is not a policy variable',
     problem: 'A policy seems to have an unfilled placeholder',
     reason:
       'the placeholder matches nothing, so its statement may never apply, even if it is a Deny',

@@ -87,8 +87,8 @@ function defineCreate(command: Command): void {
     )
     .option(
       '--region <region>',
-      "the key store's region; by default that of an unused cluster, if any, " +
-        'or of the installation',
+      "the key store's region; by default an unused cluster's region, " +
+        "or the installation's if there is no such cluster",
       checked(isRegion, 'a region'),
     )
     .option('--no-connect', 'leave it disconnected')

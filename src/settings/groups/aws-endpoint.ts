@@ -69,7 +69,10 @@ export const ENDPOINT_SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /** See [an example](docs/reference/aws-differences.md). */
+  /**
+   * `closingLine: false` has the same effect as the flag. See [an
+   * example](docs/reference/aws-differences.md).
+   */
   closingLine: {
     type: types.boolean,
     default: true,

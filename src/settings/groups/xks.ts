@@ -14,7 +14,7 @@ export const XKS_SETTINGS = {
   xksPort: {
     type: types.port,
     flag: '--xks-port <port>',
-    help: 'serve the XKS proxy API, for external key stores of AWS KMS; 0 is any free port',
+    help: 'the port on which to serve the XKS proxy API (0 picks a free port)',
   },
   /**
    * A host name to add to the certificate that Keyspan generates for the proxy. The certificate
