@@ -145,7 +145,7 @@ export const ERRORS = {
   HsmNotLoggedIn: 'the request needs a logged-in session',
   HsmPartMissing: 'a part of Keyspan is missing or damaged; run keyspan doctor',
   HsmPhase: 'the operation is not allowed in the present state of the HSM',
-  HsmProtocol: 'the HSM and its peer disagree on the version, the HSM id or the cluster id',
+  HsmProtocol: 'a message to or from an HSM breaks the protocol, or names the wrong cluster or HSM',
   HsmQuorumRefused: 'Quorum Failed',
   HsmQuorumRequired: 'Quorum approval is required for this operation',
   HsmQuorumValueRefused:

@@ -100,11 +100,11 @@ function defineConnect(command: Command): void {
     .option('--ca <file>', "before connecting, set the CA of an external key store's proxy")
     .option(
       '--reset-password',
-      "first log in as the admin, reset kmsuser's password, and give KMS the new password",
+      "before connecting, reset kmsuser's password as the admin and give the new one to KMS",
     )
     .addOption(
       clusterOption(
-        "first move the key store to this cluster, which you restored from the old one's backup",
+        "before connecting, move the key store to this cluster, which you restored from a backup",
       ),
     );
   withPasswordFile(

@@ -44,7 +44,7 @@ export const INSTALLATION_SETTINGS = {
     type: types.boolean,
     default: true,
     flag: '--no-cluster',
-    help: 'start without a cluster; create one through the CloudHSM API',
+    help: 'start without a cluster; you can create one later through the CloudHSM API',
     flagOnly: true,
   },
   faults: {
