@@ -87,8 +87,8 @@ function defineCreate(command: Command): void {
     )
     .option(
       '--region <region>',
-      "the key store's region; by default that of an unused cluster, if any, " +
-        'or of the installation',
+      "the key store's region; by default an unused cluster's region, " +
+        "or the installation's if there is no such cluster",
       checked(isRegion, 'a region'),
     )
     .option('--no-connect', 'leave it disconnected')
@@ -100,11 +100,11 @@ function defineConnect(command: Command): void {
     .option('--ca <file>', "before connecting, set the CA of an external key store's proxy")
     .option(
       '--reset-password',
-      "first log in as the admin, reset kmsuser's password, and give KMS the new password",
+      "before connecting, reset kmsuser's password as the admin and give the new one to KMS",
     )
     .addOption(
       clusterOption(
-        "first move the key store to this cluster, which you restored from the old one's backup",
+        "before connecting, move the key store to this cluster, which you restored from a backup",
       ),
     );
   withPasswordFile(
