@@ -38,3 +38,8 @@ changes:
     failure: to deeply equal
     reason: corrected
     why: The JSON lacked the cluster that the table shows. All other fields are unchanged.
+  - file: test/verdicts/check/whole-reports.slow.test.ts
+    test: a failing report, which only a terminal shortens
+    failure: its account has enabled the key's region
+    reason: wording
+    why: The advice now says in whose account the region must be enabled.

@@ -51,6 +51,14 @@ function copyToday({ root, stage }) {
   symlinkSync(join(root, 'node_modules'), join(stage, 'node_modules'));
 }
 
+/** Today's advice may tell a user to run a script from `docs` that the release did not have. */
+function addNewScripts({ root, stage }) {
+  const scripts = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.sh'));
+  for (const name of scripts) {
+    cpSync(join(root, 'docs', name), join(stage, 'docs', name), { force: false });
+  }
+}
+
 /** A user who upgrades changes the version in a `pom.xml` or an install command too. */
 function raiseVersion({ stage, release }) {
   const { version } = JSON.parse(readFileSync(join(stage, 'package.json'), 'utf8'));
@@ -123,5 +131,6 @@ export async function assembleStage(run) {
   for (const path of FROM_RELEASE) cpSync(join(stage, RELEASED, path), join(stage, path), COPY);
   for (const path of ADAPTERS) cpSync(join(root, path), join(stage, path));
   raiseVersion(run);
+  addNewScripts(run);
   await compileRelease(run);
 }

@@ -57,8 +57,12 @@ function breakBuild(folder: string, from: string, to: string): void {
 
 test("a release's tests reach today's library and commands", MANY_STEPS, async () => {
   const root = copyAsRelease();
+  writeFileSync(join(root, 'docs/new.sh'), 'today');
+  writeFileSync(join(root, 'docs/runbook.sh'), 'today');
   await step('they pass with the same build', async () => {
     const stage = await runPrevious(root);
+    expect(readFileSync(join(stage, 'docs/new.sh'), 'utf8')).toBe('today');
+    expect(readFileSync(join(stage, 'docs/runbook.sh'), 'utf8')).not.toBe('today');
     expect(readFileSync(join(stage, 'counts'), 'utf8')).toMatch(/^[1-9]\d* 0 0\n$/);
     // the tools that tests install there must still work when the stage is gone
     const released = await import(join(stage, 'released/dist/core/package-file.js'));
