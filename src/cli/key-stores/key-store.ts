@@ -104,7 +104,7 @@ function defineConnect(command: Command): void {
     )
     .addOption(
       clusterOption(
-        "before connecting, move the key store to this cluster, which you restored from a backup",
+        'before connecting, move the key store to this cluster, which you restored from a backup',
       ),
     );
   withPasswordFile(
