@@ -69,10 +69,7 @@ export const ENDPOINT_SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /**
-   * `closingLine: false` has the same effect as the flag. See [an
-   * example](docs/reference/aws-differences.md).
-   */
+  /** `false` acts like the flag. */
   closingLine: {
     type: types.boolean,
     default: true,
