@@ -44,24 +44,28 @@ changes:
     reason: wording
     why: The advice now says in whose account the region must be enabled.
   - file: test/cluster-review/combinations.slow.test.ts
-    test: >-
-      the remedies are safe in combination 0: {"subnets":2,"hsms":2,"hasStore":true,"hasCopy":false,"hasLaterKmsKey":true,"mistakes":["lockout by a deleted approver"],"advice":[]}
+    test: "the remedies are safe in combination 0: {\"subnets\":2,\"hsms\":2,\"hasStore\":true,\
+      \"hasCopy\":false,\"hasLaterKmsKey\":true,\
+      \"mistakes\":[\"lockout by a deleted approver\"],\"advice\":[]}"
     failure: These commands copy what is missing.
     reason: corrected
     why: >-
       The old steps saw only ten keys. The new ones compare the clusters and stop while a key or a
       user is missing. The test chooses steps by their wording, so it skips the copying.
   - file: test/cluster-review/combinations.slow.test.ts
-    test: >-
-      the remedies are safe in combination 1: {"subnets":2,"hsms":2,"hasStore":true,"hasCopy":false,"hasLaterKmsKey":true,"mistakes":["lockout by wrong passwords"],"advice":[]}
+    test: "the remedies are safe in combination 1: {\"subnets\":2,\"hsms\":2,\"hasStore\":true,\
+      \"hasCopy\":false,\"hasLaterKmsKey\":true,\
+      \"mistakes\":[\"lockout by wrong passwords\"],\"advice\":[]}"
     failure: These commands copy what is missing.
     reason: corrected
     why: >-
       The old steps saw only ten keys. The new ones compare the clusters and stop while a key or a
       user is missing. The test chooses steps by their wording, so it skips the copying.
   - file: test/cluster-review/combinations.slow.test.ts
-    test: >-
-      the remedies are safe in combination 2: {"subnets":2,"hsms":2,"hasStore":true,"hasCopy":false,"hasLaterKmsKey":true,"mistakes":["restored, with the original emptied","a missed user","a missed trust anchor"],"advice":[]}
+    test: "the remedies are safe in combination 2: {\"subnets\":2,\"hsms\":2,\"hasStore\":true,\
+      \"hasCopy\":false,\"hasLaterKmsKey\":true,\
+      \"mistakes\":[\"restored, with the original emptied\",\"a missed user\",\
+      \"a missed trust anchor\"],\"advice\":[]}"
     failure: These commands copy what is missing.
     reason: corrected
     why: >-

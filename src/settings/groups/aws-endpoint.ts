@@ -7,7 +7,7 @@ export const ENDPOINT_SETTINGS = {
   port: {
     type: types.port,
     flag: '--port <port>',
-    help: 'port of the AWS endpoint (0 picks a free port); keyspan up tries 4599 by default',
+    help: 'port of the AWS endpoint (0 picks a free port); `up` tries 4599 by default',
   },
   /** The access key id of the account's root user, by default `test`. */
   accessKeyId: {
@@ -83,6 +83,6 @@ export const ENDPOINT_SETTINGS = {
   reports: {
     type: types.path,
     flag: '--reports <dir>',
-    help: 'keep the recorded calls in this folder; to judge them, run: keyspan report DIR',
+    help: 'keep the recorded calls in this folder, as input for keyspan report DIR',
   },
 } as const satisfies Record<string, Setting>;

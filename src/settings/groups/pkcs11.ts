@@ -35,7 +35,7 @@ export const PKCS11_SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--record-calls',
-    help: 'record every PKCS #11 call; to judge the calls, run: keyspan report',
+    help: 'record every PKCS #11 call, as input for keyspan report',
   },
   /**
    * The HSM user to log in as when a PIN contains only a password. The default is the crypto user
