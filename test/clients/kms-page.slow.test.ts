@@ -91,5 +91,5 @@ describe('KMS from a shell', { tags: 'aws-cli' }, () => {
 });
 
 test('the page has the right number of actions', () => {
-  expect(page).toContain(`all ${Object.keys(KMS_ACTIONS).length} actions of the API`);
+  expect(page).toContain(`all ${Object.keys(KMS_ACTIONS).length} actions of the KMS API`);
 });
