@@ -61,13 +61,3 @@ changes:
     why: >-
       The old steps saw only ten keys. The new ones compare the clusters and stop while a key or a
       user is missing. The test chooses steps by their wording, so it skips the copying.
-  - file: test/cluster-review/combinations.slow.test.ts
-    test: "the remedies are safe in combination 2: {\"subnets\":2,\"hsms\":2,\"hasStore\":true,\
-      \"hasCopy\":false,\"hasLaterKmsKey\":true,\
-      \"mistakes\":[\"restored, with the original emptied\",\"a missed user\",\
-      \"a missed trust anchor\"],\"advice\":[]}"
-    failure: These commands copy what is missing.
-    reason: corrected
-    why: >-
-      The old steps saw only ten keys. The new ones compare the clusters and stop while a key or a
-      user is missing. The test chooses steps by their wording, so it skips the copying.
