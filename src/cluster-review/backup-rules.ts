@@ -110,8 +110,8 @@ export const BACKUP_RULES = {
       'a three-day-old backup is too old for a running cluster. The same backup is recent enough ' +
       "for a cluster without HSMs, because that cluster's keys cannot change.",
     remedy:
-      'If the cluster has no HSM and its backup is pending deletion, run `aws cloudhsmv2 ' +
-      'restore-backup` before the seven-day waiting period ends. Otherwise add an HSM, which ' +
+      'If the cluster has no HSM and its backup is pending deletion, call RestoreBackup ' +
+      'before the seven-day waiting period ends. Otherwise add an HSM, which ' +
       'makes AWS take a backup.',
     source: `inferred from the ${guide('manage-backups')}`,
     exempt: unlessActive,
