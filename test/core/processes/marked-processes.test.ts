@@ -61,7 +61,8 @@ test('a server that ignores the request is killed', async () => {
 test('a slow filter may finish while it goes on reading', async () => {
   Object.assign(LIMITS, { leftover_stop_ms: 500 });
   const [mark, cwd] = [randomUUID(), temporaryDirectory()];
-  const script = 'exec > >(while read line; do sleep 0.02; echo $line; done > log); seq 75';
+  const script = `exec > >(while read line; do sleep 0.02; echo $line; done > log)
+    until [ -e log ]; do sleep 0.01; done; seq 75`;
   await once(
     spawn('bash', ['-c', script], { cwd, env: { ...process.env, mark }, stdio: 'ignore' }),
     'exit',
