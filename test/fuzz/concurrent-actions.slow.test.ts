@@ -11,6 +11,7 @@ const INTERNAL = /Internal|ServiceFailure|Unavailable|^Store|^Vault|Device|DEVIC
 /** `RACE_ROUNDS` asks for more, and `FUZZ_SEED` for other actions. */
 const ROUNDS = Number(process.env['RACE_ROUNDS'] ?? 15);
 const DELAY_MAX_MS = 30;
+const WRAP = { mechanism: { name: 'aes-no-pad' } };
 const RESTORE: RacingAction = ['restore a snapshot', (scene) => scene.restore()];
 
 const daemon = DaemonFixture.prepare();
@@ -137,6 +138,30 @@ describe('the loser of a race gets an ordinary error', () => {
     expect(codes).toContain('ok');
     expect(codes.filter((code) => code !== 'ok' && code !== 'HsmKeyNotFound')).toEqual([]);
     expect(await outcome(scene.hsm('alice', 'KeyDelete', { key }))).toBe('HsmKeyNotFound');
+  });
+
+  test.each([
+    ['KeyDelete', (key) => ({ key })],
+    ['KeySetAttribute', (key) => ({ key, name: 'label', value: 'new' })],
+    ['KeyWrap', (key) => ({ payload: key, wrapping: scene.hsmKeys.wrapping, ...WRAP })],
+  ])('when %s names a deleted key that a restore is bringing back', async (action, toParams) => {
+    await scene.reset();
+    const key = scene.hsmKeys.aes;
+    // a second session remembers the key's id from this call
+    const alice = { username: 'alice', role: 'crypto-user', password: PASSWORD };
+    const { session } = await scene.hsm('alice', 'UserLogin', { ...alice, session: undefined });
+    await scene.hsm('alice', 'KeyShare', { session, key, username: 'dave' });
+    await scene.hsm('alice', 'KeyDelete', { key });
+    let code = '';
+    const restored = await overtake(
+      'insert',
+      () => scene.restore(),
+      async () => {
+        code = await outcome(scene.hsm('alice', action, { session, ...toParams(key) }));
+      },
+    );
+    expect(restored).toBe('ok');
+    expect(code).not.toMatch(INTERNAL);
   });
 
   const bob = { username: 'bob', role: 'crypto-user' };

@@ -23,7 +23,11 @@ export class MissingCopies {
    * Returns undefined for most keys.
    */
   hsmsWithout(id: HsmKeyId): ReadonlySet<HsmId> | undefined {
-    return this.#missing.get(id);
+    const without = this.#missing.get(id);
+    if (!without || !this.#creating.has(id)) return without;
+    // A session may still know the id of a deleted key that a restore is bringing back. Until the
+    // commit, its request must reach an HSM, to learn that the key does not exist.
+    return this.#ledger.get(id)?.state === 'live' ? without : undefined;
   }
 
   /** Lists the keys that this HSM may lack, excluding keys that are still being created. */
