@@ -25,7 +25,7 @@ function unknownHsm(id: string): never {
 
 interface HsmParts {
   readonly clusters: Clusters;
-  readonly control: Pick<ControlPlane, 'createHsm'>;
+  readonly control: Pick<ControlPlane, 'createHsm' | 'waitForCsr'>;
 }
 
 /**
@@ -44,7 +44,9 @@ async function addHsm(
   const zones = Object.keys(cluster.record.subnets).sort();
   const [emptiest = ''] = zones.sort((a, b) => count(a) - count(b));
   const member = await control.createHsm(cluster, az ?? emptiest);
-  return await cluster.membership.waitUntilActive(member.id);
+  await cluster.membership.waitUntilActive(member.id);
+  await control.waitForCsr(cluster.id);
+  return member;
 }
 
 /** The actions of `keyspan hsm`. */

@@ -235,3 +235,15 @@ test('commands take a second cluster through its life', WITH_AWS, async () => {
     },
   );
 });
+
+test("hsm add returns only when the first HSM has made the cluster's CSR", async () => {
+  const body = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-0aaaaaaa'] };
+  const request = { target: 'BaldrApiService.CreateCluster', service: 'cloudhsm', body };
+  const { endpoints } = await daemon.status();
+  const created = await awsRequest(endpoints.aws, { ...request, region: 'eu-west-1' });
+  const { ClusterId } = created.json.Cluster;
+  await text(`fault add --cluster ${ClusterId} --hsm next --operation generate --delay 2s`);
+  await text(`hsm add --cluster ${ClusterId}`);
+  const out = join(home, 'signed');
+  expect(await text(`cert sign --cluster ${ClusterId} --out ${out}`)).toContain(out);
+});

@@ -61,6 +61,12 @@ export class ControlPlane implements AsyncDisposable {
     this.#begin(`claim ${id}`, () => prepareClaim(cluster, this.#options.secrets));
   }
 
+  /** For a cluster with an active HSM, waits until the CSR is ready, if the cluster needs one. */
+  async waitForCsr(id: ClusterId): Promise<void> {
+    this.hsmActive(id);
+    await this.#work.get(`claim ${id}`);
+  }
+
   /**
    * Initializes a cluster with the operator's certificates.
    * @throws KeyspanError CloudHsmInvalidRequestException
