@@ -174,6 +174,13 @@ test.each(BROKEN_PROXIES)('a proxy that %s', async (_, broken, code, advice) => 
   }
 });
 
+test("a store whose proxy is not listening is told how to serve Keyspan's own", async () => {
+  await serve(undefined);
+  const create = `key-store create other --xks ${formatAccess('second.json')}`;
+  for (const command of ['key-store connect outside', create])
+    expect(await readFailure(command), command).toContain('restart --xks-port PORT');
+});
+
 test('a private CA is to be named with --ca', async () => {
   await serve(reportHealth('ACTIVE'));
   const access = formatAccess('second.json').replace(/ --ca .*/, '');
