@@ -3,6 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import { readInputFile, readInputBytes } from '../core/text/input-file.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { LIMITS } from '../core/limits.js';
+import { line } from '../core/text/printable-text.js';
 import { Terminal } from './terminal.js';
 
 const MAX_BYTES = LIMITS.passphrase_file_max_bytes;
@@ -13,12 +14,18 @@ const isInteractive = (): boolean => process.stdin.isTTY && process.stderr.isTTY
  * @throws KeyspanError KeyspanUsage, FileError, InputError
  */
 export async function newPassphrase(file: string | undefined): Promise<string> {
-  if (file !== undefined) return checked(splitLines(readInputFile(file, MAX_BYTES))[0] ?? '');
-  const [first = '', second] = isInteractive()
+  if (file !== undefined) {
+    return requireValidLength(splitLines(readInputFile(file, MAX_BYTES))[0] ?? '', file);
+  }
+  const [first = '', second = ''] = isInteractive()
     ? await ask('Passphrase:', 'Passphrase again:')
     : splitLines(decodeText(await readPiped(2)));
-  if (checked(first) === second) return first;
-  throw new KeyspanError('KeyspanUsage', 'The passphrases do not match.');
+  if (requireValidLength(first) === second) return first;
+  if (isInteractive()) return refuse('The passphrases do not match. Type the same one twice.');
+  const problem = second
+    ? 'The passphrases on standard input do not match.'
+    : 'Standard input has the passphrase only once.';
+  return refuse(`${problem} Give the same one on two lines, or use --passphrase-file.`);
 }
 
 /**
@@ -28,16 +35,13 @@ export async function newPassphrase(file: string | undefined): Promise<string> {
  * @throws KeyspanError KeyspanUsage, FileError
  */
 export async function knownPassphrases(file: string | undefined): Promise<readonly string[]> {
-  if (file === undefined && isInteractive()) return (await ask('Passphrase:')).map(checked);
+  const check = (passphrase: string): string => requireValidLength(passphrase, file);
+  if (file === undefined && isInteractive()) return (await ask('Passphrase:')).map(check);
   const bytes = file === undefined ? await readPiped(1) : readInputBytes(file, MAX_BYTES);
-  if (file === undefined && bytes.length === 0) {
-    const message = 'There is no terminal to ask for the passphrase. Use --passphrase-file.';
-    throw new KeyspanError('KeyspanUsage', message);
-  }
   const old = bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
   const all = [...new Set([firstLine(bytes) ?? old, old])];
   const fitting = all.filter(hasValidLength);
-  return fitting.length > 0 ? fitting : all.map(checked);
+  return fitting.length > 0 ? fitting : all.map(check);
 }
 
 /** The first line; undefined for an unknown encoding. */
@@ -55,10 +59,22 @@ const splitLines = (text: string): string[] => text.split(/\r\n?|\n/);
 const hasValidLength = ({ length }: string): boolean =>
   length >= LIMITS.backup_passphrase_min_chars && length <= LIMITS.backup_passphrase_max_chars;
 
-function checked(passphrase: string): string {
+/** @param file the file that it was read from, if any */
+function requireValidLength(passphrase: string, file?: string): string {
   if (hasValidLength(passphrase)) return passphrase;
   const { backup_passphrase_min_chars: min, backup_passphrase_max_chars: max } = LIMITS;
-  throw new KeyspanError('KeyspanUsage', `A passphrase must have ${min} to ${max} characters.`);
+  const rule = `A passphrase must have ${min} to ${max} characters.`;
+  const misfit = passphrase.length < min ? 'too short' : 'too long';
+  return refuse(`${describeSource(file)} is ${passphrase === '' ? 'empty' : misfit}. ${rule}`);
+}
+
+function describeSource(file: string | undefined): string {
+  if (file !== undefined) return line`The first line of --passphrase-file ${file}`;
+  return isInteractive() ? 'The passphrase' : 'The passphrase on standard input';
+}
+
+function refuse(message: string): never {
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 async function ask(...questions: readonly string[]): Promise<string[]> {
@@ -68,7 +84,10 @@ async function ask(...questions: readonly string[]): Promise<string[]> {
   return answers;
 }
 
-/** Reads `lines` lines from standard input without waiting for it to close. */
+/**
+ * Reads `lines` lines from standard input without waiting for it to close.
+ * @throws KeyspanError KeyspanUsage if it is empty
+ */
 async function readPiped(lines: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let ends = 0;
@@ -79,5 +98,7 @@ async function readPiped(lines: number): Promise<Buffer> {
     for (const byte of chunk) if (byte === 0x0a) ends += 1;
     if (ends >= lines || length > MAX_BYTES) break;
   }
+  if (length === 0)
+    refuse('There is no terminal to ask for the passphrase. Use --passphrase-file.');
   return Buffer.concat(chunks);
 }

@@ -75,3 +75,17 @@ test('refuses two lines that differ, without waiting for the pipe to close', asy
   const others = Buffer.from(`${SECRET}\nanother one\n`);
   expect((await run('export', others, 'pipe')).stderr).toContain('do not match');
 });
+
+test.each([
+  ['no input', '', 'pipe', /no terminal to ask for the passphrase\. Use --passphrase-file/],
+  ['one piped line', `${SECRET}\n`, 'pipe', /only once\. .* two lines, or use --passphrase-file/],
+  ['an unfinished line', SECRET, 'pipe', /only once/],
+  ['a short piped line', 'short\n', 'pipe', /standard input is too short\. .* 8 to 1024/],
+  ['an empty file', '', 'file', /first line of --passphrase-file \S+passphrase is empty/],
+  ['a short file', 'short\n', 'file', /--passphrase-file \S+ is too short\. .* 8 to 1024/],
+  ['a long file', 'x'.repeat(1_025), 'file', /--passphrase-file \S+ is too long/],
+] as const)('export says what is wrong with %s', async (_, content, by, message) => {
+  const { code, stderr } = await run('export', Buffer.from(content), by);
+  expect([code, existsSync(FILE)]).toEqual([252, false]);
+  expect(stderr).toMatch(message);
+});
