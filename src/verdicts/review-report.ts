@@ -133,10 +133,13 @@ function formatClosing(review: Review): string {
   const { rules, findings, production, strict, missing } = review;
   const unchecked = rules.filter(isUnchecked).map(({ id }) => id);
   const tally = (result: string): number => rules.filter((one) => one.result === result).length;
+  // a rule that has a finding may still have been unable to check everything
+  const partial = unchecked.length - tally('not checked');
   const hasAdvice = findings.some(({ kind, accepted }) => kind === 'advice' && !accepted);
   return [
     `${countFindings(review)}. `,
     `Rules: ${tally('passed')} passed, ${tally('not checked')} not checked, `,
+    partial > 0 ? `${partial} checked only in part, ` : '',
     `${tally('not applicable')} not applicable.`,
     unchecked.length > 0 ? ` ${UNCHECKED}: ${unchecked.join(', ')}.` : '',
     unchecked.length > 0 && strict ? '\nWith --strict, that fails the review.' : '',

@@ -148,6 +148,18 @@ test('a finding without steps has only its heading, and what was seen', async ()
   expect(formatReview({ ...result, findings })).toMatch(/\[no-quorum\]: .+\n {2}Seen: .+\n\n/);
 });
 
+test('the closing counts add up to the list of rules that were not fully checked', async () => {
+  const result = await review(NO_QUORUM);
+  const rules = result.rules.map((rule) =>
+    rule.id === 'no-quorum' ? { ...rule, reason: 'an input is incomplete' } : rule,
+  );
+  const text = formatReview({ ...result, rules });
+  const [, unchecked, list = ''] = /(\d+) not checked, .* only in part: (.*)\./.exec(text) ?? [];
+  expect(list.split(', ')).toHaveLength(Number(unchecked) + 1);
+  expect(text).toContain(`${unchecked} not checked, 1 checked only in part, `);
+  expect(formatReview(result)).not.toContain('checked only in part');
+});
+
 describe('a report begins with', () => {
   const printHead = async (files: object, plan = {}): Promise<string[]> => {
     const [head] = formatReview(await review(files, plan)).split('\n\n');
