@@ -77,8 +77,16 @@ export function define(program: Command): void {
     .handle(clearFaults);
 }
 
+/** Reports an unknown operation before a missing effect. Only the daemon knows its own steps. */
+async function checkOperation({ hsm, operation }: FaultOptions): Promise<void> {
+  if (hsm === undefined || hsm === 'daemon' || operation === undefined) return;
+  const { requireHsmOperation } = await import('../../protocol/fault-names.js');
+  requireHsmOperation(operation);
+}
+
 async function addFault(options: FaultOptions): Promise<number> {
   const { cluster } = options;
+  await checkOperation(options);
   const { hsm, rule } = await buildFault(options, (name) => resolveHsm(options, name));
   const { id } = await callOperator(findHome(options.home), 'FaultAdd', { cluster, hsm, rule });
   const place = hsm === APPLICATION ? '' : ` to ${hsm}`;

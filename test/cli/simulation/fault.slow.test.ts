@@ -24,3 +24,14 @@ test('a wrong operation gets a short answer', async () => {
   expect(stderr).toContain('Did you mean encrypt?');
   expect(stderr.length).toBeLessThan(300);
 });
+
+test.each([
+  ['a --operation help', /--operation takes one of: .*encrypt/],
+  ['next --operation encrpt', /Did you mean encrypt\?/],
+  ['daemon --operation create.made', /exactly one of --delay/],
+  ['a --operation encrypt', /exactly one of --delay/],
+])('--hsm %s has its operation checked before its missing effect', async (words, message) => {
+  const { code, stderr } = await run(`fault add --hsm ${words}`);
+  expect(stderr).toMatch(message);
+  expect(code).toBe(252);
+});
