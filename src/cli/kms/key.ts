@@ -120,15 +120,18 @@ function addAliasVerbs(group: Command): void {
     .handleLazily(async () => (await import('./key-aliases.js')).removeAlias);
 }
 
-/** The options that describe a new key. */
+/** The options that describe a new key. A usage is offered only if its default spec is. */
 function withNewKey(command: Command, specs: readonly string[]): Command {
+  const usages = Object.entries(USAGES)
+    .filter(([, { spec }]) => specs.includes(spec))
+    .map(([name]) => name);
   command
     .addOption(
       oneOf('--spec <spec>', 'the type of key', specs, (text) =>
         text.toUpperCase().replaceAll('-', '_'),
       ),
     )
-    .addOption(oneOf('--usage <usage>', 'what the key is for', Object.keys(USAGES), formatUsage))
+    .addOption(oneOf('--usage <usage>', 'what the key is for', usages, formatUsage))
     .option('--alias <name>', 'an alias, with or without alias/; repeatable', addAlias)
     .option('--description <text>', "the key's description")
     .option('--tag <name=value>', 'a tag; repeatable', onePair, {})

@@ -87,6 +87,7 @@ describe('a new key', () => {
     ['a short secret', randomBytes(31), '', 'it has 31 bytes, but the key needs 32 bytes'],
     ['RSA without a usage', pem(rsaPair().privateKey), '', 'RSA_2048 needs --usage'],
     ['a usage that does not fit', pem(ec('P-256')), ' --usage mac', 'not compatible'],
+    ['a usage without imports', SECRET, ' --usage encapsulate', 'one of encrypt, sign, mac, agree'],
     ['a missing policy', SECRET, ' --policy none.json', 'none.json cannot be read'],
     ['an alias in use', SECRET, ' --alias taken', 'alias/taken already names'],
     ['a damaged private key', damage(ec('P-256')), '', 'does not match its public key'],
@@ -112,6 +113,11 @@ describe('a new key', () => {
       expect(key).toMatchObject({ state: 'PendingDeletion', aliases: [] });
     },
   );
+});
+
+test('only key create offers the usage encapsulate', async () => {
+  expect(await text('key create --help')).toContain('encapsulate');
+  expect(await text('key import --help')).not.toContain('encapsulate');
 });
 
 test('a key that waits again takes only the material that it had', async () => {
