@@ -16,7 +16,8 @@ import type { KeySpec } from '../../protocol/aws/kms-fields.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import { withHint } from '../../terminal/error-text.js';
-import { explainInterrupt } from '../../terminal/interrupt.js';
+import { DeferredInterrupt } from '../../terminal/interrupt.js';
+import { note } from '../../terminal/output.js';
 import {
   decodeMaterial,
   detectSpec,
@@ -91,10 +92,14 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
   const params = await buildKeyParams({ ...options, spec }, 'EXTERNAL');
   const aliases = [...new Set(options.alias)];
   await requireUnusedAliases(options, aliases);
+  using interrupt = new DeferredInterrupt();
   const created = await callKms(options, 'CreateKey', params);
   const { Arn: arn } = created['KeyMetadata'] as { Arn: string };
-  using _ = explainInterrupt(`${arn} was created. ${adviseToFinish(options, arn)}`);
-  const call = callOnNewKey({ ...options, key: arn });
+  interrupt.leftover = `${arn} was created. ${adviseToFinish(options, arn)}`;
+  const send = callOnNewKey({ ...options, key: arn });
+  // a request that was sent may still succeed, so an interrupt stops only the next one
+  const call: CallKms = (action, request) =>
+    interrupt.isPending ? Promise.reject(new Error('interrupted')) : send(action, request);
   const added: string[] = [];
   try {
     // aliases come first, so that a key that must be withdrawn has no material
@@ -103,12 +108,16 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
       added.push(alias);
     }
     await importMaterial(call, arn, material);
+    if (interrupt.isPending) note(`The import had already finished, so ${arn} is kept.`);
     return arn;
   } catch (error) {
     const isWithdrawn = await withdraw({ ...options, key: arn }, added);
     const outcome = isWithdrawn
       ? `The import failed, so the new key ${arn} is scheduled for deletion.`
       : `The import failed, and the new key ${arn} could not be deleted.`;
+    // the signal ends the process before the error is printed
+    if (interrupt.isPending)
+      note(isWithdrawn ? outcome : `${outcome} ${adviseToFinish(options, arn)}`);
     if (error instanceof Error) error.message = `${outcome} ${error.message}`.trimEnd();
     throw isWithdrawn ? error : withHint(error, adviseToFinish(options, arn));
   }

@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process';
 import {
   createHmac,
   createPublicKey,
@@ -5,13 +6,15 @@ import {
   randomBytes,
   type KeyObject,
 } from 'node:crypto';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { KeySummary } from '../../../src/protocol/keyspan/key-actions.js';
 import { policy } from '../../support/aws/principals-fixture.js';
 import { query } from '../../support/aws/query-client.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { testedFile, testedNode } from '../../support/daemon/tested-copy.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const { daemon, home, path, run, text, json, failure } = useCommands();
@@ -130,6 +133,54 @@ test('a key that waits again takes only the material that it had', async () => {
   );
   expect(await text(`key import ${file(SECRET.toString('hex'))} --key ${id}`)).toBe(id);
   expect(await text(`decrypt ${path('sealed')}`)).toBe('dear bob');
+});
+
+describe('an interrupted import', () => {
+  const { daemon, home, text, json } = useCommands();
+  // the import waits this long for its new key, which leaves time for a signal
+  writeFileSync(daemon.home.config, 'kms: { newKeyDelayMs: 2000 }');
+
+  /** Starts an import, and returns when its key has reached the state. */
+  async function startImport(alias: string, state = 'PendingImport') {
+    const args = ['key', 'import', file(SECRET), '--alias', alias, '--description', alias];
+    const env = { ...process.env, KEYSPAN_HOME: home };
+    const child = spawn(testedNode(), [testedFile('dist/cli/keyspan.cjs'), ...args], { env });
+    onTestFinished(() => void child.kill('SIGKILL'));
+    const output = { stderr: '' };
+    child.stderr.on('data', (chunk: Buffer) => (output.stderr += chunk.toString()));
+    const closed = once(child, 'close');
+    await expect
+      .poll(() => json(`key list ${alias}`), { timeout: 15_000 })
+      .toMatchObject([{ state }]);
+    return { child, output, closed };
+  }
+
+  test.each(['SIGINT', 'SIGTERM'] as const)('withdraws its key on %s', async (signal) => {
+    const { child, output, closed } = await startImport(`stopped-${signal}`);
+    child.kill(signal);
+    expect(await closed).toEqual([null, signal]);
+    const [key] = await json(`key list stopped-${signal}`);
+    expect(key).toMatchObject({ state: 'PendingDeletion', aliases: [] });
+    expect(output.stderr).toContain(`${key.arn} is scheduled for deletion`);
+  });
+
+  test('keeps a key whose material has arrived', async () => {
+    await text('fault add --hsm daemon --operation import.done --delay 2s');
+    const { child, output, closed } = await startImport('late', 'Enabled');
+    child.kill('SIGINT');
+    expect(await closed).toEqual([null, 'SIGINT']);
+    expect(await json('key list late')).toMatchObject([{ state: 'Enabled' }]);
+    expect(output.stderr).toContain('had already finished');
+  });
+
+  test('stops at once on a second signal, and says how to finish', async () => {
+    const { child, output, closed } = await startImport('impatient');
+    child.kill('SIGINT');
+    await expect.poll(() => output.stderr).toContain('Interrupted.');
+    child.kill('SIGINT');
+    expect(await closed).toEqual([null, 'SIGINT']);
+    expect(output.stderr).toMatch(/keyspan key import \S+ --key arn:/);
+  });
 });
 
 test('repeating an import that was killed says how to finish it', async () => {
