@@ -2,72 +2,13 @@ import { pause, deadlineIn } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { FaultRules, type FaultRule } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
-import { findSimilarName } from '../core/text/similar-name.js';
-import { FAULT_OPERATIONS } from '../protocol/fault-names.js';
+import { requireOperation, type STEPS } from '../protocol/fault-names.js';
 import type { PlacedFault } from '../protocol/keyspan/operator.js';
 import type { Member } from './records/member.js';
 
 /** The process that a fault targets: an HSM's id, `next` for the next HSM process, or `daemon`. */
 export type FaultTarget = string;
 
-/** The steps of the daemon's work after which faults can be injected. */
-export const STEPS = [
-  // creating a key; discarding copies of abandoned and deleted keys
-  'create.intended',
-  'create.made',
-  'create.spread',
-  'bury.discarded',
-  // changing a key's record
-  'change.prepared',
-  'change.committed',
-  'change.spread',
-  // changing users: on the active HSMs, in the store, on the others
-  'users.changed',
-  'users.kept',
-  'users.spread',
-  // starting an HSM
-  'rise.entered',
-  'catch-up.examined',
-  'catch-up.copied',
-  // adding or removing an HSM
-  'leave.proved',
-  'member.committed',
-  'member.adopted',
-  'member.erased',
-  // creating a backup
-  'backup.begun',
-  'backup.written',
-  // managing a custom key store
-  'key-store.created',
-  'key-store.connecting',
-  'key-store.secret',
-  'key-store.opened',
-  'key-store.connected',
-  'key-store.disconnected',
-  'key-store.deleted',
-  // replicating a KMS key, and promoting a replica to primary
-  'replication.prepared',
-  'replication.committed',
-  'primary.prepared',
-  'primary.committed',
-  // importing key material into a KMS key, and destroying expired material
-  'import.done',
-  'expiry.begun',
-  'expiry.done',
-  // deleting a KMS key in batches, and rotating a key
-  'removal.begun',
-  'removal.portion',
-  'removal.done',
-  'rotation.done',
-  // changing a token of the `softhsm` profile
-  'partition.copied',
-  'partition.committed',
-  // writing an S3 object or part, and ending a multipart upload
-  'object.written',
-  'object.committed',
-  'upload.completing',
-  'upload.ended',
-] as const;
 export type StepName = (typeof STEPS)[number];
 
 /** A hook for injecting a fault after a step of the daemon's work. */
@@ -163,21 +104,6 @@ export class FaultInjector {
     if (action?.do === 'drop') await new Promise<never>(() => undefined);
     if (action?.do === 'crash') process.kill(process.pid, 'SIGKILL');
   }
-}
-
-/** @throws KeyspanError KeyspanUsage, which lists all names only for `help` */
-function requireOperation(place: FaultTarget, name: string): void {
-  const isStep = place === 'daemon';
-  const known: readonly string[] = isStep ? STEPS : FAULT_OPERATIONS;
-  if (name === '*' || known.includes(name)) return;
-  if (name === 'help') {
-    throw new KeyspanError('KeyspanUsage', `--operation takes one of: ${known.join(', ')}`);
-  }
-  const similar = findSimilarName(name, known);
-  const guess = similar === undefined ? '' : ` Did you mean ${similar}?`;
-  const what = isStep ? 'a step of the daemon' : 'an operation of an HSM';
-  const message = `${name} is not ${what}.${guess} --operation help lists them all.`;
-  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /** Lists an HSM's faults, or none if the HSM does not respond, which a fault may cause. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { FaultInjector, STEPS } from '../../src/cluster/fault-injector.js';
+import { FaultInjector } from '../../src/cluster/fault-injector.js';
+import { STEPS } from '../../src/protocol/fault-names.js';
 import type { Member } from '../../src/cluster/records/member.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import { FaultRules, type FaultAction, type FaultRule } from '../../src/core/faults/fault-rules.js';

@@ -77,11 +77,11 @@ export function define(program: Command): void {
     .handle(clearFaults);
 }
 
-/** Reports an unknown operation before a missing effect. Only the daemon knows its own steps. */
+/** Reports an unknown operation before a missing effect. */
 async function checkOperation({ hsm, operation }: FaultOptions): Promise<void> {
-  if (hsm === undefined || hsm === 'daemon' || operation === undefined) return;
-  const { requireHsmOperation } = await import('../../protocol/fault-names.js');
-  requireHsmOperation(operation);
+  if (hsm === undefined || operation === undefined) return;
+  const { requireOperation } = await import('../../protocol/fault-names.js');
+  requireOperation(hsm, operation);
 }
 
 async function addFault(options: FaultOptions): Promise<number> {

@@ -28,6 +28,7 @@ test('a wrong operation gets a short answer', async () => {
 test.each([
   ['a --operation help', /--operation takes one of: .*encrypt/],
   ['next --operation encrpt', /Did you mean encrypt\?/],
+  ['daemon --operation help', /--operation takes one of: .*create\.made/],
   ['daemon --operation create.made', /exactly one of --delay/],
   ['a --operation encrypt', /exactly one of --delay/],
 ])('--hsm %s has its operation checked before its missing effect', async (words, message) => {
