@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { AWS_RULES, type AwsRule } from '../../src/rule-books/aws-rules.js';
+import type { AwsRule } from '../../src/rule-books/aws-rule.js';
+import { AWS_RULES } from '../../src/rule-books/aws-rules.js';
 import { RULES } from '../../src/rule-books/cloudhsm-rules.js';
 import {
   capitalize,
