@@ -18,6 +18,16 @@ const QUERY = [
 const isAwsError = (code) =>
   code.endsWith('Exception') || code === 'InternalFailure' || QUERY.includes(code);
 
+function formatTable(codes) {
+  const rows = codes.map((code) => `| \`${code}\` | ${ERRORS[code]} |\n`);
+  return `| code | meaning |\n|---|---|\n${rows.join('')}`;
+}
+
+function formatNames(codes) {
+  const names = codes.toSorted().map((code) => `\`${code}\``);
+  return `**Codes:** ${names.join(', ')}.`.replaceAll(/(.{1,120})(?: |$)/g, '$1\n');
+}
+
 const FAMILIES = [
   {
     title: 'Returned by the service',
@@ -31,10 +41,11 @@ The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
   },
   {
     title: 'Returned by EC2',
-    text: `Besides the codes below, EC2 returns \`InvalidParameterValue\`. EC2 has its own
-names for the errors that all services share, such as \`AuthFailure\`, \`InvalidAction\`,
-\`InternalError\` and \`RequestLimitExceeded\`.`,
+    text: `EC2's codes mean the same as on AWS. Besides the codes below, EC2 returns
+\`InvalidParameterValue\`, \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
+\`RequestLimitExceeded\`.`,
     owns: (code) => code in EC2_ERRORS,
+    format: formatNames,
   },
   {
     title: 'Installation errors',
@@ -70,28 +81,9 @@ The client library retries \`HsmBusy\`.`,
   },
 ];
 
-/** Codes of EC2 whose names say what they mean, so that the page only lists them. */
-const LISTS = [
-  { title: 'The resource does not exist', pattern: /NotFound$/ },
-  { title: 'The id has the wrong format', pattern: /Malformed$/ },
-  { title: 'A [quota](limits.md#ec2) has been reached', pattern: /LimitExceeded$/ },
-];
-const findList = (code) => code in EC2_ERRORS && LISTS.find(({ pattern }) => pattern.test(code));
-
-function formatList(list, codes) {
-  const names = codes.filter((code) => findList(code) === list).map((code) => `\`${code}\``);
-  if (names.length === 0) return '';
-  const text = `**${list.title}:** ${names.join(', ')}.`;
-  return `\n${text.replaceAll(/(.{1,120})(?: |$)/g, '$1\n')}`;
-}
-
-const families = FAMILIES.map(({ title, text, owns }) => {
+const families = FAMILIES.map(({ title, text, owns, format = formatTable }) => {
   const codes = Object.keys(ERRORS).filter(owns);
-  const rows = codes
-    .filter((code) => !findList(code))
-    .map((code) => `| \`${code}\` | ${ERRORS[code]} |\n`);
-  const lists = LISTS.map((list) => formatList(list, codes));
-  return `## ${title}\n\n${text}\n\n| code | meaning |\n|---|---|\n${[...rows, ...lists].join('')}`;
+  return `## ${title}\n\n${text}\n\n${format(codes)}`;
 });
 
 const orphans = Object.keys(ERRORS).filter((code) => !FAMILIES.some(({ owns }) => owns(code)));

@@ -2,13 +2,15 @@
 const COLUMNS = 120;
 /** Options that an earlier type has too are only named, if there are at least this many. */
 const SHARED_MEMBERS_MIN = 4;
-const KINDS = { function: 'Functions', class: 'Classes', type: 'Types' };
+const KINDS = ['function', 'class', 'type'];
+const OTHER_TYPES = `### Requests and responses
+
+The types for KMS have the same fields as in AWS's API. The types for \`HsmSession\` have the fields
+of [the WebSocket's requests](websocket.md#requests), without \`session\`. They are:`;
 
 const ERROR_NAME = /\b(?:(?:Keyspan|Hsm|Service)[A-Z]\w+|\w+Exception)/g;
 
-/** Anchors ignore case, and the class `Keyspan` comes before the function `keyspan`. */
-const findAnchor = (name) => (name === 'keyspan' ? 'keyspan-1' : name.toLowerCase());
-const link = (name) => `[\`${name}\`](#${findAnchor(name)})`;
+const link = (name) => `[\`${name}\`](#${name.toLowerCase()})`;
 const flatten = (text) => text.replaceAll(/\s+/g, ' ').trim();
 
 /** Breaks a paragraph into lines. A line never starts with `|`, which could begin a table. */
@@ -49,16 +51,15 @@ function formatMember({ code, doc }) {
 const formatMemberName = ({ code }) => `\`${code[0].split(': ')[0]}\``;
 const isDocumented = ({ doc }) => doc.text !== '' || doc.tags.length > 0;
 
-/** AWS documents the types of KMS, whose fields begin with a capital. */
-const isFromAws = (members) =>
-  members.every((member) => !isDocumented(member) && /^[A-Z]/.test(member.code[0]));
+/** AWS's API reference and websocket.md have the fields of these types. */
+const isListedElsewhere = ({ name, groups }) =>
+  /(?:Request|Response|Metadata|AliasEntry|Spec|Mechanism)$/.test(name) &&
+  groups.length > 0 &&
+  !groups.flat().some(isDocumented);
 
 /** @param earlier the entries above this one, to which it refers instead of repeating them */
 function formatMembers(members, earlier) {
   if (members.length === 0) return '';
-  if (isFromAws(members)) {
-    return wrap(`Fields, as in AWS's API: ${members.map(formatMemberName).join(', ')}.`);
-  }
   const findShared = ({ groups }) => {
     const texts = new Set(groups.flat().map(formatMember));
     return members.filter((member) => texts.has(formatMember(member)));
@@ -87,17 +88,15 @@ function formatEntry({ name, doc, code, groups }, earlier) {
 
 function formatModule({ name, entries }, earlier) {
   const sorted = entries.toSorted((a, b) => a.name.localeCompare(b.name, 'en'));
-  const kinds = Object.entries(KINDS)
-    .map(([kind, title]) => ({ title, found: sorted.filter((entry) => entry.kind === kind) }))
-    .filter(({ found }) => found.length > 0);
-  const index = kinds.map(({ title, found }) =>
-    wrap(`- **${title}:** ${found.map((entry) => link(entry.name)).join(', ')}`, '  '),
-  );
-  const listed = kinds.flatMap(({ found }) => found);
+  const listed = KINDS.flatMap((kind) => sorted.filter((entry) => entry.kind === kind));
+  const described = listed.filter((entry) => !isListedElsewhere(entry));
+  const others = listed.filter(isListedElsewhere).map((entry) => `\`${entry.name}\``);
   return [
     `## Module \`${name}\``,
-    entries.length > 1 && index.join('\n'),
-    ...listed.flatMap((entry, at) => formatEntry(entry, [...earlier, ...listed.slice(0, at)])),
+    ...described.flatMap((entry, at) =>
+      formatEntry(entry, [...earlier, ...described.slice(0, at)]),
+    ),
+    others.length > 0 && `${OTHER_TYPES}\n\n${wrap(`${others.join(', ')}.`)}`,
   ];
 }
 

@@ -109,10 +109,6 @@ export const BACKUP_RULES = {
     example:
       'a three-day-old backup is too old for a running cluster. The same backup is recent enough ' +
       "for a cluster without HSMs, because that cluster's keys cannot change.",
-    remedy:
-      'If the cluster has no HSM and its backup is pending deletion, call RestoreBackup ' +
-      'before the seven-day waiting period ends. Otherwise add an HSM, which ' +
-      'makes AWS take a backup.',
     source: `inferred from the ${guide('manage-backups')}`,
     exempt: unlessActive,
     *judge({ evidence, cluster, atMs }) {
@@ -156,9 +152,6 @@ export const BACKUP_RULES = {
     problem: 'No backup of the cluster was found in another region',
     expectation: 'Another region has a copy of a backup',
     harm: "While the cluster's region is unavailable, you cannot restore the keys anywhere.",
-    remedy:
-      'Copy a backup to another region. Choose a backup that is newer than your last change to ' +
-      'keys, users or policies.',
     source: guide('copy-backup-to-region'),
     exempt: unlessActive,
     *judge(given) {
@@ -189,7 +182,6 @@ export const BACKUP_RULES = {
       'you copied a backup in March, and moved the clients to a new CA in June. The copy trusts ' +
       "only the old CA. This rule also reports a copy that is older than the cluster's KMS key " +
       'store.',
-    remedy: 'Copy a new backup to the other region, and test the copy by restoring it.',
     source: `inferred from the ${guide('backups')}`,
     exempt: (given) => unlessActive(given) || unlessComparable(given),
     judge: judgeCopyAge,
@@ -203,10 +195,6 @@ export const BACKUP_RULES = {
       'The cluster lacks any keys and users that were added between the two backups. You may ' +
       'have intended this.',
     example: "on Wednesday you restored Monday's backup, although Tuesday's backup was ready.",
-    remedy:
-      'Restore the newest backup into a new cluster. If any keys and users exist only in the ' +
-      'reviewed cluster, replicate them to the new cluster. Then move the KMS key store to the ' +
-      'new cluster.',
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) ||

@@ -134,7 +134,6 @@ export const CLUSTER_RULES = {
     problem: 'The cluster is initialized, but nobody has activated it',
     expectation: 'The cluster is not waiting for activation',
     harm: "Whoever connects first chooses the admin's password, and so controls the cluster.",
-    remedy: 'Run cloudhsm-cli cluster activate now.',
     source: `inferred from the ${guide('activate-cluster')}`,
     exempt: ({ cluster: { State } }) =>
       /^(?:UNINITIALIZED|CREATE_IN|INITIALIZE_IN)/.test(State) && `the cluster is ${State}`,
@@ -156,9 +155,6 @@ export const CLUSTER_RULES = {
     harm:
       'A degraded HSM serves no clients. An HSM that is degraded because its creation failed ' +
       'never recovers.',
-    remedy:
-      'Unless AWS is replacing the degraded HSM, add a new HSM and then delete the degraded ' +
-      "HSM. Never delete the cluster's last HSM.",
     source: "a user's report",
     exempt: (given) =>
       given.cluster.State !== 'DEGRADED' && !hasUnknownState(given) && unlessHsms(given),
@@ -184,9 +180,6 @@ export const CLUSTER_RULES = {
     problem: 'The cluster depends on a single availability zone',
     expectation: 'The cluster spans at least two availability zones',
     harm: 'An outage of this zone stops every client.',
-    remedy:
-      'Add an HSM in another zone. If the cluster has only one subnet, you must replace the ' +
-      'cluster. Replacing it is easiest before you initialize it.',
     source: guide('bp-cluster-management'),
     exempt: (given) => given.cluster.State !== 'UNINITIALIZED' && unlessRunning(given),
     judge: judgeZones,
@@ -200,7 +193,6 @@ export const CLUSTER_RULES = {
       "By default, AWS's client uses a key only if two HSMs have it. A client that starts while " +
       'fewer HSMs are active cannot use keys.',
     example: 'with two HSMs in zone a and one HSM in zone b, an outage of zone a leaves one HSM.',
-    remedy: 'Have one HSM in each of three zones, or two HSMs in each of two zones.',
     source: `${guide('troubleshoot-key-availability-check')}, and users' measurements`,
     exempt: unlessRunning,
     *judge({ cluster }) {
@@ -219,9 +211,6 @@ export const CLUSTER_RULES = {
     example:
       'the review gives advice if a certificate expires in 200 days, and reports a fault if it ' +
       'has expired.',
-    remedy:
-      'If the cluster is not initialized yet, sign a certificate that is valid for ten years. ' +
-      "Otherwise ask AWS's support.",
     source: 'inferred. It is not known what AWS does when the certificate expires',
     exempt: unlessHsms,
     judge: judgeExpiry,
@@ -232,9 +221,6 @@ export const CLUSTER_RULES = {
     problem: "The HSM's identity cannot be verified",
     expectation: "The HSM's certificate matches the CSR, and chains to both roots",
     harm: 'The device may not be a genuine HSM, so your keys may not be safe in it.',
-    remedy:
-      'Do not initialize the cluster. Download the root certificates for this HSM type again, ' +
-      "or ask AWS's support.",
     source: guide('verify-hsm-identity'),
     exempt: unlessUninitialized,
     judge: judgeIdentity,
@@ -247,9 +233,6 @@ export const CLUSTER_RULES = {
     harm: 'Either InitializeCluster refuses these certificates, or clients refuse them afterwards.',
     example:
       "the certificate that you pass to `--signed-cert` was issued for another cluster's CSR.",
-    remedy:
-      'If a certificate of the chain is missing from the `--trust-anchor` file, add it to that ' +
-      "file. Otherwise sign this cluster's CSR again, with a valid CA.",
     source: guide('initialize-cluster'),
     exempt: unlessUninitialized,
     judge: judgeClaim,

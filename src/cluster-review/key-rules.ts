@@ -120,9 +120,6 @@ export const KEY_RULES = {
     harm:
       "Anyone who learns the owner's password can wrap the private key with a key of their own, " +
       'and take it away.',
-    remedy:
-      "Set the key's attribute `wrap-with-trusted` to true. You cannot undo this change. " +
-      'Generate new keys with `extractable=false`.',
     source: guide('bp-hsm-key-management'),
     exempt: unlessRunning,
     judge: judgeExports,
@@ -135,9 +132,6 @@ export const KEY_RULES = {
     harm:
       'The owner of the wrapping key can wrap another key, decrypt the result, and so read the ' +
       "other key's secret.",
-    remedy:
-      "Set the wrapping key's attribute `trusted` to false, but keep the key for unwrapping. " +
-      'Mark a new key that cannot decrypt as trusted.',
     source: `inferred from the ${guide('bp-application-integration')}`,
     exempt: unlessRunning,
     judge: judgeEach({
@@ -158,7 +152,6 @@ export const KEY_RULES = {
     example:
       'using a key needs 2 approvals. Its owner has registered an approval key, but the only ' +
       'user who shares the key has not.',
-    remedy: "Have more of the key's users register an approval key.",
     source: `inferred from the ${guide('quorum-auth-chsm-cli-service-names')}`,
     exempt: unlessRunning,
     judge: judgeEach({

@@ -12,7 +12,6 @@ export const MTLS_RULES = {
     problem: 'The cluster does not enforce mutual TLS',
     expectation: 'The cluster enforces mutual TLS',
     harm: 'Any host that can reach an HSM can erase it without logging in.',
-    remedy: 'Register a trust anchor, give each client a certificate, and then enforce mutual TLS.',
     source: guide('getting-started-setup-mtls'),
     exempt: (given) =>
       unlessMtlsSupported(given) ||
@@ -44,8 +43,6 @@ export const MTLS_RULES = {
       'Only the user named admin can switch mutual TLS off, and that user needs a client that ' +
       'can still connect. Restoring a backup also restores its mutual TLS settings.',
     example: 'mutual TLS is enforced, and the only trust anchor expires next month.',
-    remedy:
-      'Register a new trust anchor, and move all clients to it. Never delete the user named admin.',
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
       unlessMtlsSupported(given) ||

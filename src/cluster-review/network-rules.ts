@@ -71,9 +71,6 @@ export const NETWORK_RULES = {
     example:
       'the security group opens port 2223 to 0.0.0.0/0. The review also reports the opposite ' +
       "problem: a group that admits nobody to the HSMs' ports.",
-    remedy:
-      'Add an inbound rule for your clients, and revoke the rule that admits every address. Keep ' +
-      "the rule that admits the security group's own members.",
     source: guide('configure-sg'),
     exempt: unlessHsms,
     judge: judgeGroup,
@@ -86,9 +83,6 @@ export const NETWORK_RULES = {
     harm:
       'The HSMs are more exposed than necessary, and KMS refuses such a cluster for a key ' +
       'store.',
-    remedy:
-      "Move the hosts that need the internet to another subnet. Then give the cluster's subnet a " +
-      'route table that has no route to the internet gateway.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge(given) {

@@ -25,8 +25,6 @@ export interface ReviewRule {
   readonly harm: string;
   /** for the manual, where it follows "For example," */
   readonly example?: string;
-  /** a summary for the manual; a finding has the steps of its `repair` instead */
-  readonly remedy: string;
   readonly source: string;
   /** @returns why the rule does not apply to this cluster, if that is so */
   readonly exempt: (given: Case) => string | false;

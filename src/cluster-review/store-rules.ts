@@ -164,10 +164,6 @@ export const STORE_RULES = {
       'the key store is CONNECTED, but a subnet of the cluster has been deleted. The next ' +
       'attempt to connect will fail. This rule also reports [KMS keys whose material is missing, ' +
       'and a key store that still uses the old cluster after a restore](#key-stores).',
-    remedy:
-      'Repair the cause that the review reports. Leave the key store connected, unless it has ' +
-      "failed or you are about to change kmsuser or move the key store. If a KMS key's material " +
-      'is missing, replicate the material from a cluster that has it.',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
     exempt: unlessStore,

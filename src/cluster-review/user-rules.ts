@@ -110,7 +110,6 @@ export const USER_RULES = {
     harm:
       'AWS cannot reset a password or unlock an admin. Once the last admin is locked out, ' +
       'nobody can manage the users.',
-    remedy: 'Unlock or create another admin.',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     *judge({ evidence }) {
@@ -128,9 +127,6 @@ export const USER_RULES = {
     problem: "One admin can manage users without anyone's approval",
     expectation: 'Managing users needs a quorum of admins',
     harm: "One admin alone can reset the password of a key's owner, and then use the key.",
-    remedy:
-      'Have three admins register an approval key. Then set the quorum values to 2, beginning ' +
-      'with the service "quorum".',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     judge: ({ evidence }) =>
@@ -154,9 +150,6 @@ export const USER_RULES = {
     example:
       'the service "user" has the value 3, and the service "quorum" has 2. Two admins can lower ' +
       '"user" to 2, and then manage users.',
-    remedy:
-      'Find the highest quorum value, and make sure that the cluster has more approvers than ' +
-      'that value. Then raise the quorum value of the service "quorum" to that value.',
     source:
       `${guide('quorum-auth-chsm-cli-min-value')}. ` +
       'For the service "cluster", the rule is inferred',
@@ -185,9 +178,6 @@ export const USER_RULES = {
     example:
       'a quorum has the value 3. The cluster has four admins, but only two have registered an ' +
       'approval key.',
-    remedy:
-      'Have more admins register an approval key, or lower the quorum value. Restoring a backup ' +
-      'is the last resort.',
     source:
       `${guide('best-practices')} of 2023. ` +
       'Keyspan infers that only admins with an approval key count',
@@ -202,7 +192,6 @@ export const USER_RULES = {
     harm:
       'If one approver leaves or loses the approval key, the commands that need this quorum are ' +
       'blocked.',
-    remedy: 'Have another admin register an approval key.',
     source: `${guide('best-practices')} of 2023`,
     exempt: unlessQuorum,
     judge: compareApprovers(lacksSpareApprover, ensureSpareApprover),
@@ -218,10 +207,6 @@ export const USER_RULES = {
     example:
       'a user was created while an HSM was joining the cluster, so the new HSM lacks the user. ' +
       'This rule also reports a key if one of its attributes shows the value "inconsistent".',
-    remedy:
-      'If a setting or a key differs, repeat the change that you made to it. If a user differs, ' +
-      'the fix depends on the difference: finish creating or deleting the user, reset the ' +
-      'password, or create the user again.',
     source: guide('troubleshoot-sdk5-inconsistent-value'),
     exempt: unlessRunning,
     judge: findDisagreements,
@@ -232,9 +217,6 @@ export const USER_RULES = {
     problem: 'An HSM user is locked',
     expectation: 'No HSM user is locked',
     harm: 'A locked user cannot log in until an admin resets the password.',
-    remedy:
-      'Stop the program that uses a wrong password, and then reset the password. If the locked ' +
-      'user is kmsuser, disconnect the KMS key store first.',
     source: guide('cloudhsm_cli-login'),
     exempt: unlessRunning,
     *judge({ evidence }) {

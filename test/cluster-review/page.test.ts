@@ -8,9 +8,9 @@ test('the manual is generated from the rules', async () => {
   const page = fillSections(PAGE, (wanted) =>
     Object.entries(REVIEW_RULES)
       .filter(([, { kind }]) => kind === wanted)
-      .map(([id, { problem, harm, example, remedy, source }]) => {
+      .map(([id, { problem, harm, example, source }]) => {
         const examples = example ? [`For example, ${example}`] : [];
-        const parts = [harm, ...examples, `**Fix:** ${remedy}`, `*Source: ${source}.*`];
+        const parts = [harm, ...examples, `*Source: ${source}.*`];
         const lines = parts.map((part) => wrap(part, { indent: 2, columns: 135 }));
         return [`- **${problem}** (\`${id}\`).`, ...lines].join('\n  ');
       }),

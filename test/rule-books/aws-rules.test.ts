@@ -7,13 +7,15 @@ import {
   expectCurrentPage,
   fillSections,
   formatRuleItem,
+  quoteNames,
 } from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/aws-differences.md';
 
 function formatRule([id, rule]: [string, AwsRule]): string {
   const codes = rule.error?.replaceAll(/[A-Z]\w+/g, '`$&`');
-  return formatRuleItem(id, rule, codes ? `Refused with ${codes}` : capitalize(rule.outcome ?? ''));
+  const result = codes ? `Refused with ${codes}` : capitalize(quoteNames(rule.reason));
+  return formatRuleItem(id, rule, result);
 }
 
 test('the manual is generated from the rules', async () => {

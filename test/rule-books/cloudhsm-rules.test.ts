@@ -13,6 +13,7 @@ import {
   expectCurrentPage,
   fillSections,
   formatRuleItem,
+  quoteNames,
 } from '../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/cloudhsm-rules.md';
@@ -36,7 +37,7 @@ function formatRule([id, rule]: [string, Rule]): string {
   const isForAll = clients.length === ALL_CLIENTS.length;
   const names = isForAll ? 'all clients' : clients.map((one) => CLIENTS[one]).join(', ');
   const code = rv && clients.includes('pkcs11') ? ` (\`CKR_${rv}\`)` : '';
-  const result = `${capitalize(outcome)}${code} for ${names}`;
+  const result = `${capitalize(outcome)}${code} for ${names}: ${quoteNames(rule.reason)}`;
   return formatRuleItem(id, rule, result);
 }
 

@@ -1,7 +1,6 @@
 import type { Argument, Command, Option } from 'commander';
 import { expect, test } from 'vitest';
 import { loadProgram } from '../../../src/cli/program.js';
-import { ALL_SETTINGS } from '../../../src/settings/settings.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -11,121 +10,65 @@ import {
 } from '../../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/cli.md';
+/** A command that shares this many options with `up` or `run` refers to that command for them. */
+const SHARED_OPTIONS_MIN = 10;
 
 const program: Command = await loadProgram(['--all']);
 
 const listVerbs = (group: Command): Command[] =>
-  group.commands.filter((one) => group.createHelp().visibleCommands(group).includes(one));
+  group.commands.filter((verb) => group.createHelp().visibleCommands(group).includes(verb));
 
 const listLeaves = (command: Command): Command[] =>
   command.commands.length === 0 ? [command] : listVerbs(command).flatMap(listLeaves);
 
+const findCommands = (name: string): Command[] =>
+  program.commands.filter((command) => command.name() === name);
+
 const formatPath = (command: Command): string =>
   command.parent?.parent ? `${formatPath(command.parent)} ${command.name()}` : command.name();
 
-const isSame = (one: Option) => (other: Option) =>
-  one.flags === other.flags && one.description === other.description;
+const isSame = (option: Option) => (other: Option) =>
+  option.flags === other.flags && option.description === other.description;
 
 /** Leaves out the options that every command has. */
 const listOptions = (command: Command): Option[] =>
-  command.options.filter((one) => !one.hidden && !program.options.some(isSame(one)));
+  command.options.filter((option) => !option.hidden && !program.options.some(isSame(option)));
 
-const START_OPTIONS = program.commands.filter((one) => one.name() === 'up').flatMap(listOptions);
-const RUN_OPTIONS = program.commands.filter((one) => one.name() === 'run').flatMap(listOptions);
+const quote = (text = ''): string => `\`${text}\``;
 
-const quote = (text: string): string => `\`${text}\``;
-const formatNames = (options: Option[]): string =>
-  options.map(({ long = '' }) => quote(long)).join(', ');
-
-function formatArgument(one: Argument): string {
-  const name = one.name() + (one.variadic ? '...' : '');
-  return one.required ? `<${name}>` : `[${name}]`;
+function formatArgument(argument: Argument): string {
+  const name = argument.name() + (argument.variadic ? '...' : '');
+  return argument.required ? `<${name}>` : `[${name}]`;
 }
 
-function describe(one: Argument | Option): string {
-  const value: unknown = one.defaultValue;
-  const hasDefault = typeof value === 'string' || typeof value === 'number';
-  return [
-    one.description && formatHelpText(one.description),
-    one.argChoices && `One of ${one.argChoices.map(quote).join(', ')}.`,
-    hasDefault && `Default: ${quote(String(value))}.`,
-    'mandatory' in one && one.mandatory && 'Required.',
-  ]
-    .filter(Boolean)
-    .join(' ');
-}
-
-/** The commands that start an installation refer to `up` and `run` for the options they share. */
-function splitOptions(command: Command): { own: Option[]; shared: string[] } {
+/** Names a command's options, which `--help` explains. */
+function listOptionNames(command: Command): string[] {
   const all = listOptions(command);
-  const [name, base] =
-    command.name() === 'run' || command.name() === 'restart'
-      ? ['up', START_OPTIONS]
-      : ['run', RUN_OPTIONS];
-  const own = all.filter((one) => !base.some(isSame(one)));
-  if (command.name() === 'up' || all.length - own.length < 10) return { own: all, shared: [] };
-  const lacking = base.filter((one) => !all.some(({ long }) => long === one.long));
-  const except = formatNames(lacking);
-  return {
-    own,
-    shared: [`The options of [\`${name}\`](#${name})${except && `, except ${except}`}.`],
-  };
+  const base = ['run', 'restart'].includes(command.name()) ? 'up' : 'run';
+  const shared = findCommands(base).flatMap(listOptions);
+  const own = all.filter((option) => !shared.some(isSame(option)));
+  if (command.name() === 'up' || all.length - own.length < SHARED_OPTIONS_MIN) {
+    return all.map(({ long }) => quote(long));
+  }
+  return [...own.map(({ long }) => quote(long)), `and most options of [${quote(base)}](#${base})`];
 }
 
-const formatLine = (one: Option): string => `${quote(one.flags)}: ${describe(one)}`;
-
-/** The page explains the most common meaning of each of these once, in a section of their own. */
-const COMMON_LINES = ['--cluster', '--as', '--yes', '--report', '--junit', '--expect-errors'].map(
-  (name) => {
-    const lines = listLeaves(program)
-      .flatMap((command) => splitOptions(command).own)
-      .filter(({ long }) => long === name)
-      .map(formatLine);
-    const count = (line: string): number => lines.filter((other) => other === line).length;
-    return lines.toSorted((a, b) => count(b) - count(a))[0] ?? '';
-  },
-);
-
-/** Whether configuration.md describes an option of `up`. */
-const isSetting = ({ long }: Option): boolean =>
-  ALL_SETTINGS.some(
-    ({ flag, help, flagOnly }) => help && !flagOnly && flag?.split(' ')[0] === long,
-  );
-
-/** @param described the arguments and options that the reader has been told about so far */
-function formatCommand(command: Command, described: Set<string>): string[] {
-  const { registeredArguments: args } = command;
-  const { own, shared } = splitOptions(command);
-  const settings = command.name() === 'up' ? own.filter(isSetting) : [];
-  const repeated = own.filter((one) => described.has(formatLine(one)));
-  const fresh = [
-    ...args.filter(describe).map((one) => `${quote(formatArgument(one))}: ${describe(one)}`),
-    ...own.filter((one) => !settings.includes(one)).map(formatLine),
-  ].filter((line) => !described.has(line));
-  for (const line of fresh) described.add(line);
-  const usage = [formatPath(command), ...args.map(formatArgument)].join(' ');
+function formatCommand(command: Command): string {
+  const usage = [formatPath(command), ...command.registeredArguments.map(formatArgument)].join(' ');
   const aliases = command.aliases().map((alias) => `, or ${quote(alias)}`);
   const title = `**${quote(usage)}**${aliases.join('')}`;
   const description = capitalize(formatHelpText(command.description()));
-  const takes = repeated.length > 0 ? ` Takes ${formatNames(repeated)}.` : '';
-  if (settings.length > 0) shared.push(`[Settings](configuration.md): ${formatNames(settings)}.`);
-  return [
-    `- ${wrap(`${title}: ${description}${takes}`, { indent: 2, columns: 134 })}`,
-    ...[...fresh, ...shared].map((line) => `  - ${wrap(line, { indent: 4, columns: 134 })}`),
-  ];
+  const names = listOptionNames(command);
+  const options = names.length > 0 ? ` Takes ${names.join(', ')}.` : '';
+  return `- ${wrap(`${title}: ${description}${options}`, { indent: 2, columns: 134 })}`;
 }
 
 test('the page of commands is generated from their definitions', async () => {
   const listed: string[] = [];
   const page = fillSections(PAGE, (section) => {
-    if (section === 'common options') return COMMON_LINES.map((line) => `- ${line}`);
     const names = section.split(' ');
     listed.push(...names);
-    const described = new Set(COMMON_LINES);
-    return names
-      .flatMap((name) => program.commands.filter((one) => one.name() === name))
-      .flatMap(listLeaves)
-      .flatMap((command) => formatCommand(command, described));
+    return names.flatMap(findCommands).flatMap(listLeaves).map(formatCommand);
   });
   const names = listVerbs(program).map((command) => command.name());
   expect(listed.toSorted(), `name each command in one marker of ${PAGE}`).toEqual(names.toSorted());

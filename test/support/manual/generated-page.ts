@@ -39,19 +39,19 @@ export function formatHelpText(text: string): string {
 export const capitalize = (text: string): string =>
   text.replace(/^(?!hsm\d|kill )./, (one) => one.toUpperCase());
 
-const quoteNames = (text: string): string =>
+export const quoteNames = (text: string): string =>
   text.replaceAll(
     /\bCK?[A-Z]*_\w+(?:=\w+)?|(?:configure-\w+ )?--[a-z-]+|\b(?:arn|cloudhsm|iam|kms):[\w:]+/g,
     '`$&`',
   );
 
-/** Formats one of CloudHSM's or AWS's rules as an item of a list. */
+/** Formats one of CloudHSM's or AWS's rules as a list item. The advice is left to the report. */
 export function formatRuleItem(
   id: string,
-  { title, reason, advice, source }: Pick<Rule, 'title' | 'reason' | 'advice' | 'source'>,
+  { title, source }: Pick<Rule, 'title' | 'source'>,
   result: string,
 ): string {
-  const text = `${result}: ${quoteNames(`${reason}. ${advice}`)} *Source: ${source}.*`;
+  const text = `${result}. *Source: ${source}.*`;
   const lines = wrap(text, { indent: 2, columns: 125 });
   return `- **${capitalize(quoteNames(title))}** (\`${id}\`).\n  ${lines}`;
 }
