@@ -18,7 +18,7 @@ const MODULES = [
 
 const HEAD = `# JavaScript API
 
-This page lists the package's exports, for both \`import\` and \`require\`, except the
+This page lists the package's exports, which work with both \`import\` and \`require\`. It omits the
 [fixtures of \`keyspan/vitest\`](../guides/test-kits.md#test-with-vitest). For
 examples, see [Test kits](../guides/test-kits.md) and
 [the client library](../guides/client-library.md).
@@ -35,8 +35,7 @@ The methods of \`client.kms\` take the same parameters as AWS's API. Some also h
 \`createKey\` returns \`KeyMetadata\` as AWS does, and copies its fields to the top level of the
 result.
 
-If you pass a string for a binary parameter, Keyspan reads the string as base64. The first time you
-do so for \`Plaintext\` or \`Message\`, the client emits the warning \`KeyspanStringAsBase64\`.
+If you pass a string for a binary parameter, Keyspan reads the string as base64.
 
 ## How a stream can lose data
 
@@ -47,9 +46,8 @@ following cases, it can encrypt incomplete data without reporting an error:
 - Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\`.
   Reuse the first wrapper instead.
 - A wrapper like \`Readable.from(generator)\` has closed your generator. Pass the generator itself.
-- You pass a wrapper, and other code reads the stream inside it. Give the data only one reader.
-- The source is an iterator but not a generator, and other code also reads from it. Give the data
-  only one reader.
+- Other code also reads from the source, or from a stream that the source wraps. Give the data only
+  one reader.
 - Other code closes the source iterator before its end. To cancel, stop reading the output and leave
   the source open.
 - An iterable returns the same iterator twice. Return a new iterator each time.

@@ -66,17 +66,15 @@ command's exit code is:
   },
   {
     title: 'Vault errors',
-    text: `A vault is the cluster that holds KMS keys. KMS converts these codes to AWS errors.
-HSM users, who log in with \`client.session\` or \`cloudhsm-cli\`, can get \`VaultBusy\`,
-\`VaultTimeout\`, \`VaultUnavailable\` and \`VaultNotDurable\`. The client library retries the first
-three.`,
+    text: `These errors come from a cluster as a whole. KMS converts them to AWS errors, but you can
+see some of them when you use \`client.session\` or \`cloudhsm-cli\`. The client library retries
+\`VaultBusy\`, \`VaultTimeout\` and \`VaultUnavailable\`.`,
     owns: (code) => code.startsWith('Vault'),
   },
   {
     title: 'HSM errors',
-    text: `You get these codes when you work as an HSM user. If the cluster's HSMs give different
-answers, you get \`KeyspanRefused\`. KMS converts these codes to AWS errors.
-The client library retries \`HsmBusy\`.`,
+    text: `You get these codes when you work as an HSM user. If the cluster's HSMs disagree, you get
+\`KeyspanRefused\` instead. The client library retries \`HsmBusy\`.`,
     owns: (code) => code.startsWith('Hsm'),
   },
 ];

@@ -5,8 +5,8 @@ const SHARED_MEMBERS_MIN = 4;
 const KINDS = ['function', 'class', 'type'];
 const OTHER_TYPES = `### Requests and responses
 
-The types for KMS have the same fields as in AWS's API. The types for \`HsmSession\` have the fields
-of [the WebSocket's requests](websocket.md#requests), without \`session\`. They are:`;
+These types are exported too. Those for KMS have AWS's fields. Those for \`HsmSession\` have the
+fields of [the WebSocket's requests](websocket.md#requests), except \`session\`.`;
 
 const ERROR_NAME = /\b(?:(?:Keyspan|Hsm|Service)[A-Z]\w+|\w+Exception)/g;
 

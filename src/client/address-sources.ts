@@ -19,8 +19,8 @@ export interface AddressSources {
   /** the home directory of the local installation; by default `KEYSPAN_HOME` or `~/.keyspan` */
   readonly home?: string | undefined;
   /**
-   * the AWS endpoint to ask if the cluster is not in the installation at `home`. The default is
-   * `AWS_ENDPOINT_URL_CLOUDHSM_V2` or `AWS_ENDPOINT_URL`
+   * the AWS endpoint at which to look up a cluster that is not in the local installation. The
+   * default is `AWS_ENDPOINT_URL_CLOUDHSM_V2` or `AWS_ENDPOINT_URL`
    */
   readonly awsEndpoint?: string | undefined;
   /** an additional CA to trust if `awsEndpoint` uses HTTPS, in PEM or DER */

@@ -50,13 +50,12 @@ export type * from '../protocol/hsm/session.js';
 export type * from '../protocol/hsm/session-results.js';
 
 /**
- * A client for one cluster. It sends concurrent requests over one WebSocket to one ENI. If the
- * connection is lost, the client connects to another ENI and resends each unanswered request until
- * its deadline. Requests that change data carry an idempotency token.
+ * A client for one cluster. It connects to one HSM's address (ENI) at a time. If the connection is
+ * lost, the client connects to another ENI and resends the unanswered requests. A resent change
+ * takes effect only once.
  *
- * The client trusts a server whose certificate chains to `ca` and has a common name that begins
- * with `HSM:`. The client does not check the server's address, because a cluster's certificate may
- * have no subjectAltName.
+ * The server's certificate must chain to `ca`, and its common name must begin with `HSM:`. The
+ * client does not verify the host name.
  */
 export class KeyspanClient {
   /** the typed KMS API */
@@ -113,8 +112,8 @@ export class KeyspanClient {
   }
 
   /**
-   * Sends a request. With the default subprotocol, CBOR, binary parameters and results are
-   * Uint8Arrays.
+   * Sends a request. Binary parameters and results are Uint8Arrays, unless you chose the JSON
+   * subprotocol.
    * @throws ServiceError if the service rejects the request. Throws KeyspanError
    * (KeyspanConnection, KeyspanDeadlineExceeded, ValidationException or ThrottlingException) if the
    * request fails in the client. If `signal` is aborted, throws the signal's reason
@@ -133,8 +132,8 @@ export class KeyspanClient {
   }
 
   /**
-   * Logs in an HSM user. `logout` or disposal ends the session.
-   * @throws ServiceError HsmCredentialsRefused, HsmUserLocked, ...
+   * Logs in an HSM user.
+   * @throws ServiceError if the login fails, for example with HsmCredentialsRefused
    */
   async session(options: SessionOptions): Promise<HsmSession> {
     return await HsmSession.open(this, options);

@@ -13,9 +13,8 @@ import {
 export interface ConnectOptions extends LookupOptions {
   /**
    * The URL of each ENI, as `wss://ADDRESS:PORT/v1/REGION`. The client uses the first one that it
-   * can reach. Once connected, the client learns additional ENIs from the daemon. If you give an
-   * HSM's private address, such as 10.42.0.10, the client asks the installation where that HSM
-   * really listens.
+   * can reach. It then discovers the other ENIs by itself. `ADDRESS` can also be an HSM's private
+   * address, such as 10.42.0.10.
    */
   readonly endpoints: readonly string[];
   /** the CA that signed the cluster's certificate (`customerCA.crt`), in PEM or DER */
@@ -25,8 +24,8 @@ export interface ConnectOptions extends LookupOptions {
   /** how long a request may take, including retries; 15 s by default */
   readonly requestTimeoutMs?: number;
   /**
-   * how long `connect` keeps trying. The default is 10 s, which extends to 10 minutes if the ENIs
-   * are reachable but slow. The client tries every endpoint at least once.
+   * how long `connect` keeps trying. The default is 10 s, or up to 10 minutes if the ENIs are
+   * reachable but slow.
    */
   readonly connectTimeoutMs?: number;
   /** the client abandons an ENI that is silent for this long; 3 s by default */
@@ -37,8 +36,7 @@ export interface ConnectOptions extends LookupOptions {
   readonly isSetUp?: boolean;
   /**
    * The client's certificate chain and private key for mutual TLS. The chain must lead to one of
-   * the cluster's trust anchors. Required if the cluster enforces mutual TLS. You must also pass
-   * `credentials`.
+   * the cluster's trust anchors. If you pass `mtls`, also pass `credentials`.
    */
   readonly mtls?:
     | { readonly certificate: string | Uint8Array; readonly privateKey: string | Uint8Array }
@@ -50,7 +48,7 @@ export type ClientOptions = ConnectOptions & ClientIdentity;
 /**
  * The options of `connect` when you omit `endpoints`. The client reads the cluster's address and
  * the credentials from the folder `clientDir`. If no folder is set, the client uses the variables
- * that `keyspan env` prints. Options that you pass override both sources.
+ * that `keyspan env` prints. Options that you pass take precedence.
  */
 export interface EnvironmentOptions extends Partial<
   Omit<ConnectOptions, 'endpoints' | 'home' | 'awsEndpoint'>
@@ -59,8 +57,8 @@ export interface EnvironmentOptions extends Partial<
   /** a folder that `keyspan cert issue --out` created; by default `KEYSPAN_CLIENT_DIR` */
   readonly clientDir?: string | undefined;
   /**
-   * an access key to use instead of the client certificate. If you use `tunnel`, you must also pass
-   * `mtls`
+   * an access key to use instead of the client certificate. To combine it with `tunnel`, you also
+   * need `mtls`
    */
   readonly credentials?: ClientIdentity['credentials'];
 }

@@ -16,10 +16,9 @@ export class HsmQuorum {
   }
 
   /**
-   * Generates one token per HSM, valid for ten minutes and only for this login. Approvers sign
-   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. To get
-   * tokens for registering an MFA or quorum key, pass `service: 'registration'`. Sign each of those
-   * tokens separately, with the key that you are registering.
+   * Generates one quorum token per HSM. The tokens are valid for ten minutes, and only in this
+   * session. Each approver signs `joinTokens(tokens)`. To register an MFA or quorum key, pass
+   * `service: 'registration'`, and sign each token separately with that key.
    */
   async generate(
     request: ActionParams<'QuorumGenerate'>,

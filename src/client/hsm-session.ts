@@ -49,9 +49,9 @@ export interface KeyPair {
 
 /**
  * An HSM user's login to all HSMs of a cluster. The login stays valid when the client switches to
- * another ENI. It expires after 30 minutes of inactivity, or when the daemon restarts, and its
- * session keys are then lost. After an expiry, the session logs in again automatically, unless the
- * user has a second factor. The session never retries a rejected password.
+ * another ENI. It expires after 30 minutes of inactivity, or when the daemon restarts. The session
+ * then loses its session keys, and logs in again automatically unless the user has a second factor.
+ * The session never retries a rejected password.
  *
  * Every method throws the same errors as `KeyspanClient.call`. To specify a key, pass its
  * `key-reference`.
@@ -152,7 +152,7 @@ export class HsmSession implements AsyncDisposable {
     await this.#login.call('KeyShare', request, options);
   }
 
-  /** Withdraws what `share` allowed. */
+  /** Stops sharing the key with a user. */
   async unshare(request: ShareRequest, options?: CallOptions): Promise<void> {
     await this.#login.call('KeyUnshare', request, options);
   }
@@ -163,9 +163,8 @@ export class HsmSession implements AsyncDisposable {
   }
 
   /**
-   * Copies a key to another cluster.
-   * @param to a session on the destination cluster, logged in as the same user or as an admin. The
-   * two clusters must share a backup history
+   * Copies a key to another cluster that has the same backup history.
+   * @param to a session on the destination cluster, logged in as the same user or as an admin
    */
   async replicateKey(
     reference: string,
@@ -195,9 +194,8 @@ export class HsmSession implements AsyncDisposable {
   }
 
   /**
-   * Copies a user to another cluster. Admins only.
-   * @param to an admin's session on the destination cluster. The two clusters must share a backup
-   * history
+   * Copies a user to another cluster that has the same backup history. Admins only.
+   * @param to an admin's session on the destination cluster
    */
   async replicateUser(user: CliUser, to: HsmSession, options?: CallOptions): Promise<ListedUser> {
     const { username, role } = user;

@@ -2,8 +2,7 @@ import type { ErrorDetail } from '../core/errors/detail.js';
 
 /**
  * An error response from the service. `code` is the error's name, such as `AccessDeniedException`.
- * For a failure that the client detects itself, such as a lost connection, it throws
- * `KeyspanError`.
+ * Failures in the client, such as a lost connection, are `KeyspanError`s instead.
  */
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';

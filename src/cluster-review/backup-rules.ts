@@ -194,7 +194,6 @@ export const BACKUP_RULES = {
     harm:
       'The cluster lacks any keys and users that were added between the two backups. You may ' +
       'have intended this.',
-    example: "on Wednesday you restored Monday's backup, although Tuesday's backup was ready.",
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) ||

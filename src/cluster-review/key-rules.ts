@@ -150,8 +150,8 @@ export const KEY_RULES = {
       "If this is the key's usage quorum, nobody can use the key. If it is the management " +
       'quorum, nobody can manage the key.',
     example:
-      'using a key needs 2 approvals. Its owner has registered an approval key, but the only ' +
-      'user who shares the key has not.',
+      'a key needs 2 approvals and has two users, but only one of them has registered an ' +
+      'approval key.',
     source: `inferred from the ${guide('quorum-auth-chsm-cli-service-names')}`,
     exempt: unlessRunning,
     judge: judgeEach({

@@ -161,9 +161,8 @@ export const STORE_RULES = {
       'The KMS keys in this key store are unusable now, or will remain unusable after the next ' +
       'time that the key store is disconnected.',
     example:
-      'the key store is CONNECTED, but a subnet of the cluster has been deleted. The next ' +
-      'attempt to connect will fail. This rule also reports [KMS keys whose material is missing, ' +
-      'and a key store that still uses the old cluster after a restore](#key-stores).',
+      "the key store is CONNECTED, but cannot reconnect because one of the cluster's subnets was " +
+      'deleted. See also [Key stores](#key-stores).',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
     exempt: unlessStore,

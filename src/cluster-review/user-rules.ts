@@ -148,8 +148,8 @@ export const USER_RULES = {
       'The quorum protects nothing, because a smaller group of admins can lower its value and ' +
       'then act without the others.',
     example:
-      'the service "user" has the value 3, and the service "quorum" has 2. Two admins can lower ' +
-      '"user" to 2, and then manage users.',
+      'managing users needs 3 approvals, but changing a quorum value needs only 2. Two admins ' +
+      'can then lower the first quorum to 2.',
     source:
       `${guide('quorum-auth-chsm-cli-min-value')}. ` +
       'For the service "cluster", the rule is inferred',
@@ -175,9 +175,7 @@ export const USER_RULES = {
     harm:
       'The commands that need this quorum are blocked. If there are also too few approvers to ' +
       'change the quorum values, the commands may be blocked permanently.',
-    example:
-      'a quorum has the value 3. The cluster has four admins, but only two have registered an ' +
-      'approval key.',
+    example: 'a quorum needs 3 approvals, but only two admins have registered an approval key.',
     source:
       `${guide('best-practices')} of 2023. ` +
       'Keyspan infers that only admins with an approval key count',

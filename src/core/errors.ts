@@ -123,14 +123,14 @@ export const ERRORS = {
   // HSM: errors returned by an HSM's authority
   HsmAlreadyExists: 'the HSM already has a user or key with this name',
   HsmAttributeRefused: 'a key attribute cannot have this value',
-  HsmBadFrame: 'the frame is malformed',
+  HsmBadFrame: 'a message to the HSM is malformed',
   HsmBadRecord: 'the HSM cannot read or authenticate an encrypted key or a stored record',
   HsmBusy: "the HSM's queue is full",
   HsmCredentialsRefused: 'wrong user name or password',
   HsmDataInvalid: 'the data or its authentication tag is wrong',
   HsmDeadlineExceeded: 'the deadline passed before the HSM started the request',
   HsmDeviceError: 'the token failed',
-  HsmEpochStale: "the request was sent before the latest change to the cluster's set of HSMs",
+  HsmEpochStale: 'an HSM joined or left the cluster after the request was sent',
   HsmFactorRefused:
     'the MFA or quorum key cannot be registered, or a signed token is invalid for this login',
   HsmFull: 'the cluster holds as many keys or certificates as CloudHSM allows',
@@ -201,8 +201,8 @@ interface KeyspanErrorOptions {
 }
 
 /**
- * An error that Keyspan throws on purpose. It has a stable `code`, and a `message` for the caller.
- * Its `cause` is only for logs.
+ * An expected error, with a stable `code` and a `message` for the caller. Its `cause` is only for
+ * logs.
  */
 export class KeyspanError extends Error {
   override readonly name = 'KeyspanError';

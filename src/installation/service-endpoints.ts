@@ -42,9 +42,9 @@ export const OPTIONAL_SERVICES = Object.keys(SERVICES).filter(
 export interface RoutingOptions {
   /** sets one endpoint variable for each service, instead of `AWS_ENDPOINT_URL` */
   readonly perService?: boolean | undefined;
-  /** the services that `perService` should leave on your other emulator, such as `s3` */
+  /** with `perService`, the services that should not go to Keyspan, such as `s3` */
   readonly except?: readonly string[] | undefined;
-  /** the additional services that `perService` should send to Keyspan: `logs` or `cloudtrail` */
+  /** with `perService`, more services that should go to Keyspan: `logs` or `cloudtrail` */
   readonly with?: readonly string[] | undefined;
 }
 

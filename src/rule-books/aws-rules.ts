@@ -200,8 +200,7 @@ const CERTAIN_RULES = {
       'give CloudWatch Logs access',
     source:
       `${issue('hashicorp/terraform-provider-aws', 29_282)}; ${LOG_KEY_GUIDE}. ` +
-      'These sources give the error for a disabled key and for a key policy that gives no ' +
-      'access. For other causes, the error is inferred',
+      'The error is inferred, unless the key is disabled or its policy gives no access',
   },
   'missing-wait': {
     kind: 'request',

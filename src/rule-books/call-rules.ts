@@ -334,8 +334,8 @@ export const FIPS_RULES = {
     reason: 'in FIPS mode, the hash must be as strong as the key',
     advice: 'Use SHA-256 with P-256, SHA-384 with P-384, and SHA-512 with P-521.',
     source:
-      'guide. The probe tested SHA-1. For `CKM_ECDSA` the rule is inferred, and Keyspan treats ' +
-      'the length of the input as the length of the hash',
+      'guide. The probe tested SHA-1. The rule is inferred for `CKM_ECDSA`, where Keyspan judges ' +
+      'the hash by its length',
   },
   'fips-rsa-pkcs': {
     ...FIPS,
@@ -344,8 +344,8 @@ export const FIPS_RULES = {
     reason: 'FIPS mode does not allow PKCS #1 v1.5 padding for these operations',
     advice: 'Use CKM_RSA_PKCS_OAEP.',
     source:
-      'guide. The error code is inferred. For decryption, Keyspan returns ' +
-      "`CKR_ENCRYPTED_DATA_INVALID`, as the probe's cluster did",
+      'guide. The error code is inferred. For decryption, the error is ' +
+      '`CKR_ENCRYPTED_DATA_INVALID`, as in the probe',
   },
   'fips-des3': {
     ...FIPS,

@@ -23,8 +23,8 @@ export const TEMPLATE_RULES = {
     reason: 'CloudHSM does not accept this key type in this call',
     advice: 'Use CKK_RSA, CKK_EC, CKK_AES or, for an HMAC, CKK_GENERIC_SECRET.',
     source:
-      'the probe tested `CKK_EC_EDWARDS` and HMAC types such as `CKK_SHA256_HMAC`. The guide ' +
-      'rules out importing ML-DSA keys, and Keyspan infers the same for unwrapping them',
+      'the probe for `CKK_EC_EDWARDS` and HMAC key types, and the guide for importing ML-DSA ' +
+      'keys. The rule is inferred for unwrapping ML-DSA keys',
   },
   'always-private': {
     ...INVALID,
@@ -32,8 +32,7 @@ export const TEMPLATE_RULES = {
     problem: 'CloudHSM refuses keys that are visible without a login',
     reason: 'on CloudHSM, CKA_PRIVATE is true for every key, even a public key',
     advice: "Set CKA_PRIVATE to true in the key's template.",
-    source:
-      'guide. The probe saw this error code for public keys, and Keyspan infers it for other keys',
+    source: 'guide. The error code is from the probe, which tested only public keys',
   },
   'always-sensitive': {
     ...INVALID,
@@ -42,9 +41,7 @@ export const TEMPLATE_RULES = {
     reason: 'on CloudHSM, CKA_SENSITIVE is true for every secret or private key',
     advice: 'Remove CKA_SENSITIVE from the template. To export the key, use C_WrapKey.',
     source:
-      'the guide covers key pairs, Besu covers derived keys, and the other cases are inferred. ' +
-      'The guide calls the attribute read-only for derived keys. Keyspan still accepts the value ' +
-      'true for them, because the probe suggests that CloudHSM does',
+      'the guide for key pairs, and Besu for derived keys. The rule is inferred for other keys',
   },
   'attribute-misplaced': {
     ...ATTRIBUTE,
@@ -54,9 +51,8 @@ export const TEMPLATE_RULES = {
     reason: 'in this template, CloudHSM refuses the attribute regardless of its value',
     advice: LEAVE_OUT,
     source:
-      'guide. Keyspan infers that CloudHSM refuses even a flag that is set to false. For ' +
-      '`CKA_VALUE_LEN` in `C_UnwrapKey`, Keyspan returns `CKR_ATTRIBUTE_TYPE_INVALID`, as the ' +
-      "probe's cluster did",
+      'guide. The rule is inferred for flags that are false. For `CKA_VALUE_LEN` in ' +
+      '`C_UnwrapKey`, the error is `CKR_ATTRIBUTE_TYPE_INVALID`, as in the probe',
   },
   'attribute-unknown': {
     ...ATTRIBUTE,
@@ -208,8 +204,8 @@ export const SIZE_RULES = {
     reason: 'RSA takes 2048 to 4096 bits in steps of 256, and a generic secret up to 800 bytes',
     advice: 'Use a key of a supported size, such as RSA with 2048 bits or AES with 32 bytes.',
     source:
-      'probe. The rule is inferred for derived keys. For an imported private RSA key, Keyspan ' +
-      "returns `CKR_FUNCTION_FAILED`, as the probe's cluster did",
+      'probe. The rule is inferred for derived keys. For an imported private RSA key, the error ' +
+      'is `CKR_FUNCTION_FAILED`',
   },
   curve: {
     ...SIZE,

@@ -71,11 +71,7 @@ export class Keyspan implements AsyncDisposable {
   readonly accountId: string;
   /** where the installation listens */
   readonly endpoints: InstallationStatus['endpoints'];
-  /**
-   * the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them. The
-   * module at `KEYSPAN_PKCS11_MODULE` connects to this installation even in a process that lacks
-   * these variables
-   */
+  /** the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them */
   readonly env: Readonly<Record<string, string>>;
   /** the installation's PKCS #11 module, and its first token */
   readonly pkcs11: TestToken;
@@ -143,8 +139,8 @@ export class Keyspan implements AsyncDisposable {
   /**
    * Returns a `Keyspan` object for one test. Calling `stop` on that object ends the test: it clears
    * the test's faults, brings HSMs back up, resets the clock, and deletes the test's tokens and
-   * snapshots. A call that would disturb other tests, such as killing an HSM, first waits until the
-   * running tests in other processes have ended.
+   * snapshots. Methods that would disturb other tests, such as killing an HSM, first wait for the
+   * running tests of other processes to end.
    */
   async beginTest(name: string): Promise<Keyspan> {
     return await this.beginTestOf({ pid: process.pid }, name);
@@ -183,10 +179,9 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Creates a PKCS #11 login that has no keys yet. If `pkcs11Profile` is `softhsm`, the method
-   * creates a new token. Otherwise it creates a crypto user. A loaded module can log in only one
-   * crypto user at a time. To use several users at once, set `ownModule`, which gives the new user
-   * a separate copy of the module.
+   * Gives a test an empty PKCS #11 token. In the `softhsm` profile this creates a token, and in the
+   * other profiles it creates a crypto user. Only one crypto user at a time can log in through a
+   * module. To use several at once, set `ownModule` to get a separate copy of the module.
    */
   async token(options: { readonly ownModule?: boolean | undefined } = {}): Promise<TestToken> {
     this.#test?.requireRunning();
@@ -222,8 +217,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Lists the faults. A fault that targets a `call` or an `action` stays in the list after it
-   * fires. Its field `fired` says how many times it has fired.
+   * Lists the faults. A fault for a `call` or an `action` stays in the list after it fires, with a
+   * count in `fired`.
    */
   async faults(): Promise<OperatorResults['FaultList']['faults']> {
     return (await callOperator(this.#home, 'FaultList')).faults;
@@ -273,7 +268,7 @@ export class Keyspan implements AsyncDisposable {
 
   /**
    * Returns the settings that make a client act as an IAM role or user: `new KMSClient((await
-   * keyspan.as('role/backend')).aws)`. A role's trust policy does not need to allow this.
+   * keyspan.as('role/backend')).aws)`. The role's trust policy is ignored.
    * @param who `role/NAME`, a user's name, or an ARN
    * @param account the account that contains the role or user
    */
@@ -304,8 +299,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Takes a snapshot that you can pass to `restore`. It contains keys, policies, users, HSM users
-   * with their keys, and the simulated time.
+   * Takes a snapshot that you can pass to `restore`. It contains keys, policies, IAM users, HSM
+   * users with their keys, and the simulated time.
    * @throws KeyspanError KeyspanRefused if there are too many snapshots
    */
   async snapshot(): Promise<InstallationSnapshot> {

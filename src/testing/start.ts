@@ -22,9 +22,9 @@ import { hasTokens } from './seed-content.js';
 import { KeyspanError } from '../core/errors.js';
 
 /**
- * The options of `keyspan run` that describe the installation (docs/reference/configuration.md), in
- * camel case. The option `faults` defaults to `true` here, but to `false` on the command line.
- * Options for running on several machines, such as `store` and `join`, cause an error.
+ * The installation's options, named like the flags of `keyspan run` but in camel case
+ * (docs/reference/configuration.md). Unlike the flag, `faults` is on by default. Options for
+ * running on several machines, such as `store` and `join`, cause an error.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,
@@ -37,9 +37,9 @@ export interface KeyspanOptions extends Omit<
 }
 
 /**
- * Starts an installation that runs until `stop` is called or this process exits, for whatever
- * reason. If you run this process with `keyspan check`, `drill` or `permissions`, the command's
- * verdict includes the calls to this installation (docs/reference/verdicts.md).
+ * Starts an installation that runs until `stop` is called or this process ends. If you run this
+ * process with `keyspan check`, `drill` or `permissions`, the command's verdict includes the calls
+ * to this installation (docs/reference/verdicts.md).
  * @throws KeyspanError if the installation cannot start. A failed start leaves nothing behind
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>

@@ -12,9 +12,9 @@ export type { TestToken } from './test-token.js';
 export { startKeyspan, type KeyspanOptions };
 
 /**
- * Connects to an installation that `keyspan run`, `shareKeyspan` or `keyspan up` has started. The
- * environment variables determine which one. Calling `stop` on the result closes its clients, but
- * leaves the installation running.
+ * Connects to an installation that `keyspan run`, `shareKeyspan` or `keyspan up` has started. It
+ * finds the installation through the environment variables. Calling `stop` on the result closes its
+ * clients, but leaves the installation running.
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
@@ -35,8 +35,7 @@ let shared: Shared | undefined;
  * installation.
  *
  * If the tests run inside `keyspan run`, the new installation inherits `--fips` and `--enforce`
- * from that command. You can override both in `options`. The installation does not inherit the
- * other options of `keyspan run`, and Keyspan warns about them.
+ * from that command, but no other options. You can override both in `options`.
  * @returns a function that releases the installation. The installation stops when every caller has
  * released it
  */

@@ -61,7 +61,7 @@ export function define(program: Command): void {
     .addOption(clusterOption())
     .handleLazily(async () => (await import('./lost-keys.js')).recoverLost);
   cluster
-    .add('discard-lost', 'treat lost keys, objects and tokens (those that no HSM has) as deleted')
+    .add('discard-lost', 'mark the keys, objects and tokens that no HSM has as deleted')
     .option(
       '--key-version <id>',
       "discard only this old version of a KMS key's material",

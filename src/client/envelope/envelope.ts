@@ -28,9 +28,9 @@ export type { ByteSource };
 
 /**
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
- * memory and applies backpressure to the source. It takes ownership of `source`, and closes
- * `source` if you stop reading. If the request to KMS fails, `source` stays open and unread for 30
- * seconds, so that you can retry with it. If you do not retry, close `source` yourself.
+ * memory. If you stop reading the output, it closes `source`. If the request to KMS fails, `source`
+ * stays open and unread for 30 seconds, so that you can retry with it. If you do not retry, close
+ * `source` yourself.
  * @throws KeyspanError (KeyspanUsage) if an earlier call has read or closed `source`, or if other
  * code reads from `source` after you call this function. Also throws any error from the source or
  * from GenerateDataKey
@@ -82,11 +82,11 @@ async function* encryptUnderNewKey(
 }
 
 /**
- * Decrypts the output of `encryptStream`. Do not use the output until the stream has ended without
- * an error: each chunk is authenticated, but a truncated file is detected only at its end. If you
- * pass `options.context`, the file's encryption context must include all of those pairs. If you
- * pass `options.keyId`, the file must be encrypted under that key. The function takes ownership of
- * `source`, and closes it even if KMS fails or you stop reading.
+ * Decrypts the output of `encryptStream`. Do not use the plaintext until the stream has ended
+ * without an error, because truncation is detected only at the end. If you pass `options.context`,
+ * the file's encryption context must include all of those pairs. If you pass `options.keyId`, the
+ * file must be encrypted under that key. The function closes `source`, even if KMS fails or you
+ * stop reading.
  * @throws KeyspanError (KeyspanFileFormat) if the file has the wrong format or was modified. Also
  * throws any error from the source or from Decrypt
  */

@@ -9,7 +9,7 @@ export interface FaultSettings {
    * for the daemon itself
    */
   readonly hsm?: string;
-  /** the operation of `hsm` that triggers the fault. By default, any operation does */
+  /** the HSM operation that triggers the fault, such as `encrypt`. The default is any operation */
   readonly operation?: string;
   /** the PKCS #11 function that triggers the fault, such as `C_Sign` */
   readonly call?: string;

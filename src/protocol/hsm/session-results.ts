@@ -93,7 +93,9 @@ export interface KeyUser {
 
 export type AttributeValue = boolean | string | number;
 
-/** A key in the format of CloudHSM's CLI. Any attribute may be `inconsistent`. */
+/**
+ * A key in the format of CloudHSM's CLI. An attribute is `inconsistent` if the HSMs disagree on it.
+ */
 export interface DescribedKey {
   readonly 'key-reference': string;
   readonly 'key-info': {
@@ -108,7 +110,7 @@ export interface DescribedKey {
   readonly attributes: Readonly<Record<string, AttributeValue>>;
 }
 
-/** A key without its attributes. */
+/** A key's reference and label. */
 export interface BriefKey {
   readonly 'key-reference': string;
   readonly attributes: { readonly label: string };

@@ -57,8 +57,8 @@ export const ENDPOINT_SETTINGS = {
    */
   singleRegion: { type: types.boolean, default: false },
   /**
-   * If `auth` is `any`, Keyspan normally treats an unknown 12-digit access key id as an account id.
-   * Set `singleAccount` to turn that off.
+   * Stops Keyspan from treating an unknown 12-digit access key id as an account id. Applies only if
+   * `auth` is `any`.
    */
   singleAccount: { type: types.boolean, default: false },
 
@@ -69,7 +69,7 @@ export const ENDPOINT_SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /** `false` acts like the flag. */
+  /** The flag sets `closingLine` to `false`. */
   closingLine: {
     type: types.boolean,
     default: true,

@@ -25,10 +25,7 @@ export const CLOUDHSM_SETTINGS = {
    * raises the quota of Elastic IP addresses.
    */
   vpcsPerRegion: { type: types.integer(0, 1_000), default: 5 },
-  /**
-   * `CreateHsm` fails in these zones. EC2 also omits them from the zones of CloudHSM's endpoint
-   * service.
-   */
+  /** Simulates zones that lack CloudHSM. `CreateHsm` fails in these zones. */
   zonesWithoutCloudHsm: {
     type: types.listOf(
       types.matching(

@@ -132,8 +132,8 @@ export const INSTALLATION_SETTINGS = {
    */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   /**
-   * How long the daemon waits for its HSMs to start. `KEYSPAN_TIMEOUT_FACTOR` multiplies the
-   * default. `keyspan up --timeout` does not change this limit.
+   * How long the daemon waits for its HSMs to start, regardless of `up --timeout`.
+   * `KEYSPAN_TIMEOUT_FACTOR` scales the default.
    */
   startTimeoutSeconds: {
     type: types.integer(1, 3_600),

@@ -42,8 +42,8 @@ export const KMS_AND_S3_SETTINGS = {
     help: "like --enforce, but only for AWS's rules about IAM users and roles",
   },
   /**
-   * The delay before a new grant takes effect. Until then, using the grant requires its grant
-   * token. Retiring or revoking a grant has the same delay.
+   * How long creating, retiring or revoking a grant takes to become effective. To use a new grant
+   * sooner, pass its grant token.
    */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   /** The root certificates for [attestation documents](docs/guides/kms.md#nitro-enclaves). */
@@ -52,8 +52,8 @@ export const KMS_AND_S3_SETTINGS = {
 
   // S3
   /**
-   * The folder for encrypted object data, by default `objects` in the home. Each installation uses
-   * a subfolder of its own.
+   * The folder for the objects' encrypted data, by default `objects` in the home. Each installation
+   * has its own subfolder.
    */
   s3Directory: { type: types.path },
   s3RequireTls: {

@@ -27,7 +27,7 @@ export const MACHINE_SETTINGS = {
     flag: '--shared <directory>',
     help: 'a directory that all machines mount, for backups and S3 objects',
   },
-  /** The default is the least used of a, b and c. You cannot change it later. */
+  /** By default, Keyspan picks the least used of the zones a, b and c. The choice is permanent. */
   zone: {
     type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
     flag: '--zone <zone>',
@@ -44,7 +44,7 @@ export const MACHINE_SETTINGS = {
   },
   /**
    * How long a machine keeps serving if it cannot reach etcd. If a machine dies, write requests
-   * wait up to this long. The default outlasts an etcd election (3 s).
+   * wait up to this long. Allow for an etcd election, which can take 3 s.
    */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 } as const satisfies Record<string, Setting>;

@@ -53,8 +53,8 @@ export const PKCS11_SETTINGS = {
     help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
   },
   /**
-   * The secret that clients must send to `pkcs11Port`. Required if `bind` is not a loopback
-   * address, unless `auth` is `any`.
+   * The secret for clients of `pkcs11Port`. It is optional only if `bind` is a loopback
+   * address or `auth` is `any`.
    */
   pkcs11Secret: {
     type: types.matching(
