@@ -67,14 +67,14 @@ command's exit code is:
   {
     title: 'Vault errors',
     text: `These errors come from a cluster as a whole. KMS converts them to AWS errors, but you can
-see some of them when you use \`client.session\` or \`cloudhsm-cli\`. The client library retries
-\`VaultBusy\`, \`VaultTimeout\` and \`VaultUnavailable\`.`,
+see some of them when you work as an HSM user, in the client library or in \`cloudhsm-cli\`.
+The client library retries \`VaultBusy\`, \`VaultTimeout\` and \`VaultUnavailable\`.`,
     owns: (code) => code.startsWith('Vault'),
   },
   {
     title: 'HSM errors',
-    text: `You get these codes when you work as an HSM user. If the cluster's HSMs disagree, you get
-\`KeyspanRefused\` instead. The client library retries \`HsmBusy\`.`,
+    text: `You get these codes when you work as an HSM user. If a change succeeds on some HSMs
+and fails on others, you get \`KeyspanRefused\` instead. The client library retries \`HsmBusy\`.`,
     owns: (code) => code.startsWith('Hsm'),
   },
 ];

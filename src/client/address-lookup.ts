@@ -25,7 +25,10 @@ export interface LookupOptions extends AddressSources {
 export interface FoundCluster {
   readonly id: string;
   readonly region: string;
-  /** the `wss://` URL of each HSM. If you passed `address`, that HSM comes first */
+  /**
+   * the `wss://` URL of each HSM. If you passed `address`, that HSM comes first. With `tunnel`,
+   * there is one URL for the whole cluster
+   */
   readonly endpoints: readonly string[];
   /**
    * the `EniIp` of each HSM, without duplicates. Connect to `endpoints`, never to these addresses
@@ -37,7 +40,7 @@ export interface FoundCluster {
 const HSM_PORTS: ReadonlySet<string> = new Set(['', '2223', '2224', '2225']);
 
 /**
- * Finds a cluster by the `EniIp` of one of its HSMs, by its id, or by both.
+ * Finds a cluster by `clusterId`, by `address` (the `EniIp` of one of its HSMs), or by both.
  * @returns undefined if there is no such HSM
  * @throws KeyspanError KeyspanUsage if several clusters use the address. Throws KeyspanError
  * (KeyspanConnection) if the installation or the HSM cannot be reached

@@ -3,7 +3,10 @@ import { decodeBlob } from './kms-actions.js';
 import type { CallOptions } from './requests.js';
 import type { ActionParams, HsmLogin } from './hsm-login.js';
 
-/** Concatenates the tokens for an approval. Each approver signs the result with SHA-256. */
+/**
+ * Concatenates the quorum tokens from `HsmQuorum.generate`. Each approver signs the result with
+ * SHA-256.
+ */
 export const joinTokens = (tokens: readonly UnsignedToken[]): Uint8Array =>
   Buffer.concat(tokens.map(({ token }) => token));
 
@@ -33,7 +36,10 @@ export class HsmQuorum {
     return (await this.#login.call('QuorumList', {}, options)).tokens;
   }
 
-  /** Returns the number of approvals that each service requires. */
+  /**
+   * Returns the number of approvals that each service requires. A service is a group of operations,
+   * such as `user` for managing users.
+   */
   values(options?: CallOptions): Promise<QuorumValues> {
     return this.#login.call('QuorumListValues', {}, options);
   }

@@ -49,9 +49,9 @@ export interface KeyPair {
 
 /**
  * An HSM user's login to all HSMs of a cluster. The login stays valid when the client switches to
- * another ENI. It expires after 30 minutes of inactivity, or when the daemon restarts. The session
- * then loses its session keys, and logs in again automatically unless the user has a second factor.
- * The session never retries a rejected password.
+ * another ENI. It expires after 30 minutes of inactivity, or when the daemon restarts. When the
+ * login expires, its session keys are lost. The client logs in again automatically, unless the user
+ * has a second factor. It never retries a rejected password.
  *
  * Every method throws the same errors as `KeyspanClient.call`. To specify a key, pass its
  * `key-reference`.
@@ -163,7 +163,7 @@ export class HsmSession implements AsyncDisposable {
   }
 
   /**
-   * Copies a key to another cluster that has the same backup history.
+   * Copies a key to a related cluster, such as one created from a backup of this cluster.
    * @param to a session on the destination cluster, logged in as the same user or as an admin
    */
   async replicateKey(
@@ -194,7 +194,7 @@ export class HsmSession implements AsyncDisposable {
   }
 
   /**
-   * Copies a user to another cluster that has the same backup history. Admins only.
+   * Copies a user to a related cluster, as `replicateKey` does for a key. Admins only.
    * @param to an admin's session on the destination cluster
    */
   async replicateUser(user: CliUser, to: HsmSession, options?: CallOptions): Promise<ListedUser> {

@@ -105,7 +105,7 @@ export const BACKUP_RULES = {
     title: 'no recent backup',
     problem: 'The cluster has no recent backup that can be restored',
     expectation: 'The cluster has a current backup',
-    harm: 'If the HSMs are lost, every key that is in no backup is lost with them.',
+    harm: 'If the HSMs are lost, you lose every key that has not been backed up.',
     example:
       'a three-day-old backup is too old for a running cluster. The same backup is recent enough ' +
       "for a cluster without HSMs, because that cluster's keys cannot change.",

@@ -191,7 +191,7 @@ export const CLUSTER_RULES = {
     expectation: 'Two HSMs remain if any one zone fails',
     harm:
       "By default, AWS's client uses a key only if two HSMs have it. A client that starts while " +
-      'fewer HSMs are active cannot use keys.',
+      'only one HSM is active cannot use keys.',
     example: 'with two HSMs in zone a and one HSM in zone b, an outage of zone a leaves one HSM.',
     source: `${guide('troubleshoot-key-availability-check')}, and users' measurements`,
     exempt: unlessRunning,

@@ -144,11 +144,11 @@ export const KEY_RULES = {
   'key-quorum-unreachable': {
     kind: 'advice',
     title: 'a key whose quorum cannot be reached',
-    problem: 'Too few users of a key can approve to reach its quorum',
+    problem: "A key's quorum needs more approvers than the key has",
     expectation: 'The quorum of each listed key can be reached',
     harm:
-      "If this is the key's usage quorum, nobody can use the key. If it is the management " +
-      'quorum, nobody can manage the key.',
+      'A key has one quorum for using it and one for managing it. The operations that need the ' +
+      'affected quorum are blocked.',
     example:
       'a key needs 2 approvals and has two users, but only one of them has registered an ' +
       'approval key.',

@@ -81,8 +81,8 @@ export const NETWORK_RULES = {
     problem: 'The cluster uses a public subnet',
     expectation: 'No subnet of the cluster routes to an internet gateway',
     harm:
-      'The HSMs are more exposed than necessary, and KMS refuses such a cluster for a key ' +
-      'store.',
+      'The HSMs are more exposed than necessary, and KMS refuses to create a key store on this ' +
+      'cluster.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge(given) {

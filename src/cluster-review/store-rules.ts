@@ -158,8 +158,8 @@ export const STORE_RULES = {
     problem: "The cluster's KMS key store does not work, or cannot connect again",
     expectation: 'The KMS key store has the user, the subnets and the settings that it needs',
     harm:
-      'The KMS keys in this key store are unusable now, or will remain unusable after the next ' +
-      'time that the key store is disconnected.',
+      'KMS keys work only while their key store is connected. This key store is broken now, or ' +
+      'will fail the next time that it tries to connect.',
     example:
       "the key store is CONNECTED, but cannot reconnect because one of the cluster's subnets was " +
       'deleted. See also [Key stores](#key-stores).',

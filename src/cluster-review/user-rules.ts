@@ -149,7 +149,7 @@ export const USER_RULES = {
       'then act without the others.',
     example:
       'managing users needs 3 approvals, but changing a quorum value needs only 2. Two admins ' +
-      'can then lower the first quorum to 2.',
+      'can then lower the quorum for managing users to 2.',
     source:
       `${guide('quorum-auth-chsm-cli-min-value')}. ` +
       'For the service "cluster", the rule is inferred',
@@ -170,7 +170,7 @@ export const USER_RULES = {
   'too-few-approvers': {
     kind: 'fault',
     title: 'fewer approvers than a quorum needs',
-    problem: 'Too few admins can approve to reach a quorum',
+    problem: 'A quorum needs more approvers than the cluster has',
     expectation: 'Enough admins can approve to reach each quorum',
     harm:
       'The commands that need this quorum are blocked. If there are also too few approvers to ' +
@@ -185,7 +185,7 @@ export const USER_RULES = {
   'no-spare-approver': {
     kind: 'advice',
     title: 'no spare approver',
-    problem: 'A quorum needs every admin who can approve',
+    problem: 'A quorum has no approver to spare',
     expectation: 'Each quorum can be reached without one of its approvers',
     harm:
       'If one approver leaves or loses the approval key, the commands that need this quorum are ' +

@@ -36,7 +36,7 @@ export const ERRORS = {
   CloudHsmTagException: 'a tag is invalid',
   ...EC2_ERRORS,
   // AWS: CloudWatch Logs and CloudTrail
-  InvalidEventCategoryException: 'the event category is not `insight`',
+  InvalidEventCategoryException: 'EventCategory must be `insight`, or omitted',
   InvalidLookupAttributesException:
     'the request has an invalid lookup attribute, or more than one lookup attribute',
   InvalidMaxResultsException: 'the page size is out of range',
@@ -132,15 +132,14 @@ export const ERRORS = {
   HsmDeviceError: 'the token failed',
   HsmEpochStale: 'an HSM joined or left the cluster after the request was sent',
   HsmFactorRefused:
-    'the MFA or quorum key cannot be registered, or a signed token is invalid for this login',
+    'the public key for MFA or quorum approval was refused, or a signed token is invalid',
   HsmFull: 'the cluster holds as many keys or certificates as CloudHSM allows',
   HsmKeyNotFound: 'the HSM has no such key, or the session may not see it',
   HsmKeyUnproven: "the HSM's copy of the key failed its integrity check",
   HsmMechanismInvalid: 'the HSM does not support this mechanism for this key',
   HsmMechanismParamInvalid: "the mechanism's parameter is invalid",
   HsmMfaRequired: 'the user must log in with a second factor',
-  HsmMtlsRefused:
-    'the HSM refuses this change to the trust anchors or to the enforcement of mutual TLS',
+  HsmMtlsRefused: 'the HSM refuses this change to its mutual TLS settings',
   HsmMtlsRequired: 'the cluster enforces mutual TLS, and the client has no trusted certificate',
   HsmNotLoggedIn: 'the request needs a logged-in session',
   HsmPartMissing: 'a part of Keyspan is missing or damaged; run keyspan doctor',
@@ -166,7 +165,7 @@ export const ERRORS = {
   VaultUnsupported: 'the cluster or key store that holds the key does not support this operation',
   // store
   StoreClosed: 'the store is closed',
-  StoreCompacted: 'the requested revision was compacted',
+  StoreCompacted: 'the database no longer has the requested revision',
   StoreConflict: 'a value changed between reading and writing; read it again',
   StoreCorrupt: 'a stored value cannot be read or decrypted',
   StoreFailed: 'the store could not read or write its files',
@@ -175,7 +174,7 @@ export const ERRORS = {
   StoreInUse: 'another daemon uses this store',
   StoreOutcomeUnknown:
     'etcd stopped answering during a write; the write may or may not have taken effect',
-  StoreSessionLost: "the daemon's database session ended, and the session's entries were deleted",
+  StoreSessionLost: 'the daemon lost its database lease, so its temporary entries were deleted',
   StoreTooLarge: 'a database key, value or transaction is too large',
   StoreUnavailable: 'etcd did not answer within the deadline; nothing was changed',
   StoreVersion: 'the store was written by a newer version of Keyspan',

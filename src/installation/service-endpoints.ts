@@ -42,9 +42,11 @@ export const OPTIONAL_SERVICES = Object.keys(SERVICES).filter(
 export interface RoutingOptions {
   /** sets one endpoint variable for each service, instead of `AWS_ENDPOINT_URL` */
   readonly perService?: boolean | undefined;
-  /** with `perService`, the services that should not go to Keyspan, such as `s3` */
+  /**
+   * the services whose requests should not go to Keyspan, such as `s3`. Use it with `perService`
+   */
   readonly except?: readonly string[] | undefined;
-  /** with `perService`, more services that should go to Keyspan: `logs` or `cloudtrail` */
+  /** also sends the requests for `logs` or `cloudtrail` to Keyspan. Use it with `perService` */
   readonly with?: readonly string[] | undefined;
 }
 

@@ -19,7 +19,7 @@ const MISSING = {
 const PERMISSION = { kind: 'permission', error: 'AccessDeniedException' } as const;
 const CLIENT = { kind: 'request', error: 'a client-side error' } as const;
 const MEASURED =
-  '[measurements](https://github.com/RadiumGu/pix-proxy-samples/blob/HEAD/README-CloudHSM.md)';
+  "[a user's tests](https://github.com/RadiumGu/pix-proxy-samples/blob/HEAD/README-CloudHSM.md)";
 
 const CERTAIN_RULES = {
   'key-policy-principal': {
@@ -144,7 +144,9 @@ const CERTAIN_RULES = {
   'ownership-permission': {
     ...PERMISSION,
     title: 'creating a bucket with an object ownership, without s3:PutBucketOwnershipControls',
-    problem: 'S3 refuses to create a bucket, because a permission is missing',
+    problem:
+      'S3 refuses CreateBucket with ObjectOwnership if the caller lacks ' +
+      's3:PutBucketOwnershipControls',
     error: 'AccessDenied',
     reason: 'S3 requires this permission whenever CreateBucket sets ObjectOwnership',
     advice: "Add s3:PutBucketOwnershipControls to the caller's policy.",
@@ -164,7 +166,8 @@ const CERTAIN_RULES = {
   'template-placeholder': {
     kind: 'request',
     title: "a template's placeholder in the partition, region or account of a policy's resource",
-    problem: 'IAM refuses a policy with an unfilled placeholder in an ARN',
+    problem:
+      "IAM refuses a policy with an unfilled placeholder in an ARN's partition, region or account",
     error: 'MalformedPolicyDocument',
     reason:
       'IAM rejects the ARN as malformed. In Keyspan, the ARN matches no resource, even in a Deny ' +
@@ -188,7 +191,7 @@ const CERTAIN_RULES = {
     error: 'CloudHsmInvalidRequestException',
     reason: 'AWS has no default mode for this HSM type, whereas Keyspan assumes FIPS',
     advice: 'Pass Mode to CreateCluster, with the value FIPS or NON_FIPS.',
-    source: '[measurements](https://github.com/RadiumGu/pix-proxy-samples)',
+    source: "[a user's tests](https://github.com/RadiumGu/pix-proxy-samples)",
   },
   'log-group-key': {
     ...LOG_KEY,
@@ -200,7 +203,7 @@ const CERTAIN_RULES = {
       'give CloudWatch Logs access',
     source:
       `${issue('hashicorp/terraform-provider-aws', 29_282)}; ${LOG_KEY_GUIDE}. ` +
-      'The error is inferred, unless the key is disabled or its policy gives no access',
+      'The error code is known only for a disabled key and a key policy that gives no access',
   },
   'missing-wait': {
     kind: 'request',

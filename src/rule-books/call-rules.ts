@@ -27,8 +27,8 @@ export const MECHANISM_RULES = {
   'mechanism-use': {
     ...MECHANISM,
     title: 'a mechanism in a call that it is not for',
-    problem: 'CloudHSM does not support a mechanism for this operation',
-    reason: 'CloudHSM has the mechanism, but not for this call',
+    problem: 'CloudHSM supports some mechanisms only for certain operations',
+    reason: 'CloudHSM refuses a call that uses such a mechanism for any other operation',
     advice: 'Choose a mechanism that the CloudHSM User Guide lists for this operation.',
     source: 'guide',
   },
@@ -37,7 +37,7 @@ export const MECHANISM_RULES = {
     clients: LIBRARY,
     title: 'CKM_AES_KEY_WRAP or CKM_AES_KEY_WRAP_PAD',
     problem: 'CloudHSM refuses the standard AES key wrap mechanisms',
-    reason: "this mechanism is in CloudHSM's list of mechanisms, but calls that use it fail",
+    reason: 'CloudHSM lists these mechanisms as supported, but calls that use them fail',
     advice:
       `Use ${citeMechanism('CLOUDHSM_AES_KEY_WRAP_NO_PAD')} or ` +
       `${citeMechanism('CLOUDHSM_AES_KEY_WRAP_ZERO_PAD')}.`,
@@ -67,7 +67,8 @@ export const MECHANISM_RULES = {
     clients: LIBRARY,
     title: 'ECDH with a standard KDF',
     problem: 'CloudHSM refuses ECDH with a standard KDF constant',
-    reason: 'CloudHSM accepts the X9.63 KDFs only under its own vendor-defined constants',
+    reason:
+      'CloudHSM has the X9.63 KDFs, but you must select them with its vendor-defined constants',
     advice:
       "Set the field kdf to CloudHSM's constant for your hash, such as " +
       'CKD_CLOUDHSM_X963_SHA256_KDF.',
@@ -128,7 +129,7 @@ export const MECHANISM_RULES = {
     problem: 'CloudHSM refuses to unwrap with AES-CBC and an all-zero IV',
     reason: 'the HSM type hsm2m.medium does not allow this IV for unwrapping',
     advice: 'Wrap the key with a random IV.',
-    source: "the guide's known issues. The error, `InvalidKeyException`, is assumed",
+    source: "the guide's known issues. The exception type, `InvalidKeyException`, is a guess",
   },
   'data-size': {
     kind: 'data',
@@ -149,7 +150,7 @@ const TOKEN = { kind: 'token', clients: LIBRARY, source: 'guide' } as const;
 const LOGIN = {
   kind: 'call',
   clients: LIBRARY,
-  reason: 'on CloudHSM, every object belongs to a crypto-user',
+  reason: 'on CloudHSM, you must log in as a crypto-user to use or change objects',
   advice: 'Call C_Login first.',
   source: 'the guide, which says that `CKA_PRIVATE` is true for every key',
 } as const;
@@ -195,7 +196,7 @@ export const CALL_RULES = {
     rv: 'SESSION_READ_ONLY',
     reason: 'CloudHSM needs a read-write session even for session objects',
     advice: 'Pass CKF_SERIAL_SESSION and CKF_RW_SESSION to C_OpenSession.',
-    source: 'probe. According to the guide, a read-only session cannot even be opened',
+    source: 'probe. The guide is stricter, and says that you cannot open a read-only session',
   },
   'session-count': {
     ...CALL,
@@ -235,7 +236,7 @@ export const CALL_RULES = {
     title: 'changing token keys or users during a migration',
     problem: 'CloudHSM refuses changes to keys and users while a cluster migrates',
     rv: 'FUNCTION_FAILED',
-    reason: 'a cluster is in limited-write mode while its HSM type changes',
+    reason: 'while a cluster migrates to another HSM type, its token keys and users are read-only',
     advice: 'Use session keys, or wait until the cluster is ACTIVE.',
     source: 'guide. The error code is inferred',
   },
@@ -281,7 +282,7 @@ export const CALL_RULES = {
     problem: 'CloudHSM refuses a logout when nobody is logged in',
     outcome: 'tolerated',
     rv: 'USER_NOT_LOGGED_IN',
-    reason: 'the standard requires this error, although SoftHSM2 does not return it',
+    reason: 'PKCS #11 requires this call to fail, although it succeeds in SoftHSM2',
     advice: 'Call C_Logout only once after a login, or ignore the error.',
     source: 'inferred from PKCS #11',
   },
@@ -290,7 +291,7 @@ export const CALL_RULES = {
     title: 'initializing a token or its PIN',
     problem: 'CloudHSM does not let PKCS #11 initialize a token or its PIN',
     rv: CALL.rv,
-    reason: 'CloudHSM does not have this function',
+    reason: 'CloudHSM has neither C_InitToken nor C_InitPIN',
     advice: 'On CloudHSM, skip this call and create a crypto-user with cloudhsm-cli.',
   },
   'token-label': {
@@ -333,9 +334,7 @@ export const FIPS_RULES = {
     liftedBy: 'ecdsaWithWeakHash',
     reason: 'in FIPS mode, the hash must be as strong as the key',
     advice: 'Use SHA-256 with P-256, SHA-384 with P-384, and SHA-512 with P-521.',
-    source:
-      'guide. The probe tested SHA-1. The rule is inferred for `CKM_ECDSA`, where Keyspan judges ' +
-      'the hash by its length',
+    source: 'guide. The probe tested SHA-1. The rule is inferred for `CKM_ECDSA`',
   },
   'fips-rsa-pkcs': {
     ...FIPS,
@@ -344,8 +343,8 @@ export const FIPS_RULES = {
     reason: 'FIPS mode does not allow PKCS #1 v1.5 padding for these operations',
     advice: 'Use CKM_RSA_PKCS_OAEP.',
     source:
-      'guide. The error code is inferred. For decryption, the error is ' +
-      '`CKR_ENCRYPTED_DATA_INVALID`, as in the probe',
+      'guide. Decryption fails with `CKR_ENCRYPTED_DATA_INVALID` instead, as in the probe. For ' +
+      'the other operations, the error code is inferred',
   },
   'fips-des3': {
     ...FIPS,
@@ -354,8 +353,7 @@ export const FIPS_RULES = {
     reason: 'FIPS mode does not allow triple DES',
     advice: 'Use AES.',
     source:
-      'guide and probe. In FIPS mode, CloudHSM can still decrypt with a triple DES key, but ' +
-      'Keyspan cannot',
+      'guide and probe. Keyspan also refuses decryption, which CloudHSM still allows in FIPS mode',
   },
   'fips-ed25519': {
     ...FIPS,
@@ -397,7 +395,7 @@ export const UNCERTAIN_RULES = {
     outcome: 'uncertain',
     title: "using the parent's session after a fork",
     problem: 'CloudHSM may refuse a session that a forked process has inherited',
-    reason: "Keyspan opens the session again, but AWS's library may not",
+    reason: "Keyspan reopens the session in the child process, but AWS's library may not",
     advice: 'In the child, call C_Initialize and open a new session.',
   },
   'derive-on-public-key': {
@@ -444,7 +442,7 @@ export const UNCERTAIN_RULES = {
     problem: 'CloudHSM may refuse an empty OAEP label whose pointer is not NULL',
     reason: 'one project reports that CloudHSM refuses such a label in C_UnwrapKey',
     advice: 'Set pSourceData to NULL if ulSourceDataLen is 0.',
-    source: 'a note in Cosmian KMS, which is tested on a real cluster',
+    source: 'a note in Cosmian KMS, a project that tests on a real cluster',
   },
   'openssl-oaep': {
     kind: 'mechanism',

@@ -23,8 +23,8 @@ export const TEMPLATE_RULES = {
     reason: 'CloudHSM does not accept this key type in this call',
     advice: 'Use CKK_RSA, CKK_EC, CKK_AES or, for an HMAC, CKK_GENERIC_SECRET.',
     source:
-      'the probe for `CKK_EC_EDWARDS` and HMAC key types, and the guide for importing ML-DSA ' +
-      'keys. The rule is inferred for unwrapping ML-DSA keys',
+      'the probe tested `CKK_EC_EDWARDS` and HMAC key types. The guide rules out importing ' +
+      'ML-DSA keys. For unwrapping them, the rule is inferred',
   },
   'always-private': {
     ...INVALID,
@@ -40,18 +40,17 @@ export const TEMPLATE_RULES = {
     problem: 'CloudHSM refuses keys whose value can be read',
     reason: 'on CloudHSM, CKA_SENSITIVE is true for every secret or private key',
     advice: 'Remove CKA_SENSITIVE from the template. To export the key, use C_WrapKey.',
-    source:
-      'the guide for key pairs, and Besu for derived keys. The rule is inferred for other keys',
+    source: 'guide (key pairs) and Besu (derived keys). The rule is inferred for other keys',
   },
   'attribute-misplaced': {
     ...ATTRIBUTE,
     title: 'an attribute that does not belong to the call or the kind of key',
     problem: 'CloudHSM refuses an attribute for this call or this kind of key',
     rv: 'TEMPLATE_INCONSISTENT',
-    reason: 'in this template, CloudHSM refuses the attribute regardless of its value',
+    reason: 'CloudHSM refuses such an attribute regardless of its value',
     advice: LEAVE_OUT,
     source:
-      'guide. The rule is inferred for flags that are false. For `CKA_VALUE_LEN` in ' +
+      'guide. For a flag that is set to false, the rule is inferred. For `CKA_VALUE_LEN` in ' +
       '`C_UnwrapKey`, the error is `CKR_ATTRIBUTE_TYPE_INVALID`, as in the probe',
   },
   'attribute-unknown': {
@@ -79,7 +78,7 @@ export const TEMPLATE_RULES = {
     rv: 'TEMPLATE_INCOMPLETE',
     reason: 'CloudHSM requires this attribute',
     advice: 'Add the attribute to the template.',
-    source: 'the guide, which gives the error code as `CKR_ATTRIBUTE_INCOMPLETE`',
+    source: 'the guide, which names a nonstandard error code, `CKR_ATTRIBUTE_INCOMPLETE`',
   },
   'attribute-value': {
     ...ATTRIBUTE,
@@ -146,7 +145,8 @@ export const TEMPLATE_RULES = {
     title: 'a template without CKA_EXTRACTABLE',
     problem: 'CloudHSM makes a key exportable unless its template says otherwise',
     outcome: 'different',
-    reason: 'CKA_EXTRACTABLE was false by default in this run, but is true by default on CloudHSM',
+    reason:
+      'CKA_EXTRACTABLE defaults to true on CloudHSM, but to false in libraries such as SoftHSM2',
     advice:
       "Set CKA_EXTRACTABLE in the key's template: false to keep the key in the HSM, or true to " +
       'allow its export.',
@@ -168,9 +168,7 @@ export const TEMPLATE_RULES = {
     title: "a search by a flag that a key's template left out",
     problem: 'CloudHSM returns different keys for this search',
     outcome: 'different',
-    reason:
-      "the key's template did not set this flag. On CloudHSM, the flag has a different default " +
-      'or does not exist',
+    reason: 'on CloudHSM, the omitted flag has a different default or does not exist',
     advice: 'Search by CKA_LABEL or CKA_ID instead, or set the flag when you create the key.',
     source: 'guide',
   },
@@ -201,7 +199,9 @@ export const SIZE_RULES = {
     ...SIZE,
     title: 'a key size that CloudHSM does not have',
     problem: 'CloudHSM refuses keys of this size',
-    reason: 'RSA takes 2048 to 4096 bits in steps of 256, and a generic secret up to 800 bytes',
+    reason:
+      'an RSA key must have 2048 to 4096 bits, in steps of 256. A generic secret can have up to ' +
+      '800 bytes',
     advice: 'Use a key of a supported size, such as RSA with 2048 bits or AES with 32 bytes.',
     source:
       'probe. The rule is inferred for derived keys. For an imported private RSA key, the error ' +

@@ -16,7 +16,9 @@ export const UNCERTAIN_AWS_RULES = {
     outcome,
     title: 'a principal in an account that has no users or roles in Keyspan',
     problem: 'AWS may refuse a principal from another account',
-    reason: 'AWS refuses a principal that does not exist, and Keyspan does not know this account',
+    reason:
+      'Keyspan cannot tell whether the principal exists. AWS refuses a principal that does not ' +
+      'exist',
     advice:
       "Make sure that the principal exists, and that the key's region is enabled in the " +
       "principal's account.",
@@ -58,8 +60,8 @@ export const UNCERTAIN_AWS_RULES = {
     title: 'a request without the other EC2 or Route 53 permissions that AWS lists for it',
     problem: 'CloudHSM may refuse a request whose caller lacks network permissions',
     reason:
-      'AWS lists these permissions for the action, but does not say in which cases they are ' +
-      'required',
+      'AWS lists extra EC2 or Route 53 permissions for some actions, but does not say when they ' +
+      'are required',
     advice: "Add these actions to the caller's policy.",
     source: "inferred from AWS's Service Authorization Reference",
   },
@@ -68,7 +70,9 @@ export const UNCERTAIN_AWS_RULES = {
     outcome,
     title: 'an additional permission that a policy allows only under a condition on the resource',
     problem: 'AWS may deny a request, because a permission that it needs has a condition',
-    reason: 'AWS does not say which condition keys it sets when it checks this permission',
+    reason:
+      'a policy allows a dependent action only under a condition. AWS does not say which ' +
+      'condition keys it sets for that action',
     advice: 'Try the request on AWS, or allow the action without the condition.',
     source: 'inferred',
   },
@@ -126,8 +130,8 @@ export const UNCERTAIN_AWS_RULES = {
     title: 'a request to a region in another partition than the installation',
     problem: 'Keyspan cannot check the ARNs of a request to another partition',
     reason:
-      "Keyspan checks ARNs against the installation's partition, so it accepts ARNs that AWS " +
-      'would refuse in this region',
+      'Keyspan expects ARNs from its own partition, but AWS expects them from the partition of ' +
+      "the request's region",
     advice: "Start a new installation, and pass the request's region to --region.",
     source: 'inferred',
   },
@@ -189,7 +193,7 @@ export const UNCERTAIN_AWS_RULES = {
     advice: "Follow the syntax in AWS's reference.",
     source:
       'CloudHSM guide, "Reference for CloudHSM CLI commands". ' +
-      'See [the list](cloudhsm-cli.md#options-that-aws-lacks)',
+      'See [the undocumented forms](cloudhsm-cli.md#options-that-aws-lacks)',
   },
   'backup-misses-changes': {
     kind: 'request',

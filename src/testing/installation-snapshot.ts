@@ -2,7 +2,8 @@ import { callOperator } from '../installation/operator-client.js';
 import type { Home } from '../core/home-paths.js';
 
 /**
- * A saved state of the installation. `keyspan.restore` returns to that state, any number of times.
+ * A saved state of the installation. You can pass the same snapshot to `keyspan.restore` any number
+ * of times.
  */
 export class InstallationSnapshot implements AsyncDisposable {
   readonly id: string;

@@ -61,7 +61,10 @@ interface Found {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** A running installation, as `startKeyspan`, `connectKeyspan` and `beginTest` return it. */
+/**
+ * Controls a running installation. You get this object from `startKeyspan`, `connectKeyspan` or
+ * `beginTest`.
+ */
 export class Keyspan implements AsyncDisposable {
   /** the installation's directory, for `keyspan --home` */
   readonly home: string;
@@ -139,8 +142,8 @@ export class Keyspan implements AsyncDisposable {
   /**
    * Returns a `Keyspan` object for one test. Calling `stop` on that object ends the test: it clears
    * the test's faults, brings HSMs back up, resets the clock, and deletes the test's tokens and
-   * snapshots. Methods that would disturb other tests, such as killing an HSM, first wait for the
-   * running tests of other processes to end.
+   * snapshots. Some methods, such as `kill`, would disturb other tests. These methods first wait
+   * until the tests running in other processes have ended.
    */
   async beginTest(name: string): Promise<Keyspan> {
     return await this.beginTestOf({ pid: process.pid }, name);

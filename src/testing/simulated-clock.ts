@@ -22,7 +22,8 @@ export class SimulatedClock {
   }
 
   /**
-   * Advances the clock, and returns when everything that became due has been processed.
+   * Advances the clock, and waits until Keyspan has run the tasks that are then due, such as key
+   * deletions.
    * @param by a number of milliseconds, or a duration such as `30d`, `12h` or `1w2d`. A negative
    * value, such as `-1d`, moves the clock back
    * @throws KeyspanError KeyspanUsage for an invalid duration

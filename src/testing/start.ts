@@ -23,8 +23,9 @@ import { KeyspanError } from '../core/errors.js';
 
 /**
  * The installation's options, named like the flags of `keyspan run` but in camel case
- * (docs/reference/configuration.md). Unlike the flag, `faults` is on by default. Options for
- * running on several machines, such as `store` and `join`, cause an error.
+ * (docs/reference/configuration.md). The option `faults` is on by default, whereas the flag
+ * `--faults` is off by default. Options for running on several machines, such as `store` and
+ * `join`, cause an error.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,

@@ -13,8 +13,8 @@ export { startKeyspan, type KeyspanOptions };
 
 /**
  * Connects to an installation that `keyspan run`, `shareKeyspan` or `keyspan up` has started. It
- * finds the installation through the environment variables. Calling `stop` on the result closes its
- * clients, but leaves the installation running.
+ * looks for the installation in `KEYSPAN_HOME`, by default `~/.keyspan`. Calling `stop` on the
+ * result closes its clients, but leaves the installation running.
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
@@ -30,8 +30,8 @@ interface Shared {
 let shared: Shared | undefined;
 
 /**
- * Starts one installation for all workers of a test runner, and sets its variables in
- * `process.env`. Call this function in the runner's global setup. Repeated calls share the
+ * Starts one installation for all workers of a test runner, and adds the variables that clients
+ * need to `process.env`. Call this function in the runner's global setup. Repeated calls share the
  * installation.
  *
  * If the tests run inside `keyspan run`, the new installation inherits `--fips` and `--enforce`

@@ -32,13 +32,21 @@ const CLIENTS: Readonly<Record<Client, string>> = {
   cli: 'the CLI',
 };
 
+function describeOutcome({ clients, outcome, rv }: Rule): string[] {
+  // the introduction of their section says what happens
+  if (outcome === 'uncertain') return [];
+  if (outcome === 'different') return ['Not refused, but the result differs'];
+  const hasCode = rv && clients.includes('pkcs11');
+  const refusal = hasCode ? `Refused with \`CKR_${rv}\`` : 'The call is refused';
+  return [outcome === 'tolerated' ? `${refusal}, which programs usually expect` : refusal];
+}
+
 function formatRule([id, rule]: [string, Rule]): string {
-  const { clients, outcome = 'refused', rv } = rule;
-  const isForAll = clients.length === ALL_CLIENTS.length;
-  const names = isForAll ? 'all clients' : clients.map((one) => CLIENTS[one]).join(', ');
-  const code = rv && clients.includes('pkcs11') ? ` (\`CKR_${rv}\`)` : '';
-  const result = `${capitalize(outcome)}${code} for ${names}: ${quoteNames(rule.reason)}`;
-  return formatRuleItem(id, rule, result);
+  const isForAll = rule.clients.length === ALL_CLIENTS.length;
+  const names = isForAll ? 'all' : rule.clients.map((client) => CLIENTS[client]).join(', ');
+  const reason = capitalize(quoteNames(rule.reason));
+  const sentences = [reason, ...describeOutcome(rule), `Clients: ${names}`];
+  return formatRuleItem(id, rule, sentences.join('. '));
 }
 
 test('the manual is generated from the rules', async () => {

@@ -61,7 +61,7 @@ export function define(program: Command): void {
     .addOption(clusterOption())
     .handleLazily(async () => (await import('./lost-keys.js')).recoverLost);
   cluster
-    .add('discard-lost', 'mark the keys, objects and tokens that no HSM has as deleted')
+    .add('discard-lost', 'give up on lost keys, objects and tokens, and mark them as deleted')
     .option(
       '--key-version <id>',
       "discard only this old version of a KMS key's material",
@@ -78,7 +78,7 @@ function defineReview(cluster: Command): void {
   cluster
     .add(
       'review',
-      "review a cluster's zones, users, quorums and backups; exit code 1 if a finding is a FAULT",
+      "review a cluster's zones, users, quorums and backups; exit code 1 if it finds a fault",
     )
     .argument('[target]', "a cluster's id, or a folder with the output of AWS's tools")
     .option(

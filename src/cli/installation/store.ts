@@ -17,7 +17,7 @@ import { printResult } from '../../terminal/output.js';
 export function define(program: Command): void {
   const store = program.add('store', "the installation's database");
   store
-    .add('adopt', "accept a database that is older than the HSMs' files, and continue with it")
+    .add('adopt', 'continue with a database that you restored from an old copy')
     .addOption(clusterOption())
     .handle(adoptStore);
   store

@@ -105,7 +105,7 @@ export function define(program: Command): void {
   withRemote(
     group.add(
       'stdio',
-      "relay PKCS #11 calls from standard input to a cluster; for p11-kit's setting `remote: |…`",
+      'connect p11-kit to a cluster; p11-kit runs this command through its `remote` setting',
     ),
   ).handle(pkcs11Stdio);
 }

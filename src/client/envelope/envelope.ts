@@ -28,9 +28,8 @@ export type { ByteSource };
 
 /**
  * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
- * memory. If you stop reading the output, it closes `source`. If the request to KMS fails, `source`
- * stays open and unread for 30 seconds, so that you can retry with it. If you do not retry, close
- * `source` yourself.
+ * memory. If you stop reading the output, it closes `source`. If the request to KMS fails, you have
+ * 30 seconds to retry with the same `source`. If you do not retry, close `source` yourself.
  * @throws KeyspanError (KeyspanUsage) if an earlier call has read or closed `source`, or if other
  * code reads from `source` after you call this function. Also throws any error from the source or
  * from GenerateDataKey
@@ -83,10 +82,10 @@ async function* encryptUnderNewKey(
 
 /**
  * Decrypts the output of `encryptStream`. Do not use the plaintext until the stream has ended
- * without an error, because truncation is detected only at the end. If you pass `options.context`,
- * the file's encryption context must include all of those pairs. If you pass `options.keyId`, the
- * file must be encrypted under that key. The function closes `source`, even if KMS fails or you
- * stop reading.
+ * without an error, because truncation is detected only at the end. The file's encryption context
+ * must include every name-value pair that you pass in `options.context`. If you pass
+ * `options.keyId`, the file must be encrypted under that key. The function closes `source`, even if
+ * KMS fails or you stop reading.
  * @throws KeyspanError (KeyspanFileFormat) if the file has the wrong format or was modified. Also
  * throws any error from the source or from Decrypt
  */

@@ -45,8 +45,8 @@ export interface CliUser {
 
 export interface ChangedUser extends CliUser {
   /**
-   * the HSMs that missed this change. They reject the user's logins until you repeat the change
-   * while they are in service
+   * the HSMs that missed this change. The user cannot log in to these HSMs. Repeat the change when
+   * they are back in service
    */
   readonly 'missed-by'?: readonly string[];
 }
@@ -58,7 +58,10 @@ export interface UnsignedToken {
   readonly token: Uint8Array;
 }
 
-/** One entry in the list of quorum tokens. It combines the tokens from all HSMs. */
+/**
+ * One entry in the result of `HsmQuorum.list`. Tokens with the same user, service and key share one
+ * entry.
+ */
 export type ListedToken =
   | {
       readonly username: string;

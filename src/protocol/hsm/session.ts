@@ -272,7 +272,8 @@ export const HSM_SESSION_ACTIONS = {
   ),
   /**
    * only the user `admin` can call this action, and only with a client certificate that chains to a
-   * trust anchor. Returns `cutsOffKms` if a custom key store is connected to the cluster
+   * trust anchor. `cutsOffKms` warns that KMS can no longer use the custom key store on this
+   * cluster, because KMS has no client certificate
    */
   MtlsSetEnforcement: action(
     object({ session, level: oneOf(...MTLS_LEVELS), approval: approved }),

@@ -51,7 +51,10 @@ const signature = (blob: BytesSchema): Schema<Uint8Array> => blob({ min: 64, max
 export const signedTokenSchema = (blob: BytesSchema): Schema<SignedToken> =>
   object({ token: blob({ min: 16, max: 1_024 }), signature: signature(blob) });
 
-/** The concatenated tokens of all HSMs, with the approvers' signatures. */
+/**
+ * A quorum's approval of an operation. `data` is the result of `joinTokens`, which each approver
+ * signs.
+ */
 export interface Approval {
   readonly data: Uint8Array;
   readonly signatures: readonly {

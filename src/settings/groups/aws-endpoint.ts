@@ -57,8 +57,8 @@ export const ENDPOINT_SETTINGS = {
    */
   singleRegion: { type: types.boolean, default: false },
   /**
-   * Stops Keyspan from treating an unknown 12-digit access key id as an account id. Applies only if
-   * `auth` is `any`.
+   * If `auth` is `any`, an unknown access key id of 12 digits selects the account with that id. Set
+   * this to use the installation's account instead.
    */
   singleAccount: { type: types.boolean, default: false },
 
@@ -69,12 +69,12 @@ export const ENDPOINT_SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /** The flag sets `closingLine` to `false`. */
+  /** To hide the count, pass the flag or set this to `false`. */
   closingLine: {
     type: types.boolean,
     default: true,
     flag: '--no-closing-line',
-    help: 'do not print the final count of requests that AWS would have refused',
+    help: 'at the end, do not print how many requests AWS would have refused',
   },
   /**
    * See [Checking programs in

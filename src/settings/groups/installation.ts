@@ -91,8 +91,8 @@ export const INSTALLATION_SETTINGS = {
    */
   regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
   /**
-   * An existing cluster keeps its account. A seed from local-kms can use [an id of another
-   * length](docs/reference/services.md#free-ids).
+   * An existing cluster keeps its account. With `--seed`, the id [need not have 12
+   * digits](docs/reference/services.md#free-ids).
    */
   account: {
     type: { schema: accountOfKeys, expected: '12 digits' },

@@ -16,8 +16,8 @@ export const KMS_SETTINGS = {
   /** How long a change to a key policy or alias takes to become effective, by default 0. */
   consistencyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
   /**
-   * How long requests for a new key fail with `NotFoundException`, by default 0. Keys from a seed
-   * are available at once.
+   * How long KMS returns `NotFoundException` for a key after you create it, by default 0. Keys from
+   * a seed are available at once.
    */
   newKeyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
   /**
@@ -42,8 +42,8 @@ export const KMS_AND_S3_SETTINGS = {
     help: "like --enforce, but only for AWS's rules about IAM users and roles",
   },
   /**
-   * How long creating, retiring or revoking a grant takes to become effective. To use a new grant
-   * sooner, pass its grant token.
+   * How long it takes for a grant to start or stop working after you create, retire or revoke it.
+   * To use a new grant sooner, pass its grant token.
    */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   /** The root certificates for [attestation documents](docs/guides/kms.md#nitro-enclaves). */

@@ -27,7 +27,7 @@ export const MACHINE_SETTINGS = {
     flag: '--shared <directory>',
     help: 'a directory that all machines mount, for backups and S3 objects',
   },
-  /** By default, Keyspan picks the least used of the zones a, b and c. The choice is permanent. */
+  /** The default is the least used of a, b and c. You cannot change it later. */
   zone: {
     type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
     flag: '--zone <zone>',
@@ -43,8 +43,8 @@ export const MACHINE_SETTINGS = {
     help: "this machine's name; by default its host name",
   },
   /**
-   * How long a machine keeps serving if it cannot reach etcd. If a machine dies, write requests
-   * wait up to this long. Allow for an etcd election, which can take 3 s.
+   * How long a machine keeps serving without etcd. If a machine dies, writes wait up to this long.
+   * Choose more than the 3 s that an etcd election can take.
    */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 } as const satisfies Record<string, Setting>;

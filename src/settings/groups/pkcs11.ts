@@ -53,8 +53,8 @@ export const PKCS11_SETTINGS = {
     help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
   },
   /**
-   * The secret for clients of `pkcs11Port`. It is optional only if `bind` is a loopback
-   * address or `auth` is `any`.
+   * The secret for clients of `pkcs11Port`. It is required if other machines can reach the port and
+   * `auth` is `verify`.
    */
   pkcs11Secret: {
     type: types.matching(

@@ -49,8 +49,8 @@ export const XKS_SETTINGS = {
   /** The private key for `keyStoreCertificate`. */
   keyStorePrivateKey: { type: types.path },
   /**
-   * Maps a VPC endpoint service's private DNS name to its proxy's address: `{ PRIVATE-DNS-NAME:
-   * 'HOST:PORT' }`.
+   * Where to connect if a key store uses a VPC endpoint service. Map the service's private DNS name
+   * to the proxy's address: `{ PRIVATE-DNS-NAME: 'HOST:PORT' }`.
    */
   keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema), kind: 'map' }, default: {} },
   /** How long a proxy has to respond. The default is what AWS allows. */

@@ -2,6 +2,8 @@ import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
+import type { AwsRuleId } from '../../../src/rule-books/aws-rules.js';
+import type { RuleId } from '../../../src/rule-books/cloudhsm-rules.js';
 import type { Rule } from '../../../src/rule-books/rule.js';
 
 /** Returns a page with new lines between each `<!-- generated: NAME -->` and `<!-- end -->`. */
@@ -45,13 +47,35 @@ export const quoteNames = (text: string): string =>
     '`$&`',
   );
 
+/** Baselines contain titles, so these cannot be reworded. The manual shows the problem instead. */
+const WITH_UNCLEAR_TITLE: ReadonlySet<string> = new Set<AwsRuleId | RuleId>([
+  'certificate-storage',
+  'default-no-use',
+  'ec2-permission',
+  'enforcement-login',
+  'java-oaep-mgf',
+  'mechanism-use',
+  'missing-wait',
+  'oaep-mgf',
+  'ownership-permission',
+  'parameter-partition',
+  'permission-condition',
+  'recreated-principal',
+  'region-partition',
+  'template-placeholder',
+]);
+
+/** Names in the headings of rules that `quoteNames` does not recognize. */
+const OTHER_NAMES = /\b(?:Mode|CreateBucket|ObjectOwnership|s3:\w+|cluster mtls [\w-]+)\b/g;
+
 /** Formats one of CloudHSM's or AWS's rules as a list item. The advice is left to the report. */
 export function formatRuleItem(
   id: string,
-  { title, source }: Pick<Rule, 'title' | 'source'>,
+  { title, problem, source }: Pick<Rule, 'title' | 'problem' | 'source'>,
   result: string,
 ): string {
+  const heading = quoteNames(WITH_UNCLEAR_TITLE.has(id) ? problem : title);
   const text = `${result}. *Source: ${source}.*`;
   const lines = wrap(text, { indent: 2, columns: 125 });
-  return `- **${capitalize(quoteNames(title))}** (\`${id}\`).\n  ${lines}`;
+  return `- **${capitalize(heading.replaceAll(OTHER_NAMES, '`$&`'))}** (\`${id}\`).\n  ${lines}`;
 }
