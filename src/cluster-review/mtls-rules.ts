@@ -42,7 +42,7 @@ export const MTLS_RULES = {
     harm:
       'Only the user named admin can switch mutual TLS off, and that user needs a client that ' +
       'can still connect. Restoring a backup also restores its mutual TLS settings.',
-    example: 'mutual TLS is enforced, and the only trust anchor expires next month.',
+    example: 'you risk a lockout if mutual TLS is enforced and the only trust anchor expires soon.',
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
       unlessMtlsSupported(given) ||

@@ -50,7 +50,7 @@ export const TEMPLATE_RULES = {
     reason: 'CloudHSM refuses such an attribute regardless of its value',
     advice: LEAVE_OUT,
     source:
-      'guide. For a flag that is set to false, the rule is inferred. For `CKA_VALUE_LEN` in ' +
+      'guide. Keyspan infers that even the value false is refused. For `CKA_VALUE_LEN` in ' +
       '`C_UnwrapKey`, the error is `CKR_ATTRIBUTE_TYPE_INVALID`, as in the probe',
   },
   'attribute-unknown': {

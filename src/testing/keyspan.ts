@@ -318,7 +318,7 @@ export class Keyspan implements AsyncDisposable {
     return new InstallationSnapshot(this.#home, id);
   }
 
-  /** Undoes everything since a snapshot. Keys that were destroyed in the meantime work again. */
+  /** Restores what a snapshot contains. Keys that were destroyed in the meantime work again. */
   async restore(snapshot: Pick<InstallationSnapshot, 'id'>): Promise<void> {
     await this.#test?.claim();
     await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });

@@ -22,7 +22,7 @@ export function define(program: Command): void {
     )
     .handle(takeSnapshot);
   snapshot
-    .add('restore', 'undo everything since a snapshot, including deletions')
+    .add('restore', 'return keys, users and policies to a snapshot, even deleted ones')
     .argument('<id>', "the snapshot's name, or its generated id (snapshot-…)")
     .handle(restoreSnapshot);
   snapshot
