@@ -146,6 +146,10 @@ export function nameWholeToken({ token, objects }: LostKey): string {
   return line`the token ${token?.label ?? ''} with all its objects` + count;
 }
 
+/** Whether it is material that only KMS keys with a scheduled deletion use. */
+const isPendingDeletion = ({ kmsKeys, pendingDeletion }: LostKey): boolean =>
+  pendingDeletion !== undefined && pendingDeletion.length === kmsKeys?.length;
+
 function adviseGivingUp(lost: readonly LostKey[], cluster: string | undefined): string[] {
   const has = (wanted: LostKey['kind']): boolean => lost.some(({ kind }) => kind === wanted);
   const tokens = lost.filter(({ kind }) => kind === 'token').map(nameWholeToken);
@@ -154,8 +158,14 @@ function adviseGivingUp(lost: readonly LostKey[], cluster: string | undefined): 
     ...(tokens.length > 0 ? [`delete ${tokens.join(' and ')}`] : []),
   ];
   const forKms = 'see what to do about each KMS key: keyspan key show KEY';
-  if (effects.length === 0) return [`Otherwise, ${forKms}`];
   const discard = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
+  if (lost.every(isPendingDeletion)) {
+    return [
+      'Otherwise, wait until these KMS keys are deleted as scheduled.',
+      `If they are in a key store, you can give up their material now: ${discard}`,
+    ];
+  }
+  if (effects.length === 0) return [`Otherwise, ${forKms}`];
   return [
     `Otherwise, ${effects.join(', and ')}: ${discard}`,
     ...(has('kms-material') ? [`Then ${forKms}`] : []),

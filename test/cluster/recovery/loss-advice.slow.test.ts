@@ -103,3 +103,21 @@ test('a key store that has lost keys, and then its cluster', MANY_STEPS, async (
     expect.soft(await said(`cluster create --from-backup ${backup}`)).toContain('restore-backup');
   });
 });
+
+test('a lost key of a key store is scheduled for deletion', MANY_STEPS, async () => {
+  const scene = await openScene();
+  const { run, text } = scene;
+  await text('key-store create letters');
+  const { cluster } = JSON.parse(await text('key-store show letters --json'));
+  const goBack = await scene.save('hsms');
+  await text('key create --key-store letters --alias unsaved');
+  await goBack();
+  await scene.up();
+  const check = `cluster check --cluster ${cluster}`;
+  const discard = `cluster discard-lost --cluster ${cluster}`;
+  expect((await run(check)).said).not.toContain(discard);
+  await text('key delete unsaved --yes');
+  expect((await run(check)).said).toContain(`keyspan ${discard}`);
+  await text(discard);
+  await text(check);
+});
