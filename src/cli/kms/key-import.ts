@@ -112,9 +112,10 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
     return arn;
   } catch (error) {
     const isWithdrawn = await withdraw({ ...options, key: arn }, added);
+    const cause = interrupt.isPending ? 'The import was interrupted' : 'The import failed';
     const outcome = isWithdrawn
-      ? `The import failed, so the new key ${arn} is scheduled for deletion.`
-      : `The import failed, and the new key ${arn} could not be deleted.`;
+      ? `${cause}, so the new key ${arn} is scheduled for deletion.`
+      : `${cause}, and the new key ${arn} could not be deleted.`;
     // the signal ends the process before the error is printed
     if (interrupt.isPending)
       note(isWithdrawn ? outcome : `${outcome} ${adviseToFinish(options, arn)}`);
