@@ -61,8 +61,3 @@ changes:
     why: >-
       The old steps saw only ten keys. The new ones compare the clusters and stop while a key or a
       user is missing. The test chooses steps by their wording, so it skips the copying.
-  - file: test/verdicts/check/whole-reports.slow.test.ts
-    test: a failing check
-    failure: defaults to true on CloudHSM
-    reason: wording
-    why: The reason now names the library whose default differs.

@@ -145,8 +145,7 @@ export const TEMPLATE_RULES = {
     title: 'a template without CKA_EXTRACTABLE',
     problem: 'CloudHSM makes a key exportable unless its template says otherwise',
     outcome: 'different',
-    reason:
-      'CKA_EXTRACTABLE defaults to true on CloudHSM, but to false in libraries such as SoftHSM2',
+    reason: 'CKA_EXTRACTABLE was false by default in this run, but is true by default on CloudHSM',
     advice:
       "Set CKA_EXTRACTABLE in the key's template: false to keep the key in the HSM, or true to " +
       'allow its export.',
