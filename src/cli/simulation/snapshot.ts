@@ -22,7 +22,7 @@ export function define(program: Command): void {
     )
     .handle(takeSnapshot);
   snapshot
-    .add('restore', 'return keys, users and policies to a snapshot, even deleted ones')
+    .add('restore', 'restore the state that a snapshot saved, including deleted keys')
     .argument('<id>', "the snapshot's name, or its generated id (snapshot-…)")
     .handle(restoreSnapshot);
   snapshot
