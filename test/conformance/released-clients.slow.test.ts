@@ -1,3 +1,5 @@
+import { KMS } from '@aws-sdk/client-kms';
+import { createHmac } from 'node:crypto';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -32,7 +34,7 @@ function useClients(release: string, endpoint: string) {
   };
 }
 
-describe.each(['0.9.0', '0.10.0'])('a home of %s', (release) => {
+describe.each(['0.9.0', '0.10.0', '0.11.0'])('a home of %s', (release) => {
   const getRunning = testReleasedHome(release);
 
   test('keeps its client folders, a revocation and a changed password', async () => {
@@ -72,9 +74,30 @@ describe.each(['0.9.0', '0.10.0'])('a home of %s', (release) => {
     expect(limited.map(({ state }) => state).sort()).toEqual(['revoked', 'valid']);
     expect(await list()).toMatch(/unlisted.*\/leaver/);
   });
+
+  if (release === '0.10.0') return;
+
+  test("keeps an imported key in another region, and an AWS-managed key's policy", async () => {
+    const saved = JSON.parse(readFileSync(join(VECTORS, `home-${release}/expect.json`), 'utf8'));
+    const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+    const connect = (region: string) =>
+      new KMS({ endpoint: getRunning().endpoint, region, credentials });
+
+    const Message = Buffer.from('hi');
+    const { Mac } = await connect('eu-west-1').generateMac({
+      KeyId: 'alias/own',
+      MacAlgorithm: 'HMAC_SHA_256',
+      Message,
+    });
+    const secret = Buffer.from(saved.importedHmacSecret, 'hex');
+    expect(Buffer.from(Mac)).toEqual(createHmac('sha256', secret).update(Message).digest());
+
+    const tags = connect('us-east-1').listResourceTags({ KeyId: saved.managedKey });
+    await expect(tags).rejects.toMatchObject({ name: 'AccessDeniedException' });
+  });
 });
 
-describe.each(['0.9.0', '0.10.0'])('what %s has saved', (release) => {
+describe.each(['0.9.0', '0.10.0', '0.11.0'])('what %s has saved', (release) => {
   test('a home keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', () =>
     expectKemKeyEndpointAndTags(release));
 
@@ -89,8 +112,8 @@ describe.each(['0.9.0', '0.10.0'])('what %s has saved', (release) => {
     expectRecordKept(release));
 });
 
-test('a record file of 0.10.0 keeps its waste, and matches its baseline', async () => {
-  const folder = join(VECTORS, 'waste-0.10.0');
+test.each(['0.10.0', '0.11.0'])('a record file of %s keeps its waste', async (release) => {
+  const folder = join(VECTORS, `waste-${release}`);
   const report = ['report', folder, '--fail-on-waste'];
   const { code, stdout } = await quickKeyspan(report);
   expect([code, String(stdout)]).toEqual([1, expect.stringContaining('repeated-decrypt')]);
