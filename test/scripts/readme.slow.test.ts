@@ -63,9 +63,17 @@ test('the examples of cloudhsm-cli', async () => {
 test("the README's commands print what it shows", MANY_STEPS, async () => {
   await using own = await Installation.up();
   const folder = temporaryDirectory();
-  symlinkSync(packageFile('bin'), join(folder, 'bin'));
-  await expectWalkthrough(
-    ['README.md'],
-    async (script) => (await own.shell(`cd '${folder}'\n${script}`, withoutNpm())).stdout,
+  // as in a clone, where a program imports 'keyspan' through the package's own exports
+  for (const name of ['bin', 'dist', 'package.json']) {
+    symlinkSync(packageFile(name), join(folder, name));
+  }
+  const runInClone = async (script: string): Promise<string> =>
+    (await own.shell(`cd '${folder}'\n${script}`, withoutNpm())).stdout;
+  await expectWalkthrough(['README.md'], runInClone);
+
+  const withoutPrivate = `cd demo; sed -i 's/ --private//' suite.sh
+    keyspan check --softhsm -- sh -e suite.sh 2>&1 || echo "exit code $?"`;
+  expect(await runInClone(withoutPrivate)).toMatch(
+    /Key generated[^]*always-private[^]*exit code 1/,
   );
 });
