@@ -22,12 +22,22 @@ const FOLLOWER_TESTS = new RegExp(
     'native-files/home-module|pkcs11/|websocket/)',
 );
 
+const hasTag = (test: string, tag: string): boolean => readTags(test).includes(tag);
+
 /** Whether a file runs in a mode, which scripts/test passes. Plain vitest runs both tiers. */
 function isChosen(mode: string, test: string): boolean {
   const tier = findTier(test);
-  if (mode === 'archive') return readTags(test).includes('archive');
+  if (mode === 'archive') return hasTag(test, 'archive');
+  if (mode === 'release') return hasTag(test, 'packaging');
+  if (mode === 'slow') return tier === 'slow' && !hasTag(test, 'packaging');
   if (mode === 'follower') return tier === 'slow' && FOLLOWER_TESTS.test(test);
-  return ['default', 'slow', 'containers'].includes(mode) ? tier === mode : tier !== 'containers';
+  return ['default', 'containers'].includes(mode) ? tier === mode : tier !== 'containers';
+}
+
+/** The files with this tag, in the modes that repeat files with the archive and on a follower. */
+function listRepeated(mode: string, tag: string): string[] {
+  if (!['release', 'all', 'exhaustive'].includes(mode)) return [];
+  return listTests().filter((test) => hasTag(test, tag));
 }
 
 const canMountImages = (): boolean => process.getuid?.() === 0 && existsSync('/dev/loop-control');
@@ -50,6 +60,7 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     'archive-sample',
     'follower-sample',
     'guard',
+    'packaging',
   ];
   const tags = new Map<string, object>(names.map((name) => [name, { name }]));
   for (const [name, isMet, description] of needs) {
@@ -115,13 +126,13 @@ export default defineConfig(({ mode }) => {
     isExhaustive: mode === 'exhaustive',
     isThroughFollower: mode === 'follower',
   };
-  const project = (name: string, wanted: (test: string) => boolean, more: object = {}) => ({
+  const project = (name: string, include: string[], more: object = {}) => ({
     plugins: name === 'mocks' ? [] : [compiled],
-    test: { ...COMMON, name, include: tests.filter(wanted), provide, ...more },
+    test: { ...COMMON, name, include, provide, ...more },
   });
   const hasMocks = (test: string): boolean => /\bvi\.(?:mock|doMock)\(/.test(read(test));
-  const isRepeated = (tag: string) => (test: string) =>
-    ['slow', 'all', 'exhaustive'].includes(mode) && readTags(test).includes(tag);
+  const withoutMocks = tests.filter((test) => !hasMocks(test));
+  const archiveTag = provide.isExhaustive ? 'archive' : 'archive-sample';
   return {
     test: {
       tags: listTags(awsCli, chrome),
@@ -132,12 +143,12 @@ export default defineConfig(({ mode }) => {
       sequence: isShuffled ? {} : { sequencer: LongFirst },
       projects: [
         // starting a process and loading its modules take longer than most files
-        project('main', (test) => !hasMocks(test), { isolate: false }),
-        project('mocks', hasMocks),
-        project('through-follower', isRepeated('follower-sample'), {
+        project('main', withoutMocks, { isolate: false }),
+        project('mocks', tests.filter(hasMocks)),
+        project('through-follower', listRepeated(mode, 'follower-sample'), {
           provide: { ...provide, isThroughFollower: true },
         }),
-        project('with-archive', isRepeated(provide.isExhaustive ? 'archive' : 'archive-sample'), {
+        project('with-archive', listRepeated(mode, archiveTag), {
           setupFiles: [SETUP, 'test/support/runner/own-archive.ts'],
         }),
       ],

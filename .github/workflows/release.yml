@@ -16,7 +16,13 @@ jobs:
   exhaustive:
     uses: ./.github/workflows/exhaustive.yml
 
-  previous:
+  # the tests that only a release needs
+  release-tests:
+    name: ${{ matrix.option }}
+    strategy:
+      fail-fast: false
+      matrix:
+        option: [--release, --previous]
     runs-on: ubuntu-24.04
     # test.yml explains the container and the steps that prepare it
     container:
@@ -30,7 +36,7 @@ jobs:
         with: { fetch-depth: 0 }
       - run: chown root:root . "$HOME"
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - run: ./scripts/test --previous
+      - run: ./scripts/test ${{ matrix.option }}
 
   native:
     # `scripts/release` decides which platforms a release must have
@@ -166,7 +172,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [test, exhaustive, previous, archive, kits, try]
+    needs: [test, exhaustive, release-tests, archive, kits, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -1,3 +1,4 @@
+// @module-tag packaging
 // @module-tag release
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,7 @@
 // Amazon Linux 2023 and RHEL 9, on which CloudHSM's clients run, have glibc 2.34 and GCC 11.
 // @module-tag bwrap
 // @module-tag debian
+// @module-tag packaging
 // @module-tag release
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag bwrap
+// @module-tag packaging
 // @module-tag release
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { symlinkSync, writeFileSync } from 'node:fs';

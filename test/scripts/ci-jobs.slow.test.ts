@@ -1,3 +1,4 @@
+// @module-tag packaging
 // @module-tag release
 import { spawnSync } from 'node:child_process';
 import {

@@ -1,5 +1,6 @@
 // @module-tag bwrap
 // @module-tag python
+// @module-tag packaging
 // @module-tag release
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

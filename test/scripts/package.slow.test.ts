@@ -1,4 +1,5 @@
 // @module-tag bwrap
+// @module-tag packaging
 // @module-tag release
 import { execFile } from 'node:child_process';
 import {

@@ -1,3 +1,4 @@
+// @module-tag packaging
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,

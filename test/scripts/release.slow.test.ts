@@ -1,3 +1,4 @@
+// @module-tag packaging
 // @module-tag release
 import {
   appendFileSync,

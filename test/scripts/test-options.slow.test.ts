@@ -1,16 +1,40 @@
 import { spawnSync } from 'node:child_process';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 
+const VITEST = packageFile('node_modules/vitest/vitest.mjs');
+
 test('our own order of files gives way to a shuffle', () => {
-  const vitest = packageFile('node_modules/vitest/vitest.mjs');
   const options = ['--mode=default', '--sequence.shuffle.files', '--sequence.seed=7'];
-  const { stdout } = spawnSync(process.execPath, [vitest, 'run', 'no-such-file', ...options], {
+  const { stdout } = spawnSync(process.execPath, [VITEST, 'run', 'no-such-file', ...options], {
     cwd: packageFile('.'),
     encoding: 'utf8',
   });
   // vitest names the seed only if it shuffles
   expect(stdout).toContain('seed "7"');
+});
+
+describe('--slow and --release', () => {
+  function list(mode: string): string[] {
+    const words = [VITEST, 'list', '--filesOnly', `--mode=${mode}`];
+    const options = { cwd: packageFile('.'), encoding: 'utf8' } as const;
+    return spawnSync(process.execPath, words, options).stdout.trim().split('\n');
+  }
+
+  test('share no file, and with the default tier they run all that --all runs', () => {
+    const [slow, release] = [list('slow'), list('release')];
+    expect([...list('default'), ...slow, ...release].toSorted()).toEqual(list('all').toSorted());
+    expect(slow).toContain('[main] test/kits/kits.slow.test.ts');
+    expect(slow).toContain('[main] test/examples/examples.slow.test.ts');
+    expect(slow).toContain('[main] test/scripts/tarball.slow.test.ts');
+    expect(release).toContain('[main] test/scripts/archive.slow.test.ts');
+    const listProjects = (files: string[]) => new Set(files.map((file) => file.split(' ')[0]));
+    expect(listProjects(slow)).not.toContain('[with-archive]');
+    expect(listProjects(slow)).not.toContain('[through-follower]');
+    expect(listProjects(release)).toEqual(
+      new Set(['[main]', '[with-archive]', '[through-follower]']),
+    );
+  });
 });
 
 test.each([

@@ -1,3 +1,4 @@
+// @module-tag packaging
 // A copy of this checkout is its own release, and its build is then broken in several ways.
 import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -5,7 +5,7 @@ import { afterAll, inject } from 'vitest';
 import { packRelease, unpackArchive } from '../programs/release-files.js';
 
 /**
- * Runs before each test file that the slow tier repeats with the archive. The archive is unpacked
+ * Runs before each test file that `--release` repeats with the archive. The archive is unpacked
  * outside the checkout, so that Node.js does not find the checkout's packages.
  */
 const release = await packRelease();
