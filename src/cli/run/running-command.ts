@@ -62,7 +62,10 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
       '--include-test-key',
       'apply --as even to requests that are signed with the default access key, "test"',
     )
-    .option('--home <path>', "the installation's directory; by default a temporary folder")
+    .option(
+      '--home <path>',
+      'where to create the installation, which is deleted afterwards; by default a temporary folder',
+    )
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
     .option('--keep-aws', "leave the environment's AWS variables unchanged");
   const flags = FLAGS_WITHOUT_RECOVERY.filter(({ name }) => name !== 'ephemeral');

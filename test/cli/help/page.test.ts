@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs';
 import type { Argument, Command, Option } from 'commander';
 import { expect, test } from 'vitest';
 import { loadProgram } from '../../../src/cli/program.js';
+import { packageFile } from '../../../src/core/package-file.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -10,8 +12,6 @@ import {
 } from '../../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/cli.md';
-/** A command that shares this many options with `up` or `run` refers to that command for them. */
-const SHARED_OPTIONS_MIN = 10;
 
 const program: Command = await loadProgram(['--all']);
 
@@ -41,36 +41,95 @@ function formatArgument(argument: Argument): string {
   return argument.required ? `<${name}>` : `[${name}]`;
 }
 
-/** Names a command's options, which `--help` explains. */
-function listOptionNames(command: Command): string[] {
-  const all = listOptions(command);
-  const base = ['run', 'restart'].includes(command.name()) ? 'up' : 'run';
-  const shared = findCommands(base).flatMap(listOptions);
-  const own = all.filter((option) => !shared.some(isSame(option)));
-  if (command.name() === 'up' || all.length - own.length < SHARED_OPTIONS_MIN) {
-    return all.map(({ long }) => quote(long));
-  }
-  return [...own.map(({ long }) => quote(long)), `and most options of [${quote(base)}](#${base})`];
+function explain(input: Argument | Option): string {
+  const value: unknown = input.defaultValue;
+  const hasDefault = typeof value === 'string' || typeof value === 'number';
+  return [
+    input.description && capitalize(formatHelpText(input.description)),
+    input.argChoices && `One of ${input.argChoices.map(quote).join(', ')}.`,
+    hasDefault && `Default: ${quote(String(value))}.`,
+    'mandatory' in input && input.mandatory && 'Required.',
+  ]
+    .filter(Boolean)
+    .join(' ');
 }
 
-function formatCommand(command: Command): string {
-  const usage = [formatPath(command), ...command.registeredArguments.map(formatArgument)].join(' ');
+const formatOption = (option: Option): string => `${quote(option.flags)}: ${explain(option)}`;
+
+/** A reader looks up one command, so an entry repeats the options that it shares with others. */
+function formatCommand(command: Command): string[] {
+  const { registeredArguments: args } = command;
+  const usage = [formatPath(command), ...args.map(formatArgument)].join(' ');
   const aliases = command.aliases().map((alias) => `, or ${quote(alias)}`);
   const title = `**${quote(usage)}**${aliases.join('')}`;
   const description = capitalize(formatHelpText(command.description()));
-  const names = listOptionNames(command);
-  const options = names.length > 0 ? ` Takes ${names.join(', ')}.` : '';
-  return `- ${wrap(`${title}: ${description}${options}`, { indent: 2, columns: 134 })}`;
+  const items = [
+    ...args
+      .filter(explain)
+      .map((argument) => `${quote(formatArgument(argument))}: ${explain(argument)}`),
+    ...listOptions(command).map(formatOption),
+  ];
+  return [
+    `- ${wrap(`${title}: ${description}`, { indent: 2, columns: 134 })}`,
+    ...items.map((item) => `  - ${wrap(item, { indent: 4, columns: 134 })}`),
+  ];
 }
 
 test('the page of commands is generated from their definitions', async () => {
   const listed: string[] = [];
   const page = fillSections(PAGE, (section) => {
+    if (section === 'shared options') {
+      return program.options
+        .filter(({ long }) => long !== '--version')
+        .map((option) => `- ${formatOption(option)}`);
+    }
     const names = section.split(' ');
     listed.push(...names);
-    return names.flatMap(findCommands).flatMap(listLeaves).map(formatCommand);
+    return names.flatMap(findCommands).flatMap(listLeaves).flatMap(formatCommand);
   });
   const names = listVerbs(program).map((command) => command.name());
   expect(listed.toSorted(), `name each command in one marker of ${PAGE}`).toEqual(names.toSorted());
   await expectCurrentPage(PAGE, page);
+});
+
+const listCommands = (group: Command): Command[] =>
+  listVerbs(group).flatMap((command) => [command, ...listCommands(command)]);
+
+const readPage = (): string => readFileSync(packageFile(PAGE), 'utf8');
+
+/** Leaves out Markdown's marks and line breaks, so that the page can be compared with the help. */
+const toPlainText = (text: string): string =>
+  text
+    .replaceAll(/\[[\w-]+\.md\]\(\.\.\/(.+?)\)/g, 'docs/$1')
+    .replaceAll('`', '')
+    .replaceAll(/\s+/g, ' ')
+    .toLowerCase();
+
+test('the page gives the meaning of every option, under each command that has it', () => {
+  const [introduction = ''] = readPage().split('\n## ');
+  const entries = readPage().split(/^(?=- \*\*`|<!-- end)/m);
+  const options = listCommands(program).flatMap((command) => {
+    const title = new RegExp(`^- \\*\\*\`${formatPath(command)}(?:\`| [<[])`);
+    const entry = entries.find((text) => title.test(text)) ?? '';
+    const text = toPlainText(introduction + entry);
+    return command.options
+      .filter(({ hidden }) => !hidden)
+      .map(({ flags, description }) => ({
+        name: `${formatPath(command)} ${flags}`,
+        isExplained: description !== '' && text.includes(toPlainText(`${flags}: ${description}`)),
+      }));
+  });
+  expect(options.length).toBeGreaterThan(500);
+  expect(options.filter(({ isExplained }) => !isExplained).map(({ name }) => name)).toEqual([]);
+});
+
+test('no option that a help shows is called an earlier spelling', () => {
+  const earlier = readPage().match(/(?<=^\| `)--[\w-]+(?=` \| `--[\w-]+` \|$)/gm) ?? [];
+  expect(earlier).toContain('--az');
+  const shown = new Set(
+    listCommands(program)
+      .flatMap(listOptions)
+      .map(({ long }) => long),
+  );
+  expect(earlier.filter((name) => shown.has(name))).toEqual([]);
 });
