@@ -27,6 +27,8 @@ const ROWS = ALL_SETTINGS.flatMap((setting): Row[] =>
 
 const quote = (text: string): string => `\`${text}\``;
 
+const isSwitchedOffByFlag = ({ flag }: Row): boolean => flag?.startsWith('--no-') === true;
+
 /** The line comment above a setting's part of the table. */
 function findSection({ name }: Row): string | undefined {
   const before = SOURCE.slice(0, SOURCE.lastIndexOf(`\n  ${name.split('.')[0]}: {`));
@@ -52,12 +54,15 @@ function formatValues({ kind, range, choices, expected, values }: SettingType): 
 
 function formatRow(row: Row): string {
   const { name, type, flag, help, variable, pairedWith } = row;
+  // the help of a flag such as --no-closing-line says the opposite of its setting
+  const isNegated = isSwitchedOffByFlag(row);
+  const meaning = [!isNegated && help && capitalize(formatHelpText(help)), findDocComment(row)];
+  expect(meaning.filter(Boolean), `${name} needs a doc comment`).not.toEqual([]);
   const description = [
-    help && capitalize(formatHelpText(help)),
-    findDocComment(row),
+    ...meaning,
+    isNegated && 'The flag sets this to `false`.',
     pairedWith && `Requires ${quote(pairedWith)}.`,
   ].filter(Boolean);
-  expect(description, `${name} needs a help text or a doc comment`).not.toEqual([]);
   // the page says how the other variables are named
   const shown = row.secret || variable !== nameVariable(name) ? variable : undefined;
   const given = [help && flag?.split(' ')[0], shown].filter((one) => one !== undefined);
@@ -79,4 +84,11 @@ test('the page of settings is generated from their table', async () => {
   ]);
   expect(rows.filter(({ name }) => !page.includes(`\n| ${quote(name)}`))).toEqual([]);
   await expectCurrentPage(PAGE, page);
+});
+
+test('no setting is described by the help of a flag that switches it off', () => {
+  const page = readFileSync(packageFile(PAGE), 'utf8').toLowerCase();
+  const negated = ROWS.filter(isSwitchedOffByFlag);
+  expect(negated.map(({ name }) => name)).toContain('closingLine');
+  expect(negated.filter(({ help }) => help && page.includes(help.toLowerCase()))).toEqual([]);
 });

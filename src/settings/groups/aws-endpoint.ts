@@ -69,7 +69,7 @@ export const ENDPOINT_SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /** To hide the count, pass the flag or set this to `false`. */
+  /** At the end, print how many requests AWS would have refused, if there were any. */
   closingLine: {
     type: types.boolean,
     default: true,
