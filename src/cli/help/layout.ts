@@ -6,7 +6,8 @@ const fitToSystem = (text: string): string =>
 
 /** It must fit on a screen of 80 by 24, with the prompt. */
 const FIRST_PAGE =
-  fitToSystem(`Keyspan emulates AWS CloudHSM and KMS, over AWS's APIs, PKCS #11 and WebSocket.
+  fitToSystem(`Keyspan emulates AWS CloudHSM and KMS. Its core is HSM clusters, KMS, PKCS #11,
+WebSocket and checks. S3, EC2 and other services exist only to serve that core.
 Usage: keyspan COMMAND [options]
 
 Test a program:
@@ -27,9 +28,19 @@ Operate a cluster:
   hsm             add, stop or kill an HSM
   cluster review  judge a cluster's zones, admins, quorums and backups
   console         open the web console
-
 keyspan --help --all lists all commands, and keyspan COMMAND --help shows one.
 `);
+
+/** Begins `--help --all`, which has room for more than the first page's two lines. */
+const PURPOSE = `Keyspan's daemon drives SoftHSM2 tokens as the HSMs of a cluster, replicates
+keys across their zones, issues the cluster's certificates, and serves KMS
+operations to VPC clients over WebSocket.
+
+The core is the HSMs and their cluster, KMS with its policies, the WebSocket,
+PKCS #11 with AWS's CloudHSM client, the checks of programs, XKS proxies and
+clusters, and the test kits. S3, EC2 and the other AWS services exist only to
+serve that core.
+`;
 
 /** Leads each kind of user to a first command, above the list of all commands. */
 const INTRODUCTION = fitToSystem(`Test PKCS #11 code, in CI or on a laptop:
@@ -78,7 +89,9 @@ export const configureHelp = ({ showsAll }: { readonly showsAll: boolean }): Hel
   ...LAYOUT,
   formatHelp(command, helper) {
     const format = (from: Help): string => Help.prototype.formatHelp.call(from, command, from);
-    if (!command.parent) return showsAll ? `${INTRODUCTION}\n${format(helper)}` : FIRST_PAGE;
+    if (!command.parent) {
+      return showsAll ? [PURPOSE, INTRODUCTION, format(helper)].join('\n') : FIRST_PAGE;
+    }
     const names = common.get(command);
     if (showsAll || !names) return format(helper);
     const all = helper.visibleOptions(command);

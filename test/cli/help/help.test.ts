@@ -19,6 +19,11 @@ describe('the help', () => {
       expect(await piped(`${name} --help`)).toContain(`Usage: keyspan ${name}`);
   });
 
+  test.each(['--help', '--help --all'])('%s begins by naming the core', async (line) => {
+    const [opening = ''] = (await piped(line)).replaceAll(/\s+/g, ' ').split('Usage:');
+    expect(opening).toMatch(/core .*clusters?\b.*WebSocket.*S3, EC2 .* exist only to serve/);
+  });
+
   test.each(['run', 'up', 'check', 'drill'])('of %s has only the common options', async (name) => {
     const count = async (line: string) => (await piped(line)).match(/^ {2}-/gm)?.length ?? 0;
     expect(await count(`${name} --help`)).toBeLessThan(name === 'drill' ? 16 : 14);
