@@ -64,7 +64,7 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
     )
     .option(
       '--home <path>',
-      'where to create the installation, which is deleted afterwards; by default a temporary folder',
+      'where to put the installation, which is deleted afterwards; by default a temporary folder',
     )
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
     .option('--keep-aws', "leave the environment's AWS variables unchanged");
