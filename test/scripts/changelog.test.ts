@@ -1,0 +1,13 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
+
+const [, ...releases] = readFileSync(packageFile('CHANGELOG.md'), 'utf8').split(/^## /m);
+
+test('each release in the changelog begins with its headlines', () => {
+  // a version that has just been begun has nothing to list
+  const written = releases.filter((text) => !/^\S+ \(unreleased\)\s*$/.test(text));
+  expect(written.length).toBeGreaterThan(10);
+  const others = written.filter((text) => !/^.+\n\n### Headlines\n\n- /.test(text));
+  expect(others.map((text) => text.split('\n')[0])).toEqual([]);
+});
