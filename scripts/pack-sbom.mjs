@@ -16,6 +16,14 @@ const { Contrib, Enums, Models, Serialize, Spec, Validation } = cyclonedx;
  * @property {string} [cpe] its name in the NVD, for software that no registry has
  * @property {string} [description]
  * @property {'Library' | 'Application'} [type] CycloneDX's type of component; by default `Library`
+ * @property {System} [system] the distribution that has packaged it
+ * @property {string} [sourcePackage] the name under which that distribution lists its advisories
+ */
+
+/**
+ * @typedef {object} System
+ * @property {string} name its `ID` in /etc/os-release
+ * @property {string} version
  */
 
 export const SBOM_FILE = 'dist/sbom.cdx.json';
@@ -29,11 +37,27 @@ export function describeNpmPackage({ name, version, license }) {
   return { name, version, license, purl };
 }
 
-function createComponent({ type = 'Library', name, license, ...fields }) {
+function createComponent({ type = 'Library', name, license, sourcePackage, ...fields }) {
   const properties = { ...fields, bomRef: fields.purl };
   const component = new Models.Component(Enums.ComponentType[type], name, properties);
   component.licenses.add(licences.makeFromString(license));
+  // Trivy ignores the package URL's `upstream`, and would not know that libcrypto3 is OpenSSL
+  if (sourcePackage) {
+    component.properties.add(new Models.Property('aquasecurity:trivy:SrcName', sourcePackage));
+  }
   return component;
+}
+
+/**
+ * Trivy looks up a distribution's packages only if the distribution is a component too.
+ * @param {System} system
+ */
+function createSystemComponent({ name, version }) {
+  return new Models.Component(Enums.ComponentType.OperatingSystem, name, {
+    version,
+    bomRef: `${name}-${version}`,
+    description: 'The distribution that the system libraries come from. It is not included.',
+  });
 }
 
 /**
@@ -54,6 +78,8 @@ export async function writeSbom(root, parts) {
     bom.components.add(component);
     keyspan.dependencies.add(component.bomRef);
   }
+  const system = parts.find((part) => part.system)?.system;
+  if (system) bom.components.add(createSystemComponent(system));
   const serializer = new Serialize.JsonSerializer(
     new Serialize.JSON.Normalize.Factory(SPECIFICATION),
   );
@@ -66,7 +92,8 @@ export async function writeSbom(root, parts) {
 /** @returns {Part[]} */
 export function readSbom(root) {
   const { components } = JSON.parse(readFileSync(join(root, SBOM_FILE), 'utf8'));
-  return components.map(({ name, version, purl, licenses: [{ expression, license }] }) => ({
+  const parts = components.filter(({ type }) => type !== Enums.ComponentType.OperatingSystem);
+  return parts.map(({ name, version, purl, licenses: [{ expression, license }] }) => ({
     name,
     version,
     purl,

@@ -9,11 +9,14 @@ function readSystemField(name) {
 }
 
 /** Distributions fix vulnerabilities in old versions, so scanners must know the distribution. */
-function formatPackageUrl(type, { name, version, ...qualifiers }) {
-  const vendor = readSystemField('ID');
-  const release = readSystemField('VERSION_ID') ?? readSystemField('VERSION_CODENAME');
-  const distro = `${vendor}-${release}`;
-  return new PackageURL(type, vendor, name, version, { ...qualifiers, distro }).toString();
+function identifyPackage(type, { name, version, ...qualifiers }) {
+  const system = {
+    name: readSystemField('ID'),
+    version: readSystemField('VERSION_ID') ?? readSystemField('VERSION_CODENAME'),
+  };
+  const distro = `${system.name}-${system.version}`;
+  const purl = new PackageURL(type, system.name, name, version, { ...qualifiers, distro });
+  return { name, version, purl: purl.toString(), system };
 }
 
 /** Debian's and Ubuntu's advisories name source packages. */
@@ -26,16 +29,15 @@ function askDpkg(path) {
   const source = isUbuntu
     ? `https://launchpad.net/ubuntu/+source/${name}/${version}`
     : `https://snapshot.debian.org/package/${name}/${version}/`;
-  const purl = formatPackageUrl('deb', { name, version, arch: 'source' });
-  return { name, version, purl, source };
+  return { ...identifyPackage('deb', { name, version, arch: 'source' }), source };
 }
 
 function askRpm(path) {
   const format = '%{NAME}\n%{EVR}\n%{SOURCERPM}\n%{VENDOR}\n';
   const answer = run('rpm', ['--query', '--file', path, '--queryformat', format]);
   const [name, version, upstream, vendor] = answer.split('\n');
-  const purl = formatPackageUrl('rpm', { name, version, upstream });
-  return { name, version, purl, source: `${upstream} from ${vendor}` };
+  const identity = identifyPackage('rpm', { name, version, upstream });
+  return { ...identity, source: `${upstream} from ${vendor}` };
 }
 
 function askApk(path) {
@@ -44,12 +46,12 @@ function askApk(path) {
   const [, upstream] = /\{(\S+)\}/.exec(run('apk', ['list', '--installed', name])) ?? [];
   const [release] = /^\d+\.\d+/.exec(readSystemField('VERSION_ID'));
   const tree = `https://gitlab.alpinelinux.org/alpine/aports/-/tree/${release}-stable`;
-  const purl = formatPackageUrl('apk', { name, version, ...(upstream && { upstream }) });
-  return { name, version, purl, source: `${tree} (${name}-${version})` };
+  const identity = identifyPackage('apk', { name, version, ...(upstream && { upstream }) });
+  return { ...identity, sourcePackage: upstream, source: `${tree} (${name}-${version})` };
 }
 
 /**
- * @returns {{ name: string, version: string, purl: string, source: string } | undefined} the
+ * @returns {(Omit<import('../pack-sbom.mjs').Part, 'license'> & { source: string }) | undefined} the
  *   package that has an installed file, and where the distribution keeps its source
  */
 export const findSystemPackage = (path) =>

@@ -1,21 +1,25 @@
 // @module-tag bwrap
 // @module-tag packaging
 // @module-tag release
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { writeSbom } from '../../scripts/pack-sbom.mjs';
 import { ARTIFACTS, type ArtifactName } from '../../src/native-files/artifacts.js';
 import { existsForPlatform } from '../../src/native-files/lookup.js';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
 import { inMinimalRoot } from '../support/programs/bare-machine.js';
+import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { PACK_TIMEOUT_MS, packRelease, unpackArchive } from '../support/programs/release-files.js';
 import type { ReleaseFiles } from '../support/programs/release-files.js';
 import { readValidSbom, SBOM } from '../support/programs/sbom.js';
+import { readWithTrivy } from '../support/programs/trivy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const PLACE = '/opt/my tools/keyspan';
@@ -85,7 +89,7 @@ test(
   { tags: 'debian' },
   async () => {
     const { components } = await readValidSbom(join(root, SBOM));
-    const found = components.map(({ purl }) => decodeURIComponent(purl));
+    const found = components.flatMap(({ purl }) => (purl ? [decodeURIComponent(purl)] : []));
     const installed = readdirSync(join(root, 'node_modules'), { recursive: true, encoding: 'utf8' })
       .filter((path) => /^(?:@[^/]+\/)?[^/]+\/package\.json$/.test(path))
       .map((path) => JSON.parse(readFileSync(join(root, 'node_modules', path), 'utf8')))
@@ -94,7 +98,7 @@ test(
     const bundled = await readValidSbom(packageFile(SBOM));
     const expected = [
       ...installed,
-      ...bundled.components.map(({ purl }) => decodeURIComponent(purl)),
+      ...bundled.components.map(({ purl }) => decodeURIComponent(purl!)),
       `pkg:generic/node@${process.versions.node}`,
       expect.stringMatching(/^pkg:generic\/openssl@3\.\d+\.\d+$/),
       ...['softhsm2', 'openssl', 'gcc-\\d+'].map((name) =>
@@ -105,6 +109,40 @@ test(
     expect(new Set(found).size).toBe(found.length);
   },
 );
+
+describe('Trivy', { timeout: INSTALL_TIMEOUT_MS }, () => {
+  test(
+    'finds the distribution and its packages in the bill of materials',
+    { tags: 'debian' },
+    () => {
+      const script = '. /etc/os-release && printf "$ID ${VERSION_ID:-$VERSION_CODENAME}"';
+      const { system, sourcePackages } = readWithTrivy(join(root, SBOM));
+      expect(system).toBe(execFileSync('sh', ['-c', script], { encoding: 'utf8' }));
+      expect(sourcePackages).toEqual(expect.arrayContaining(['openssl', 'softhsm2']));
+    },
+  );
+
+  test("finds the source packages of Alpine's libraries", async () => {
+    const folder = temporaryDirectory();
+    mkdirSync(join(folder, 'dist'));
+    writeFileSync(join(folder, 'package.json'), readFileSync(packageFile('package.json')));
+    const parts = Object.entries({ libcrypto3: 'openssl', libgcc: 'gcc' }).map(
+      ([name, sourcePackage]) => ({
+        name,
+        version: '1.2.3-r0',
+        license: 'MIT',
+        purl: `pkg:apk/alpine/${name}@1.2.3-r0`,
+        system: { name: 'alpine', version: '3.20.0' },
+        sourcePackage,
+      }),
+    );
+    await writeSbom(folder, parts);
+    expect(readWithTrivy(join(folder, SBOM))).toEqual({
+      system: 'alpine 3.20.0',
+      sourcePackages: ['gcc', 'openssl'],
+    });
+  });
+});
 
 describe('on a minimal system', { timeout: RUN_MS }, () => {
   test('it serves KMS, a token and the console from a persistent home', async () => {

@@ -52,6 +52,28 @@ test.each([
   expect(readSbom(root)).toEqual([{ ...part, purl: 'pkg:npm/%40scope/name@1.2.3' }]);
 });
 
+test('the distribution is listed once, and only if a part comes from it', async () => {
+  const root = createPackage();
+  const listSystems = async () =>
+    (await readValidSbom(join(root, SBOM))).components.filter(
+      ({ type }) => type === 'operating-system',
+    );
+  const npm = describeNpmPackage({ name: 'name', version: '1.2.3', license: 'MIT' });
+  await writeSbom(root, [npm]);
+  expect(await listSystems()).toEqual([]);
+
+  const system = { name: 'ubuntu', version: '22.04' };
+  const packaged = ['openssl', 'softhsm2'].map((name) => ({
+    name,
+    license: 'MIT',
+    purl: `pkg:deb/ubuntu/${name}`,
+    system,
+  }));
+  await writeSbom(root, [npm, ...packaged]);
+  expect(await listSystems()).toMatchObject([system]);
+  expect(readSbom(root)).toHaveLength(3);
+});
+
 test('a file that would not match the schema is not written', async () => {
   const root = createPackage();
   const part = describeNpmPackage({ name: 'long', version: '1'.repeat(2000), license: 'MIT' });

@@ -6,7 +6,7 @@ export const SBOM = 'dist/sbom.cdx.json';
 
 interface Sbom {
   readonly metadata: { readonly component: { readonly purl: string } };
-  readonly components: readonly { name: string; version?: string; purl: string }[];
+  readonly components: readonly { type: string; name: string; version?: string; purl?: string }[];
 }
 
 const validator = new Validation.JsonStrictValidator(Spec.Version.v1dot6);
