@@ -95,6 +95,7 @@ test('the examples in the guides run as printed', MANY_STEPS, async () => {
     'add-replace-or-remove-an-hsm',
     'back-up-a-cluster',
     'restore-a-backup',
+    'delete-or-undelete-a-backup',
     'check-and-repair-a-cluster',
     'recover-lost-keys',
   ];
