@@ -100,7 +100,9 @@ Keyspan returns the same error messages as AWS, and some of them do not explain 
 - a file name passed to the AWS CLI without \`file://\`
 - a policy that is not JSON
 - an alias without \`alias/\`
-- a PIN that is only a password, instead of \`user:password\`
+- a PIN that is only a password, instead of \`user:password\`, with the library of \`--cloudhsm\`.
+  Keyspan's own module [accepts such a PIN](../guides/pkcs11.md#load-the-module) for one user, in
+  the profiles \`pkcs11\` and \`cloudhsm\`
 - enforcing mutual TLS on a cluster while a key store is connected to it
 
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->

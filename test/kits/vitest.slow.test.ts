@@ -194,7 +194,7 @@ test('in watch mode each run starts clean, and Ctrl-C leaves nothing', MANY_STEP
 test("passes the manual's test", MANY_STEPS, async () => {
   const blocks = blocksByHeading('docs/guides/test-kits.md', 'ts');
   const [config, example] = blocks.get('Test with vitest');
-  const files = { 'own.config.ts': config, 'seed.yaml': 'keys: []', 'failover.test.ts': example };
+  const files = { 'own.config.ts': config, 'failover.test.ts': example };
   const { code, output } = await runFiles(files, '--config=own.config.ts', 'failover');
   expect(code, output).toBe(0);
   expect(output).toMatch(/Tests +1 passed/);
