@@ -57,7 +57,7 @@ try {
   const files = archives.flatMap((archive) => packAround(archive, shared, out));
   process.stdout.write(`${[...files, packGo(scratch, out)].join('\n')}\n`);
 } catch (error) {
-  process.stderr.write(`keyspan: cannot pack the kits: ${error.message}\n`);
+  process.stderr.write(`keyspan: cannot pack the kits: ${error.message}\n${error.stdout ?? ''}`);
   process.exitCode = 1;
 } finally {
   rmSync(scratch, { recursive: true, force: true });

@@ -5,8 +5,14 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
+import { outputIn } from '../support/programs/installed-project.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
-import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
+import {
+  linkPackingTools,
+  PACK_TIMEOUT_MS,
+  packRelease,
+} from '../support/programs/release-files.js';
 import { readValidSbom } from '../support/programs/sbom.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -59,6 +65,19 @@ print(package.extract(name, sys.argv[3]), end="")`;
   const { components } = await readValidSbom(execFileSync('python3', words, { encoding: 'utf8' }));
   const names = components.map(({ name }) => name);
   expect(names).toEqual(expect.arrayContaining(['node', 'openssl', 'pino', '@noble/curves']));
+});
+
+test('if Maven fails, packing the kits shows its reason', async () => {
+  const words = [
+    'node',
+    'scripts/kits/main.mjs',
+    temporaryDirectory(),
+    (await packRelease()).archive,
+  ];
+  const env = { PATH: linkPackingTools(), MAVEN_OPTS: '-Dmaven.repo.local=/dev/null/repository' };
+  await expect(outputIn(packageFile('.'), words, env)).rejects.toThrow(
+    'Could not create local repository',
+  );
 });
 
 function findRuntimeJar(): string {
