@@ -51,8 +51,8 @@ function askApk(path) {
 }
 
 /**
- * @returns {(Omit<import('../pack-sbom.mjs').Part, 'license'> & { source: string }) | undefined} the
- *   package that has an installed file, and where the distribution keeps its source
+ * @returns {(Omit<import('../pack-sbom.mjs').Part, 'license'> & { source: string }) | undefined}
+ *   the package that has an installed file, and where the distribution keeps its source
  */
 export const findSystemPackage = (path) =>
   askPackageManager(path, { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk });

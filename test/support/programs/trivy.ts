@@ -16,7 +16,7 @@ const OFFLINE = [
   '--disable-telemetry',
 ];
 
-/** The distribution and the packages whose advisories Trivy would look up for a bill of materials. */
+/** The distribution and packages whose advisories Trivy looks up for a bill of materials. */
 export function readWithTrivy(path: string): { system?: string; sourcePackages: string[] } {
   const trivy = join(condaPackages('trivy'), 'bin/trivy');
   const words = ['sbom', ...OFFLINE, '--quiet', '--format=json', '--list-all-pkgs', path];
