@@ -1,4 +1,5 @@
 // @module-tag bwrap
+// @module-tag packaging
 // @module-tag linux
 // A runner's user is not root, but its containers run as root. Later steps must be able to replace
 // and delete whatever a container has written.
