@@ -33,7 +33,7 @@ test(
   async ({ skip }) => {
     const { folder } = await packRelease();
     const project = temporaryDirectory();
-    writeFileSync(join(project, 'package.json'), '{"private": true, "type": "module"}');
+    writeFileSync(join(project, 'package.json'), '{"private": true}');
     const readme = readFileSync(packageFile('README.md'), 'utf8');
     const [install] = /npm install .+/.exec(readme);
     const command = install.replace('PATH/TO/CLONE/out', folder);
@@ -45,7 +45,7 @@ test(
     for (const name of ['vitest', '@aws-sdk']) {
       symlinkSync(packageFile(`node_modules/${name}`), join(project, 'node_modules', name));
     }
-    writeFileSync(join(project, 'vitest.config.ts'), blocks('README.md', 'ts').join(''));
+    writeFileSync(join(project, 'vitest.config.mts'), blocks('README.md', 'ts').join(''));
     writeFileSync(join(project, 'key.test.js'), USERS_TEST);
     const vitest = [process.execPath, 'node_modules/vitest/vitest.mjs', 'run'];
     expect(await outputIn(project, vitest, { KEYSPAN_HOME: '' })).toMatch(/Tests +1 passed/);
