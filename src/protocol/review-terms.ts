@@ -21,6 +21,24 @@ export const FIX_INSTRUCTIONS = {
   tokens: 'If an earlier attempt has left an active token, first type:',
 };
 
+/** An old AWS CLI ignores the endpoint in the environment, and would reach the real AWS. */
+export const USE_KEYSPAN = 'eval "$(keyspan env)"; aws() { keyspan aws "$@"; }';
+
+/** The command after which a shell's `aws` and `cloudhsm-cli` reach the installation in `home`. */
+export const formatShellSetUp = (home: string): string =>
+  sh`export KEYSPAN_HOME=${home}; ` + USE_KEYSPAN;
+
+export const needsClient = (commands: readonly string[]): boolean =>
+  commands.some((command) => command.startsWith('configure-cli'));
+
+/** The commands that install Keyspan's version of AWS's client, and configure it for a cluster. */
+export const listClientSetUp = (cluster: string): string[] => [
+  'keyspan cloudhsm-client install --prefix cloudhsm',
+  'export PATH="$PWD/cloudhsm/bin:$PATH"',
+  'cp "${CUSTOMER_CA:-$KEYSPAN_HOME/public/customerCA.crt}" cloudhsm/etc/customerCA.crt',
+  sh`configure-cli --cluster-id ${cluster}`,
+];
+
 /** Whether a rule that applies was not checked, or only in part. */
 export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
   reason !== undefined && result !== 'not applicable';

@@ -11,8 +11,12 @@ import {
   explainKeyCollection,
   FINDINGS_SHOWN_MAX,
   FIX_INSTRUCTIONS,
+  formatShellSetUp,
   isUnchecked,
+  listClientSetUp,
   listHeadlines,
+  needsClient,
+  USE_KEYSPAN,
 } from '../protocol/review-terms.js';
 
 const NAME_COLUMNS = 15;
@@ -57,13 +61,36 @@ function formatFindings(findings: readonly ReviewFinding[]): string {
   }).join('\n');
 }
 
-function explainRemedies({ findings }: Review): string[] {
+const indent = (command: string): string => line`  ${command}`;
+
+/** The fixes are plain `aws` commands, which reach the reader's real account by default. */
+function explainTarget(commands: readonly string[], cluster: string, home?: string): string[] {
+  // a folder does not show whether its cluster is real
+  if (home === undefined) {
+    return [
+      "The fixes reach your shell's AWS account. If this cluster is in Keyspan, first run:",
+      indent(USE_KEYSPAN),
+    ];
+  }
+  const shell = [
+    'The fixes are written for AWS. So that they reach Keyspan, and not your account, first run:',
+    indent(formatShellSetUp(home)),
+  ];
+  if (!needsClient(commands)) return shell;
+  return [
+    ...shell,
+    'Then install configure-cli. If your own CA signed the cluster, set CUSTOMER_CA to its file:',
+    ...listClientSetUp(cluster).map(indent),
+  ];
+}
+
+function explainRemedies({ findings, cluster }: Review, home?: string): string[] {
   const steps = findings.filter(({ accepted }) => !accepted).flatMap((finding) => finding.steps);
   const commands = steps.flatMap((step) => step.commands);
   if (commands.length === 0) return [];
   const hasSession = commands.some((command) => command.startsWith(CLI_PROMPT));
   const { order, variables, trouble, session, tokens } = FIX_INSTRUCTIONS;
-  const lines = [order, variables, trouble];
+  const lines = [...explainTarget(commands, cluster, home), order, variables, trouble];
   if (hasSession) lines.push(session, `${tokens} ${DELETE_TOKENS}`);
   return [lines.join('\n')];
 }
@@ -179,13 +206,20 @@ function explainFailure(review: Review): string {
   return explainExitCode(EXIT.failed, reasons);
 }
 
-export function formatReview(review: Review, { all = false } = {}): string {
+interface ReportOptions {
+  /** also list the rules that have passed or do not apply */
+  readonly all?: boolean | undefined;
+  /** the installation that has the cluster; absent for the review of a folder */
+  readonly home?: string | undefined;
+}
+
+export function formatReview(review: Review, { all, home }: ReportOptions = {}): string {
   const entries = Object.entries(review.summary).map(
     ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );
   const ids = new Set(review.findings.map(({ rule }) => rule));
   const findings = [
-    ...explainRemedies(review),
+    ...explainRemedies(review, home),
     ...[...ids].map((id) => formatFindings(listOf(review, id))),
   ];
   const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];

@@ -7,6 +7,7 @@ import { awsCli } from '../support/aws/aws-cli.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
+import { expectTutorial } from '../support/manual/tutorial.js';
 import {
   expectWalkthrough,
   normalize,
@@ -36,7 +37,7 @@ test('the runbook and its second day pass the check and the review, as printed',
     copyFileSync(packageFile(`docs/${name}`), join(folder, name));
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
   let printed = '';
-  await expectWalkthrough([SECOND_DAY], async (script) => {
+  await expectTutorial([SECOND_DAY], async (script) => {
     printed = await outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], env);
     return printed;
   });
@@ -51,6 +52,29 @@ test('the runbook and its second day pass the check and the review, as printed',
   ]);
   expect(stdout.toString()).toMatch(/\[mtls-lockout\].*\n +Seen: The last trust anchor expires/);
 }, 800_000);
+
+test('a review first says how to point its fixes at Keyspan', async () => {
+  await using daemon = await DaemonFixture.start({ cluster: false, port: 0 });
+  const folder = temporaryDirectory();
+  const home = ['--home', daemon.home.root];
+  const run = async (...words: string[]) => String((await quickKeyspan(words)).stdout);
+  const id = (await run('cluster', 'create', '--initialize', '--hsms=1', ...home)).trim();
+  const review = await run('cluster', 'review', id, '--save', `${folder}/evidence`, ...home);
+  const [opening] = review.split('Fix:');
+  const setUp = opening.match(/^ {2}(?:export|keyspan|cp|configure-cli) .*/gm).join('\n');
+
+  // without the set-up, the shell's AWS CLI would call a closed port
+  const elsewhere = { AWS_ENDPOINT_URL: 'http://127.0.0.1:1', KEYSPAN_HOME: `${folder}/none` };
+  const env = { ...elsewhere, PATH: `${await awsCli()}:${withoutNpm().PATH}` };
+  const script = `${setUp}
+    aws cloudhsmv2 describe-clusters --query 'Clusters[].ClusterId' --output text
+    cloudhsm-cli user list --cluster-id ${id}`;
+  const printed = await outputIn(folder, ['bash', '-ec', script], env);
+  expect(printed).toMatch(new RegExp(`^${id}$[^]*"username": "admin"`, 'm'));
+
+  const [openingOfFolder] = (await run('cluster', 'review', `${folder}/evidence`)).split('Fix:');
+  expect(openingOfFolder).toContain('eval "$(keyspan env)"; aws() { keyspan aws "$@"; }');
+});
 
 test("the guide's examples run as printed", async () => {
   await using daemon = await DaemonFixture.start({ cluster: false, port: 0 });

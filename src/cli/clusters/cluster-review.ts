@@ -62,8 +62,9 @@ export async function review(options: ReviewOptions): Promise<number> {
   const accepted = new Set(known?.findings.map(({ subject }) => subject));
   const certificates = readCertificates(options);
   const atMs = at === undefined ? undefined : Date.parse(at);
+  const { home, ...gathered } = await gather(options, target);
   const result = await reviewCluster({
-    ...(await gather(options, target)),
+    ...gathered,
     atMs,
     nowMs: Date.now(),
     production,
@@ -71,7 +72,7 @@ export async function review(options: ReviewOptions): Promise<number> {
     certificates,
     accepted,
   });
-  const formatted = formatReview(result, options);
+  const formatted = formatReview(result, { all: options.all, home });
   printResult(options, result, formatted);
   addTextToJobSummary('Cluster review', formatted);
   if (report !== undefined) writeReport(report, result);
@@ -79,10 +80,15 @@ export async function review(options: ReviewOptions): Promise<number> {
   return result.passed ? EXIT.ok : EXIT.failed;
 }
 
+interface Evidence extends Pick<ReviewPlan, 'files' | 'cluster' | 'problems'> {
+  /** the installation that the files are from; absent if they are from a folder */
+  readonly home?: string;
+}
+
 async function gather(
   { home: given, cluster: chosen, save, report, junit }: ReviewOptions,
   target: string | undefined,
-): Promise<Pick<ReviewPlan, 'files' | 'cluster' | 'problems'>> {
+): Promise<Evidence> {
   // a folder may be named after its cluster, and is then meant unless it is being saved
   if (target !== undefined && (!isClusterId(target) || (existsSync(target) && !save))) {
     if (save !== undefined)
@@ -100,7 +106,7 @@ async function gather(
       files.map(({ name }) => join(save, name)),
     );
   }
-  return { files, cluster };
+  return { files, cluster, home: home.root };
 }
 
 function readCertificates(options: NamedCertificates): NamedCertificates {

@@ -1,20 +1,23 @@
 import { printable } from '../../../core/text/printable-text.js';
 import type { RemedyStep, Review } from '../../../protocol/cloudhsm/review.js';
-import { CLI_PROMPT, DELETE_TOKENS, FIX_INSTRUCTIONS } from '../../../protocol/review-terms.js';
+import {
+  CLI_PROMPT,
+  DELETE_TOKENS,
+  FIX_INSTRUCTIONS,
+  formatShellSetUp,
+  listClientSetUp,
+  needsClient,
+} from '../../../protocol/review-terms.js';
 import { Command } from '../components/command.js';
 import { FindingItem } from '../components/finding-item.js';
 import { Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { installation } from '../state/live.js';
-import { sh } from '../../../core/text/shell-words.js';
 
 const MARKS = {
   fault: { tone: 'bad', kind: 'Fault' },
   advice: { tone: 'warn', kind: 'Advice' },
 } as const;
-
-/** An old AWS CLI ignores the endpoint in the environment, and would reach the real AWS. */
-const USE_THIS_INSTALLATION = 'eval "$(keyspan env)"; aws() { keyspan aws "$@"; }';
 
 export function Findings({ findings, cluster }: Review) {
   if (findings.length === 0) return null;
@@ -56,29 +59,19 @@ const Instructions = ({ commands, cluster }: { commands: readonly string[]; clus
       )}
     </ul>
     <p>The commands are written for AWS. First point your shell at this installation:</p>
-    <Command
-      text={sh`export KEYSPAN_HOME=${installation.value?.home ?? ''}; ` + USE_THIS_INSTALLATION}
-    />
-    {commands.some((command) => command.startsWith('configure-cli')) && (
-      <ClientSetUp cluster={cluster} />
-    )}
+    <Command text={formatShellSetUp(installation.value?.home ?? '')} />
+    {needsClient(commands) && <ClientSetUp cluster={cluster} />}
   </div>
 );
 
 function ClientSetUp({ cluster }: Pick<Review, 'cluster'>) {
-  const lines = [
-    'keyspan cloudhsm-client install --prefix cloudhsm',
-    'export PATH="$PWD/cloudhsm/bin:$PATH"',
-    'cp "${CUSTOMER_CA:-$KEYSPAN_HOME/public/customerCA.crt}" cloudhsm/etc/customerCA.crt',
-    sh`configure-cli --cluster-id ${cluster}`,
-  ];
   return (
     <>
       <p>
         Then set up AWS's client, which has <code>configure-cli</code>. If you initialized the
         cluster with your own CA, first set <code>CUSTOMER_CA</code> to its certificate file.
       </p>
-      <Command text={lines.join('\n')} />
+      <Command text={listClientSetUp(cluster).join('\n')} />
     </>
   );
 }
