@@ -5,6 +5,7 @@ import { awsCli } from '../support/aws/aws-cli.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { expectTutorial } from '../support/manual/tutorial.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 /** Each page continues in the shell of the one before it. */
@@ -14,19 +15,19 @@ const PAGES = [
   'test/clients/key-store-failures.md',
 ];
 
-async function expectPages(pages: readonly string[], setUp = ''): Promise<void> {
+async function runScript(script: string): Promise<string> {
   const folder = temporaryDirectory();
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
-  const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(pages, (script) =>
-    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${setUp}\n${script}`], env),
-  );
+  const stop = "trap 'keyspan down > /dev/null' EXIT";
+  return await outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${stop}\n${script}`], env);
 }
 
 test('the tutorials run as printed, and each failure of the store can be repaired', async () => {
-  await expectPages(PAGES);
+  await expectTutorial(PAGES, runScript);
 }, 400_000);
 
 test('the guide runs as printed', async () => {
-  await expectPages(['docs/guides/key-stores.md'], 'keyspan up --detach --port 0 > /dev/null');
+  await expectWalkthrough(['docs/guides/key-stores.md'], (script) =>
+    runScript(`keyspan up --detach --port 0 > /dev/null\n${script}`),
+  );
 }, 120_000);

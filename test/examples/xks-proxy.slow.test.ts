@@ -8,7 +8,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
-import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { expectTutorial } from '../support/manual/tutorial.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { CREDENTIALS, DENIED_PRINCIPAL } from '../support/xks/proxy-guards.js';
@@ -24,9 +24,9 @@ function copyExample(): string {
 
 test('the tutorial runs as printed', async () => {
   const project = copyExample();
-  const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${project}/home` };
+  const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}` };
   const start = [
-    "trap 'stop_proxy; keyspan down --delete --yes' EXIT",
+    "trap 'stop_proxy; keyspan down --home tutorial-home > /dev/null' EXIT",
     // a busy test machine answers late now and then
     'export KEYSPAN_KEY_STORE_TIMEOUT_MS=5000',
     'attempt() { command keyspan "$@" --rate 2 --seconds 1 > out 2> remarks; }',
@@ -34,7 +34,7 @@ test('the tutorial runs as printed', async () => {
     'keyspan() { if [ "$1" = xks ]; then patiently "$@"; else command keyspan "$@"; fi; }',
     'npm() { [ "$1" = install ] || command npm "$@"; }',
   ].join('\n');
-  await expectWalkthrough(['docs/tutorials/write-an-xks-proxy.md'], (script) =>
+  await expectTutorial(['docs/tutorials/write-an-xks-proxy.md'], (script) =>
     outputIn(project, ['bash', '-euo', 'pipefail', '-c', `${start}\n${script}`], env),
   );
 }, 200_000);

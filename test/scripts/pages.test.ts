@@ -73,6 +73,15 @@ test('the index links to every page', () => {
   expect(names.filter((name) => !index.includes(`](${name})`))).toEqual(['README.md']);
 });
 
+test('a test runs each tutorial beside an installation whose key must survive', () => {
+  const tests = readFiles(packageFile('.').replace(/\/$/, ''), ['test'])
+    .filter(({ path, text }) => path.endsWith('.slow.test.ts') && text.includes('expectTutorial('))
+    .map(({ text }) => text);
+  const tutorials = pages.filter((page) => page.startsWith('docs/tutorials/'));
+  expect(tutorials.length).toBeGreaterThan(5);
+  expect(tutorials.filter((page) => !tests.some((text) => text.includes(page)))).toEqual([]);
+});
+
 test('the reference of the JavaScript API is current', () => {
   const generated = join(temporaryDirectory(), 'api.md');
   execFileSync(process.execPath, [packageFile('scripts/api-page.mjs'), generated]);

@@ -9,6 +9,7 @@ import { installTool } from '../support/programs/npm-tool.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
+import { expectTutorial } from '../support/manual/tutorial.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 /** Runs the recipes for CI and for JavaScript verbatim, in projects that have Keyspan installed. */
@@ -152,7 +153,7 @@ function translateSteps(steps: readonly Step[]): string {
 
 describe('a pipeline', () => {
   test('can be set up by following the tutorial', async () => {
-    await expectWalkthrough(['docs/tutorials/test-in-ci.md'], runScript);
+    await expectTutorial(['docs/tutorials/test-in-ci.md'], runScript);
   }, 120_000);
 
   test('on GitHub builds Keyspan once, and runs the tests', async () => {

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { isChosen, listUnusedNames } from '../../../scripts/previous/selection.mjs';
 import { findTier, listTests, read } from '../../../scripts/test-files.mjs';
 
-const RUNS_EXAMPLES = /^import \{[^}]*\b(?:blocks|expectWalkthrough|readSteps)\b[^}]*\} from/m;
+const RUNS_EXAMPLES =
+  /^import \{[^}]*\b(?:blocks|expectTutorial|expectWalkthrough|readSteps)\b[^}]*\} from/m;
 
 test("the next release will run every slow test of the manual's examples", () => {
   const tests = listTests().filter(

@@ -14,6 +14,7 @@ import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory, type RunOutcome } from '../../support/daemon/run-directory.js';
 import { APPLICATION, PYTHON } from '../../support/faults/python-application.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { expectTutorial } from '../../support/manual/tutorial.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { javaOptions } from '../../support/programs/java.js';
@@ -50,7 +51,7 @@ test(
     const cwd = temporaryDirectory();
     symlinkSync(packageFile('node_modules'), join(cwd, 'node_modules'));
     const env = { ...process.env, ...withoutNpm() };
-    await expectWalkthrough(['docs/tutorials/survive-hsm-failures.md'], async (script) => {
+    await expectTutorial(['docs/tutorials/survive-hsm-failures.md'], async (script) => {
       return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
     });
     expect(readFileSync(join(cwd, 'drill.xml'), 'utf8')).toContain('tests="8" failures="0"');

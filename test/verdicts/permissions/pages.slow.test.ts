@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { expectTutorial } from '../../support/manual/tutorial.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -17,7 +18,7 @@ async function follow(script: string): Promise<string> {
 }
 
 test('the tutorial works as it says', () =>
-  expectWalkthrough(['docs/tutorials/learn-an-iam-policy.md'], follow));
+  expectTutorial(['docs/tutorials/learn-an-iam-policy.md'], follow));
 
 test("a check sees the requests of a script's runs, which do not share their keys", async () => {
   const printed = await follow(`keyspan check -- sh -ec '
