@@ -95,7 +95,8 @@ describe('the Python kit', () => {
   beforeAll(async () => {
     folder = createProject('python');
     const forTests = ['pytest', 'pytest-xdist', 'boto3', 'moto'];
-    tools = condaPackages('python=3.12', 'pip', ...forTests, 'mypy', 'ruff');
+    const neighbors = ['pyfakefs', 'freezegun', 'pytest-socket'];
+    tools = condaPackages('python=3.12', 'pip', ...forTests, ...neighbors, 'mypy', 'ruff');
     const venv = ['-m', 'venv', '--system-site-packages', '--without-pip', 'venv'];
     await outputIn(folder, [join(tools, 'bin/python'), ...venv]);
     await outputIn(folder, [bin('python'), '-m', 'pip', 'install', '--no-index', kits.wheel]);
@@ -140,6 +141,12 @@ describe('the Python kit', () => {
     const pytest = [bin('python'), '-m', 'pytest', '--keyspan-options=--hsms=1'];
     const env = { PATH, AWS_EC2_METADATA_DISABLED: 'true' };
     expect(await outputIn(folder, [...pytest, 'test_sessions.py'], env)).toContain('14 passed');
+  });
+
+  test('works beside pyfakefs, freezegun, pytest-socket and mocks', MANY_STEPS, async () => {
+    const pytest = [bin('python'), '-m', 'pytest', '--keyspan-options=--hsms=1'];
+    const env = { PATH, AWS_EC2_METADATA_DISABLED: 'true' };
+    expect(await outputIn(folder, [...pytest, 'test_neighbors.py'], env)).toContain('10 passed');
   });
 
   test('copes with long lines, and with a command that hangs or ends', MANY_STEPS, async () => {

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-import selectors
+from selectors import EVENT_READ, EVENT_WRITE, DefaultSelector
 from typing import IO
 
 _READ_BYTES = 65536
@@ -14,7 +14,11 @@ class NoProgress(Exception):
 
 
 class Pipes:
-    """Needs no thread, which a test that forks must not find, and no clock, which it may mock."""
+    """Needs no thread, which a test that forks must not find, and no clock, which it may mock.
+
+    The pipes must be unbuffered. It calls their own methods, because pyfakefs replaces `os.read`
+    and `os.write` even in a module that has imported them by name.
+    """
 
     def __init__(self, *, to_process: IO[bytes], from_process: IO[bytes], timeout: float) -> None:
         self._input = to_process
@@ -32,10 +36,11 @@ class Pipes:
     def write_line(self, line: str) -> None:
         self._unsent += f"{line}\n".encode()
         while self._unsent:
-            try:
-                del self._unsent[: os.write(self._input.fileno(), self._unsent)]
-            except BlockingIOError:
-                self._wait(self._input, selectors.EVENT_WRITE)
+            # a full pipe returns None
+            if written := self._input.write(self._unsent):
+                del self._unsent[:written]
+            else:
+                self._wait(self._input, EVENT_WRITE)
 
     def read_line(self) -> str:
         """Returns an empty string when the process has closed its output."""
@@ -49,13 +54,13 @@ class Pipes:
         self._output.close()
 
     def _read_more(self) -> bool:
-        self._wait(self._output, selectors.EVENT_READ)
-        data = os.read(self._output.fileno(), _READ_BYTES)
+        self._wait(self._output, EVENT_READ)
+        data = self._output.read(_READ_BYTES)
         self._unread += data
         return bool(data)
 
     def _wait(self, pipe: IO[bytes], event: int) -> None:
-        with selectors.DefaultSelector() as selector:
+        with DefaultSelector() as selector:
             selector.register(pipe, event)
             if not selector.select(self._timeout):
                 raise NoProgress
