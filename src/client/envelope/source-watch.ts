@@ -49,9 +49,9 @@ export const takenElsewhere = (): KeyspanError =>
   new KeyspanError(
     'KeyspanUsage',
     'other code has read or closed the source, so the encrypted file would be incomplete. ' +
-      'To hash and encrypt the same data, use one pipeline with a step that hashes and ' +
-      'yields each chunk: ' +
-      'pipeline(source, hashChunks, (data) => encryptStream(kms, data, options), output)',
+      'To hash and encrypt the same data, use one pipeline with a Transform that hashes each ' +
+      'chunk and passes it on: ' +
+      'pipeline(source, transform, (data) => encryptStream(kms, data, options), output)',
   );
 
 export const alreadyUsed = (): KeyspanError =>
