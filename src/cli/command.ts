@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'node:events';
-import { Command as BaseCommand, Option } from 'commander';
+import { Command as BaseCommand, InvalidArgumentError, Option } from 'commander';
 import { expandTilde } from '../core/home-paths.js';
+import { STANDARD_OUTPUT } from '../terminal/file-target.js';
 
 /**
  * Does the work of a command, and returns its exit code. `options` has the options of the command
@@ -21,6 +22,17 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
 
 /** These verbs all accept `--yes`, so that nobody has to know which of them ask. */
 const DELETES = /^(?:delete|remove|wipe|clear|uninstall|untag|discard-\w+|down)$/;
+
+/** Gives `~` and an output's `-` the same meaning in every command. */
+function expandPath(option: Option, path: string): string {
+  const isOutput = ['out', 'output'].includes(option.name());
+  // a shell does not expand `~` in `--option=~/file`
+  if (!isOutput || path !== '-') return expandTilde(path);
+  if (option.flags.endsWith('<file>')) return STANDARD_OUTPUT;
+  throw new InvalidArgumentError(
+    'A folder cannot go to standard output. For a folder named -, write ./-',
+  );
+}
 
 /** A command or a group of commands of `keyspan`. */
 export class Command extends BaseCommand {
@@ -44,9 +56,9 @@ export class Command extends BaseCommand {
       this.on(`option:${other}`, (value) => events.emit(`option:${option.name()}`, value));
     }
     if (!TAKES_PATH.test(option.flags)) return super.addOption(option);
-    // a shell does not expand `~` in `--option=~/file`
     const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
-    const expand = (path: string, earlier?: unknown): unknown => parse(expandTilde(path), earlier);
+    const expand = (path: string, earlier?: unknown): unknown =>
+      parse(expandPath(option, path), earlier);
     return super.addOption(option.argParser(expand));
   }
 

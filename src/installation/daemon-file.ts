@@ -35,6 +35,11 @@ export class DaemonFile implements Disposable {
     if (kind === 'file' || kind === 'folder' || isDevice)
       return new DaemonFile(given, resolve(given));
     const content = readInputFile(given, maxBytes, (bytes) => bytes);
+    return DaemonFile.withContent(given, content);
+  }
+
+  /** @throws FileError */
+  static withContent(given: string, content: Uint8Array): DaemonFile {
     const copy = new DaemonFile(given);
     withFile(copy.path, 'written', () => writeCopy(copy.path, content));
     return copy;

@@ -43,7 +43,7 @@ async function* read(file: string): AsyncGenerator<Uint8Array> {
 }
 
 export const isStandardOutput = (output: string | undefined): boolean =>
-  output === undefined || output === '-' || reachesStandardOutput(output);
+  output === undefined || reachesStandardOutput(output);
 
 /** @throws KeyspanUsage if `what` would be written to a terminal */
 export function refuseTerminal(output: string | undefined, what: string): void {
@@ -58,7 +58,7 @@ export function refuseTerminal(output: string | undefined, what: string): void {
  * @returns the number of bytes written
  */
 export async function writeOutput(source: Chunks, output: string | undefined): Promise<number> {
-  if (output === undefined || output === '-') return await writeStandard(source, process.stdout);
+  if (output === undefined) return await writeStandard(source, process.stdout);
   const target = findOutput(output);
   if (target.kind === 'file') return await writeAtomically(source, { ...target, output });
   if (target.kind === 'descriptor') {

@@ -26,6 +26,9 @@ export type FileTarget =
   | { readonly kind: 'stream'; readonly path: string }
   | { readonly kind: 'folder' };
 
+/** What a command gets for `-` as its output file. It works even if /dev lacks this link. */
+export const STANDARD_OUTPUT = '/dev/stdout';
+
 const DESCRIPTOR = /^(?:\/dev|\/proc\/(\d+)(?:\/task\/\d+)?)\/fd\/(\d+)$/;
 
 /**
@@ -68,6 +71,7 @@ function ownDescriptor(fd: number, path: string): FileTarget {
  * @throws FileError
  */
 export function findOutput(given: string): Exclude<FileTarget, { kind: 'folder' }> {
+  if (given === STANDARD_OUTPUT) return { kind: 'descriptor', fd: 1 };
   const target = withFile(given, 'written', () => findTarget(given));
   if (target.kind === 'folder') throw new FileError(given, 'written', 'EISDIR');
   if (target.kind === 'stream' && isOwnPipe(target.path)) {
@@ -94,6 +98,7 @@ function readLink(path: string): string | undefined {
 
 /** Whether output to `path` would get mixed with what the command prints. */
 export function reachesStandardOutput(path: string): boolean {
+  if (path === STANDARD_OUTPUT) return true;
   try {
     return findTarget(path).kind !== 'file' && isSameFile(statSync(path), fstatSync(1));
   } catch {
@@ -101,6 +106,10 @@ export function reachesStandardOutput(path: string): boolean {
     return false;
   }
 }
+
+/** Whether reading `path` would take data from standard input. */
+export const reachesStandardInput = (path: string): boolean =>
+  tryOr(() => isSameFile(statSync(path), fstatSync(0)), false);
 
 /** Node.js's stream for standard output or error, which keeps the order with other messages. */
 export const standardStream = (fd: number): NodeJS.WriteStream | undefined =>

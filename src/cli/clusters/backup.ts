@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
 import { isRegion } from '../../core/arn.js';
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
 import { sh } from '../../core/text/shell-words.js';
@@ -12,7 +13,11 @@ import { describeChanges, type BackupStatus } from '../../protocol/keyspan/backu
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import { DaemonFile } from '../../installation/daemon-file.js';
-import { findOutput, reachesStandardOutput } from '../../terminal/file-target.js';
+import {
+  findOutput,
+  reachesStandardInput,
+  reachesStandardOutput,
+} from '../../terminal/file-target.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { writeOutput } from '../../terminal/file-stream.js';
 import { clusterOption } from '../shared-options.js';
@@ -55,12 +60,12 @@ export function define(program: Command): void {
   backup
     .add('export', 'write a backup to a file, encrypted with a passphrase')
     .argument('<id>', "the backup's id (backup-…)")
-    .requiredOption('-o, --out <file>', 'output file')
+    .requiredOption('-o, --out <file>', 'output file; - is standard output')
     .option(file, fromFile)
     .handle(exportBackup);
   backup
     .add('import', 'add an exported backup to this installation')
-    .argument('<file>', 'file written by `backup export`')
+    .argument('<file>', 'file written by `backup export`; - is standard input')
     .option('--region <region>', 'the region to import it into', checked(isRegion, 'a region'))
     .option(file, fromFile)
     .handle(importBackup);
@@ -140,12 +145,14 @@ async function exportBackup(
   const params = { id, path: file.path, passphrase };
   const backup = await file.during(callLongRunning(home, 'BackupExport', params));
   if (path === undefined) await writeOutput(readChunks(file.path), out);
+  const access = 'Anyone with the passphrase can use its keys.';
   if (reachesStandardOutput(out)) {
     // after 2>&1, the warning would become part of the backup and damage it
-    if (!reachesStandardOutput('/dev/stderr')) note(KMS_WARNING);
+    if (!reachesStandardOutput('/dev/stderr')) {
+      note(line`${backup.id} was written to standard output. ${access} ${KMS_WARNING}`);
+    }
     return EXIT.ok;
   }
-  const access = 'Anyone with the passphrase can use its keys.';
   return printWithWarning(options, backup, line`${backup.id} was written to ${out}. ${access}`);
 }
 
@@ -162,18 +169,48 @@ function findExportPath(out: string): string | undefined {
 async function importBackup(
   options: FileOptions & { readonly file: string; readonly region?: string },
 ): Promise<number> {
-  const { file, region } = options;
-  const passphrases = await knownPassphrases(options.passphraseFile);
-  // the daemon reports a missing file, with its own error code
-  using input = existsSync(file)
-    ? DaemonFile.forInput(file, LIMITS.backup_file_max_bytes)
-    : new DaemonFile(file, resolve(file));
+  const { file, region, passphraseFile } = options;
+  if (file === '-') requireFreeStandardInput(passphraseFile);
+  const passphrases = await knownPassphrases(passphraseFile);
+  using input = file === '-' ? await copyStandardInput() : openBackupFile(file);
   const params = { path: input.path, region };
   const backup = await input.during(
     importWithPassphrases(findHome(options.home), params, passphrases),
   );
   const text = line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`;
   return printWithWarning(options, backup, text);
+}
+
+/** The daemon reports a missing file, with its own error code. */
+const openBackupFile = (file: string): DaemonFile =>
+  existsSync(file)
+    ? DaemonFile.forInput(file, LIMITS.backup_file_max_bytes)
+    : new DaemonFile(file, resolve(file));
+
+const unusableInput = (problem: string): KeyspanError =>
+  new KeyspanError('KeyspanUsage', `${problem} To import a file named -, write ./-`);
+
+function requireFreeStandardInput(passphraseFile: string | undefined): void {
+  if (process.stdin.isTTY) throw unusableInput('Standard input is a terminal. Pipe the backup in.');
+  if (passphraseFile !== undefined && !reachesStandardInput(passphraseFile)) return;
+  throw unusableInput(
+    'Standard input cannot carry both the backup and its passphrase. ' +
+      'Use --passphrase-file with another file.',
+  );
+}
+
+/** Opening /dev/stdin instead would fail for a socket, which is what Node.js gives a child. */
+async function copyStandardInput(): Promise<DaemonFile> {
+  const max = LIMITS.backup_file_max_bytes;
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    if (length > max) throw unusableInput(`Standard input has more than ${max} bytes.`);
+    chunks.push(chunk);
+  }
+  if (length === 0) throw unusableInput('Standard input is empty.');
+  return DaemonFile.withContent('/dev/stdin', Buffer.concat(chunks));
 }
 
 /** Tries the passphrases in order. */

@@ -2,7 +2,7 @@ import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { writeOutputFile } from '../../terminal/file-target.js';
+import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { machineTable } from '../status-text.js';
 import { EXIT, note, printJson, printResult } from '../../terminal/output.js';
@@ -26,15 +26,16 @@ export function define(program: Command): void {
 async function invite(options: SharedOptions & { readonly output?: string }): Promise<number> {
   const { output, json } = options;
   const issued = await callLongRunning(findHome(options.home), 'MachineInvite', {});
-  if (output === undefined) printResult(options, issued, line`${issued.invitation}`);
-  else writeOutputFile(output, `${issued.invitation}\n`, { isPrivate: true });
+  const toFile = output !== undefined && !reachesStandardOutput(output);
+  if (toFile) writeOutputFile(output, `${issued.invitation}\n`, { isPrivate: true });
+  else printResult(options, issued, line`${issued.invitation}`);
   if (!json) {
     note(
       line`This invitation works once, until ${issued.expires}. ` +
         'Keep it secret: it gives access to all keys.\n' +
         'On the new machine, run: keyspan up --store URL --join FILE --shared DIR --advertise HOST',
     );
-  } else if (output !== undefined) printJson({ expires: issued.expires });
+  } else if (toFile) printJson({ expires: issued.expires });
   return EXIT.ok;
 }
 

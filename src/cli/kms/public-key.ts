@@ -1,6 +1,10 @@
 import { KeyspanError } from '../../core/errors.js';
 import { line } from '../../core/text/printable-text.js';
-import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
+import {
+  reachesStandardOutput,
+  STANDARD_OUTPUT,
+  writeOutputFile,
+} from '../../terminal/file-target.js';
 import { withHint } from '../../terminal/error-text.js';
 import { EXIT, printJson } from '../../terminal/output.js';
 import { nameKey } from './key-text.js';
@@ -13,8 +17,12 @@ interface PublicKeyOptions extends KeyOptions {
 
 /** Exports a key's SubjectPublicKeyInfo. */
 export async function exportPublicKey(options: PublicKeyOptions): Promise<number> {
-  const { output = '-', json, format = output.endsWith('.der') ? 'der' : 'pem' } = options;
-  const toFile = output !== '-' && !reachesStandardOutput(output);
+  const {
+    output = STANDARD_OUTPUT,
+    json,
+    format = output.endsWith('.der') ? 'der' : 'pem',
+  } = options;
+  const toFile = !reachesStandardOutput(output);
   if (format === 'der' && !toFile && !json && process.stdout.isTTY) {
     throw new KeyspanError('KeyspanUsage', 'DER is binary. Write it to a file with -o FILE.');
   }
