@@ -47,8 +47,9 @@ following cases, it can encrypt incomplete data without reporting an error:
   not await anything between \`spawn\` and your call of \`encryptStream\` or \`pipeline\`.
 - Your server answered an upload before reading it. Keyspan notices this only if the source is the
   HTTP/1 request itself, and not with HTTP/2 or a step in between. Encrypt first, and then respond.
-- An earlier step of the \`pipeline\` is a generator. It reads nothing until KMS has answered, and by
-  then a child's output or an upload may be gone. Use a \`Transform\`, which starts reading at once.
+- An earlier step of the \`pipeline\` is a generator. It reads nothing until KMS has answered, and
+  by then a child's output or an upload may be gone. Use a \`Transform\`, which starts reading at
+  once.
 - Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\`.
   Reuse the first wrapper instead.
 - A wrapper like \`Readable.from(generator)\` has closed your generator. Pass the generator itself.
