@@ -1,5 +1,6 @@
 import { joinParts } from '../../../core/commit.js';
 import { completionPart } from '../../../core/completion.js';
+import { materialLabel } from '../../../core/cryptography/material-ids.js';
 import { ERRORS, isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
@@ -23,7 +24,7 @@ import {
   rememberPart,
 } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
-import { commitPrepared, isHeld, materialLabel, unwrappedMaterialId } from '../keys/materials.js';
+import { commitPrepared, isHeld, unwrappedMaterialId } from '../keys/materials.js';
 import { relatedKeys } from '../keys/related-keys.js';
 import { currentWrappingKey } from '../keys/wrapping-keys.js';
 

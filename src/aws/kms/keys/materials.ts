@@ -1,4 +1,3 @@
-import { createHash, createHmac } from 'node:crypto';
 import { keyArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import type { Call } from '../../../core/call.js';
@@ -11,6 +10,7 @@ import {
   type KmsKeyId,
   type MaterialId,
 } from '../../../core/ids.js';
+import { importedMaterialId, importedPairId } from '../../../core/cryptography/material-ids.js';
 import { deriveSpki } from '../../../core/cryptography/spki.js';
 import {
   canImport,
@@ -232,27 +232,6 @@ export async function commitPrepared(
     throw error;
   }
 }
-
-/** The domain separation label of imported material ids. */
-const IMPORTED_LABEL = 'keyspan material v1';
-
-/**
- * Computes the id of imported material. It is the same in every installation with this key id and
- * material, so they can decrypt each other's ciphertexts. The id is an HMAC-SHA-256 of a label and
- * the key id, keyed with the material itself, so it reveals neither the material nor whether two
- * keys share it.
- */
-export const importedMaterialId = (key: KmsKeyId, material: Uint8Array): MaterialId =>
-  createHmac('sha256', material).update(materialLabel(key)).digest('hex') as MaterialId;
-
-/**
- * The HMAC input of `importedMaterialId`. An HSM computes the HMAC when only it knows the material.
- */
-export const materialLabel = (key: KmsKeyId): Buffer => Buffer.from(`${IMPORTED_LABEL}\0${key}`);
-
-/** Derives the material id of a key pair from its public key. */
-export const importedPairId = (key: KmsKeyId, publicKey: Uint8Array): MaterialId =>
-  createHash('sha256').update(materialLabel(key)).update(publicKey).digest('hex') as MaterialId;
 
 /** The id of material in the format that vaults import. */
 export const deriveMaterialId = (

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { CompletionResult } from '../../../../src/core/completion.js';
 import { deadlineIn } from '../../../../src/core/deadline.js';
 import type { KmsKeyId } from '../../../../src/core/ids.js';
-import { importedMaterialId } from '../../../../src/aws/kms/keys/materials.js';
+import { importedMaterialId } from '../../../../src/core/cryptography/material-ids.js';
 import { KEYSPACE } from '../../../../src/store/keyspace.js';
 import {
   ACCOUNT,

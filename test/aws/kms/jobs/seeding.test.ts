@@ -2,7 +2,10 @@ import { createHash, createHmac, generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { rewritePolicy } from '../../../../src/aws/kms/formats/policy-text.js';
 import type { KmsKeyId } from '../../../../src/core/ids.js';
-import { importedMaterialId, importedPairId } from '../../../../src/aws/kms/keys/materials.js';
+import {
+  importedMaterialId,
+  importedPairId,
+} from '../../../../src/core/cryptography/material-ids.js';
 import type { KeySeed } from '../../../../src/aws/kms/jobs/seeding.js';
 import {
   ACCOUNT,
