@@ -2,11 +2,13 @@ import {
   decodeSecret,
   describeMaterial,
   hasSecretLength,
+  isHexSecret,
   readPairMaterial,
   secretLengths,
   type SecretKeySpec,
 } from '../core/text/input-material.js';
 import { explainInput } from '../core/text/input-text.js';
+import { findSecretMistake } from '../core/text/secret-mistakes.js';
 import { isPairSpec, type PairSpec, type VaultKeySpec } from '../core/vault.js';
 import { SchemaError, type Schema } from '../protocol/schema.js';
 
@@ -16,6 +18,23 @@ import { SchemaError, type Schema } from '../protocol/schema.js';
  */
 export const materialSchema = (spec: VaultKeySpec): Schema<Uint8Array> =>
   isPairSpec(spec) ? privateKey(spec) : secret(spec);
+
+/**
+ * Says why accepted material may not be what its author meant. Only an HMAC secret can be misread,
+ * because its length varies. It is not refused, since stored MACs depend on the key that it gives.
+ */
+export function findMisreading(spec: VaultKeySpec, value: unknown): string | undefined {
+  if (isPairSpec(spec) || spec === 'AES_256' || typeof value !== 'string') return undefined;
+  const length = decodeSecret(value, secretLengths(spec).min)?.length;
+  const isHex = isHexSecret(value) && length === decodeSecret(value)?.length;
+  const isShortHex = !isHex && isHexSecret(value) && /\d/.test(value);
+  const mistake = isShortHex
+    ? `it looks like hex that is too short for ${spec}`
+    : findSecretMistake(value);
+  return (
+    mistake && `was read as ${length} bytes in ${isHex ? 'hex' : 'base64'}, although ${mistake}`
+  );
+}
 
 const secret =
   (spec: SecretKeySpec): Schema<Uint8Array> =>

@@ -23,7 +23,7 @@ import {
 } from '../protocol/schema.js';
 import { GRANT_OPERATIONS, KEY_SPECS, KEY_USAGES } from '../protocol/aws/kms-fields.js';
 import { withKeyIds } from './key-ids.js';
-import { materialSchema } from './key-material.js';
+import { findMisreading, materialSchema } from './key-material.js';
 import { withSchemaErrors, checked, policy, tags } from './seed-schemas.js';
 
 /** A seeded key; account and region default to the installation's. */
@@ -33,6 +33,8 @@ export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
     readonly replicaRegions?: readonly string[];
     /** where the file defines it, if not under `keys` */
     readonly place?: string;
+    /** why its material may not be what the seed's author meant */
+    readonly misreading?: string;
   };
 
 /** Passes a value through, to be validated once the key's spec is known. */
@@ -140,10 +142,9 @@ function seededKey(key: KeyFields): SeededKey {
     ...(keySpec !== undefined && { KeySpec: keySpec }),
     ...(keyUsage !== undefined && { KeyUsage: keyUsage }),
   };
-  const all = readMaterials(
-    withSchemaErrors(() => toVaultKeyKind(readKeyKind(kind)).spec),
-    rest,
-  );
+  const spec = withSchemaErrors(() => toVaultKeyKind(readKeyKind(kind)).spec);
+  const all = readMaterials(spec, rest);
+  const misreading = findMisreading(spec, rest.material);
   refuseRotation(key);
   refuseDuplicates(aliases, 'aliases');
   refuseDuplicates(
@@ -162,6 +163,7 @@ function seededKey(key: KeyFields): SeededKey {
     ...(rest.region !== undefined && { region: rest.region }),
     ...(replicas.length > 0 && { replicaRegions: replicas }),
     materials: all,
+    ...(misreading && { misreading }),
     isEnabled: enabled,
     ...(rotationDays !== undefined && { rotationDays }),
     aliases,

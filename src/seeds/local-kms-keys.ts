@@ -20,7 +20,7 @@ import {
   type Infer,
   type Schema,
 } from '../protocol/schema.js';
-import { materialSchema } from './key-material.js';
+import { findMisreading, materialSchema } from './key-material.js';
 import { refuseDuplicates, type SeededKey } from './key-schema.js';
 import { checked, withSchemaErrors } from './seed-schemas.js';
 
@@ -90,7 +90,8 @@ function secretKey(key: SeededKey, BackingKeys: unknown): SeededKey {
     materials.map((one) => Buffer.from(one).toString('latin1')),
     'BackingKeys',
   );
-  return { ...key, materials };
+  const misreading = findMisreading(spec, [BackingKeys].flat()[0]);
+  return { ...key, materials, ...(misreading && { misreading }) };
 }
 
 /** The spec of a key pair comes from its private key. */

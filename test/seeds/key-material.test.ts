@@ -1,7 +1,11 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { PairSpec, VaultKeySpec } from '../../src/core/vault.js';
 import { materialSchema } from '../../src/seeds/key-material.js';
+import { parseSeed } from '../../src/seeds/seed-file.js';
+import { warnOfSeed } from '../../src/seeds/seed-warnings.js';
+import { fuzzSeed } from '../support/faults/mutation.js';
 import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
@@ -94,5 +98,69 @@ describe('a secret key in a seed', () => {
       expect(materialSchema(spec)(lines)).toEqual(bytes);
     }
     expect(refusal(spec, 7)).toBe(`${message}, in quotes`);
+  });
+});
+
+const KEY_ID = '11111111-2222-4333-8444-555555555555';
+
+describe.each([
+  [
+    'Keyspan',
+    'keys[0]',
+    (keySpec: string, material: string) => ({
+      keys: [{ keySpec, keyUsage: 'GENERATE_VERIFY_MAC', material }],
+    }),
+  ],
+  [
+    'local-kms',
+    '',
+    (KeySpec: string, material: string) => ({
+      Keys: {
+        Symmetric: { Hmac: [{ Metadata: { KeyId: KEY_ID, KeySpec }, BackingKeys: [material] }] },
+      },
+    }),
+  ],
+] as const)('an HMAC secret in a seed of %s', (_kind, place, toSeed) => {
+  const HEX = '8f3a10c4e9d2075b6ca1f08e34d95b27c0e6a41f9b3d58027ec5f1a9604bd3e8';
+
+  async function load(spec: string, material: string) {
+    const seed = await parseSeed(JSON.stringify(toSeed(spec, material)));
+    return { key: seed.keys[0]?.materials[0], warnings: warnOfSeed(seed) };
+  }
+
+  test.each([
+    ['a letter O', 'HMAC_256', HEX.replace('0', 'O'), 'column 6 is not a hex digit'],
+    ['a label', 'HMAC_256', `prod ${HEX}`, 'a label or a comment'],
+    ['too few digits', 'HMAC_384', HEX, 'hex that is too short for HMAC_384'],
+  ])('with %s is still read as base64, with a warning', async (_name, spec, material, cause) => {
+    const { key, warnings } = await load(spec, material);
+    expect(key).toEqual(Buffer.from(material, 'base64'));
+    expect(warnings).toEqual([expect.stringContaining(cause)]);
+    expect(warnings[0]).toContain(`${place} was read as ${key?.length} bytes in base64`);
+    expect(warnings[0]).not.toContain(HEX.slice(8, 16));
+  });
+
+  test('gives the key that it gave in 0.11.0, whatever is typed into it', async () => {
+    const edits = fc.array(fc.tuple(fc.nat(63), fc.constantFrom(...'Olx/ \n0'.split(''))));
+    const labels = fc.constantFrom('', 'prod\n', 'cafe ', '0x00');
+    const property = fc.asyncProperty(edits, labels, async (changes, label) => {
+      const typed = HEX.split('');
+      for (const [at, character] of changes) typed[at] = character;
+      const digits = (label + typed.join('')).replaceAll(/\s/g, '');
+      const isHex = /^(?:[\da-f]{2})+$/.test(digits);
+      const released = Buffer.from(digits, isHex ? 'hex' : 'base64');
+      fc.pre((isHex || digits.length % 4 === 0) && released.length >= 32);
+      expect((await load('HMAC_256', label + typed.join(''))).key).toEqual(released);
+    });
+    await fc.assert(property, { seed: fuzzSeed() });
+  });
+
+  test.each(['hex', 'base64'] as const)('gets no warning if it is random %s', async (encoding) => {
+    const secrets = fc.noBias(fc.uint8Array({ minLength: 28, maxLength: 128, size: 'max' }));
+    const property = fc.asyncProperty(secrets, async (bytes) => {
+      const key = Buffer.from(bytes);
+      expect(await load('HMAC_224', key.toString(encoding))).toEqual({ key, warnings: [] });
+    });
+    await fc.assert(property, { seed: fuzzSeed() });
   });
 });

@@ -28,6 +28,8 @@ export function describeMaterial(spec: VaultKeySpec): string {
   return min === max ? `${min} bytes` : `${min} to ${max} bytes`;
 }
 
+export const isHexSecret = (text: string): boolean => HEX.test(text.replaceAll(/\s/g, ''));
+
 /**
  * Decodes a secret key in base64 or hex, without checking its length.
  * @param usualLength base64 can consist of hex digits too, and is preferred if it has this length
@@ -38,7 +40,7 @@ export function decodeSecret(text: string, usualLength?: number): Uint8Array | u
   const digits = text.replaceAll(/\s/g, '');
   const base64 = parseBase64(digits);
   const isUsualBase64 = base64 !== undefined && base64.length === usualLength;
-  return HEX.test(digits) && !isUsualBase64 ? parseHex(digits) : base64;
+  return isHexSecret(digits) && !isUsualBase64 ? parseHex(digits) : base64;
 }
 
 /**

@@ -1,0 +1,72 @@
+// Recognizes text that decodes to another secret than its author meant. Every hex digit and letter
+// is valid base64, so a typing mistake or a label often leaves text that still decodes.
+import { positionIn } from './input-text.js';
+
+/** Random base64 has such a run less than once in 10^12 secrets. */
+const HEX_RUN = /[\da-f]{32,}/gi;
+/** The shortest secret, of 28 bytes, has 38 digits in base64. */
+const ENCODED_RUN = /[A-Za-z\d+/]{38}/;
+const WRONG_DIGIT = /[^\da-f\s]/giu;
+/** Random base64 has so few letters beyond F less than once in 10^10 secrets. */
+const WRONG_DIGITS_MAX_SHARE = 1 / 6;
+const HEX_DIGITS_MIN = 32;
+const SHORT_START = /^((?:\S{1,24}\s+)+)(\S{38}.*)$/s;
+const WORD = /^(?:[A-Z]?[a-z]+(?:[A-Z][a-z]{2,})*|[A-Z]+|\/\/)?\d*$/;
+/** Those of 28, 32, 48, 64 and 128 bytes. */
+const USUAL_HEX_LENGTHS = [56, 64, 96, 128, 256];
+/** A single word could be the end of wrapped base64, so this needs two. */
+const TRAILING_COMMENT = /\S{38}\s+(?:\S{1,24} +)+\S{1,24}$/;
+const MARKED_LABEL = /#|^\s*["']?[\w .-]{1,32}["']?\s*[:=]\s*["']?[A-Za-z\d+/]{38}/;
+/** The first two offsets of `od` and `hexdump`. */
+const DUMP_OFFSETS = /^0{6,8}:? +[\da-f]{2,4} .*\r?\n0{4,6}[12]0\b/i;
+
+const LABEL = 'it seems to have a label or a comment beside the secret';
+
+const removeSpaces = (text: string): string => text.replaceAll(/\s/g, '');
+
+/** Zero bytes, which keys for tests are full of, are the hex digit A in base64. */
+const isMostlyZeroBytes = (digits: string): boolean =>
+  digits.replaceAll('A', '').length < digits.length / 2;
+
+const hasHexRun = (digits: string): boolean =>
+  (digits.match(HEX_RUN) ?? []).some((run) => !isMostlyZeroBytes(run));
+
+function isNearlyHex(digits: string): boolean {
+  if (digits.length < HEX_DIGITS_MIN || digits.endsWith('=')) return false;
+  const wrong = digits.match(WRONG_DIGIT)?.length ?? 0;
+  return wrong <= digits.length * WRONG_DIGITS_MAX_SHARE && !isMostlyZeroBytes(digits);
+}
+
+/** Whether hex or base64 of a secret's length is somewhere in the text. */
+export function hasEncodedSecret(text: string): boolean {
+  const digits = removeSpaces(text);
+  return ENCODED_RUN.test(digits) || isNearlyHex(digits);
+}
+
+/**
+ * Says why a text is probably more than a secret in hex or base64, without quoting it.
+ * @returns undefined for hex and base64, however a tool has wrapped or spaced them
+ */
+export function findSecretMistake(text: string): string | undefined {
+  const digits = removeSpaces(text);
+  if (DUMP_OFFSETS.test(text)) return 'it is a hex dump with offsets';
+  if (/^0x[\da-f]+$/i.test(digits) && isNearlyHex(digits)) return 'it is hex that begins with 0x';
+  if (hasLabel(text.trim())) return LABEL;
+  const firstWrong = text.search(WRONG_DIGIT);
+  if (firstWrong < 0) return undefined;
+  const place = positionIn(text, firstWrong);
+  if (isNearlyHex(digits)) return `it looks like hex, but ${place} is not a hex digit`;
+  return hasHexRun(digits) ? LABEL : undefined;
+}
+
+const hasLabel = (text: string): boolean =>
+  hasEncodedSecret(text) &&
+  (MARKED_LABEL.test(text) || TRAILING_COMMENT.test(text) || beginsWithWords(text));
+
+/** No tool that wraps lines begins with a short one, but a person may. */
+function beginsWithWords(text: string): boolean {
+  const [, start, rest = ''] = SHORT_START.exec(text) ?? [];
+  if (!start?.split(/\s+/).every((word) => WORD.test(word))) return false;
+  const isAllHex = text.search(WRONG_DIGIT) < 0;
+  return !isAllHex || USUAL_HEX_LENGTHS.includes(removeSpaces(rest).length);
+}
