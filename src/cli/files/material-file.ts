@@ -1,30 +1,42 @@
 // The file of `keyspan key import`. It has the formats of a seed's material, or a secret's bytes.
 import { createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { detectPairSpec, deriveSpki } from '../../core/cryptography/spki.js';
+import { CURVES } from '../../core/cryptography/curves.js';
+import { keyFromScalar } from '../../core/cryptography/scalar-key.js';
+import { detectPairSpec, deriveSpki, EC_CURVES } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { ByteReader } from '../../core/streams/byte-reader.js';
-import { describeKey, readPrivateKey, readPublicKey } from '../../core/text/input-keys.js';
 import {
-  decodeSecret,
-  describeMaterial,
-  hasSecretLength,
-  readPairMaterial,
-  type SecretKeySpec,
-} from '../../core/text/input-material.js';
+  describeKey,
+  readBundle,
+  readPrivateKey,
+  readPublicKey,
+} from '../../core/text/input-keys.js';
+import { decodeSecret, readPairMaterial } from '../../core/text/input-material.js';
 import { decodeLeniently } from '../../core/text/input-pem.js';
 import { explainInput, InputError } from '../../core/text/input-text.js';
 import { line } from '../../core/text/printable-text.js';
-import { isPairSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
+import { findSecretMistake } from '../../core/text/secret-mistakes.js';
+import { isPairSpec, type EcSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';
 import { inputName, openInput } from '../../terminal/file-stream.js';
+import type { MaterialFormat } from './material-formats.js';
+import {
+  decodeAs,
+  describeReading,
+  readSecret,
+  requireFormat,
+  type Reading,
+} from './secret-file.js';
 
 export interface MaterialFile {
   readonly name: string;
   /** the caller wipes them */
   readonly bytes: Uint8Array;
+  /** absent if it must be detected */
+  readonly format?: MaterialFormat | undefined;
 }
 
 const usage = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
@@ -55,10 +67,11 @@ export async function readMaterialFile(path: string): Promise<MaterialFile> {
 const looksLikeMaterial = (path: string): boolean =>
   path.includes('-----BEGIN') || (decodeSecret(path)?.length ?? 0) >= 16;
 
-/** @throws InputError for PEM that has something else, such as a certificate or an encrypted key */
+/** @throws InputError for an encrypted key, PKCS #12, and PEM that has something else */
 function findPrivateKey(bytes: Uint8Array): KeyObject | undefined {
   const isPem = decodeLeniently(bytes).includes('-----BEGIN');
-  return isPem ? readPrivateKey(bytes) : tryOr(() => readPrivateKey(bytes), undefined);
+  const isLocked = typeof tryOr(() => readBundle(bytes), undefined) === 'string';
+  return isPem || isLocked ? readPrivateKey(bytes) : tryOr(() => readPrivateKey(bytes), undefined);
 }
 
 /**
@@ -81,47 +94,69 @@ export function detectSpec({ name, bytes }: MaterialFile): PairSpec | undefined 
  * Converts a file to the format that KMS imports.
  * @throws KeyspanError KeyspanUsage, which never quotes the file
  */
-export function decodeMaterial({ name, bytes }: MaterialFile, keySpec: KeySpec): Uint8Array {
+export function readMaterial(file: MaterialFile, keySpec: KeySpec): Reading {
   const spec = (keySpec === 'SYMMETRIC_DEFAULT' ? 'AES_256' : keySpec) as VaultKeySpec;
-  return explainInput(
-    () => (isPairSpec(spec) ? readPair(bytes, spec) : readSecret(bytes, spec)),
-    (reason) => usage(line`${name} is no material for a key of spec ${keySpec}: ${reason}.`),
+  const read = (): Reading => {
+    if (isPairSpec(spec)) return readScalar(file, spec) ?? readPair(file, spec);
+    refuseKeys(file.bytes);
+    return readSecret(file.bytes, spec, file.format);
+  };
+  return explainInput(read, (reason) =>
+    usage(line`${file.name} is no material for a key of spec ${keySpec}: ${reason}.`),
   );
+}
+
+/** Whether the file could be the bare number of a private key, which does not name its curve. */
+export const isBareNumber = ({ bytes, format = 'hex' }: MaterialFile): boolean =>
+  decodeAs(bytes, format) !== undefined && !findPrivateKey(bytes);
+
+/**
+ * Reads an elliptic-curve key as wallets store it.
+ * @returns undefined if the file or the spec is of another kind
+ * @throws InputError
+ */
+function readScalar(file: MaterialFile, spec: PairSpec): Reading | undefined {
+  if (!Object.hasOwn(EC_CURVES, spec)) return undefined;
+  if (!isBareNumber(file)) {
+    const mistake = findPrivateKey(file.bytes)
+      ? undefined
+      : findSecretMistake(decodeLeniently(file.bytes));
+    if (mistake) throw new InputError(mistake);
+    return undefined;
+  }
+  const { format = 'hex' } = file;
+  const curve = EC_CURVES[spec as EcSpec];
+  const scalar = requireFormat(file.bytes, format);
+  const needed = CURVES[curve].bytes;
+  if (scalar.length !== needed) {
+    throw new InputError(`it has ${scalar.length} bytes, but such a private key has ${needed}`);
+  }
+  const key = tryOr(() => keyFromScalar(curve, scalar), undefined);
+  if (!key) throw new InputError('its number is zero, or too large for the curve');
+  const bytes = key.export({ format: 'der', type: 'pkcs8' });
+  return { bytes, summary: `${describeReading(format, scalar)} for ${describeKey(key)}` };
 }
 
 /**
  * The HSMs would find a damaged key too, but only after a KMS key has been created for it.
  * @throws InputError
  */
-function readPair(bytes: Uint8Array, spec: PairSpec): Uint8Array {
-  const pkcs8 = readPairMaterial(bytes, spec);
+function readPair({ bytes, format }: MaterialFile, spec: PairSpec): Reading {
+  const pkcs8 = readPairMaterial(format ? requireFormat(bytes, format) : bytes, spec);
   const key = readPrivateKey(pkcs8);
   const message = Buffer.from('a trial');
   const isSound = (): boolean =>
     verify(null, message, createPublicKey(key), sign(null, message, key));
-  if (tryOr(isSound, false)) return pkcs8;
-  throw new InputError('the private key does not match its public key');
+  if (!tryOr(isSound, false)) throw new InputError('the private key does not match its public key');
+  return {
+    bytes: pkcs8,
+    summary: `${describeKey(key)}, which gave ${pkcs8.length} bytes of PKCS #8`,
+  };
 }
 
-/** @throws InputError */
-function readSecret(bytes: Uint8Array, spec: SecretKeySpec): Uint8Array {
+/** @throws InputError if the file has half of a key pair, and not a secret */
+function refuseKeys(bytes: Uint8Array): void {
   const key = findPrivateKey(bytes);
   if (key) throw new InputError(`it is ${describeKey(key)}`);
   if (tryOr(() => readPublicKey(bytes), undefined)) throw new InputError('it is a public key');
-  const text = decodeLeniently(bytes);
-  const isEncoded = isText(text);
-  const secret = isEncoded ? decodeSecret(text) : bytes;
-  if (!secret) throw new InputError('it is text, but neither hex nor base64');
-  if (hasSecretLength(secret, spec)) return secret;
-  const found = `${isEncoded ? 'its text encodes' : 'it has'} ${secret.length} bytes`;
-  throw new InputError(`${found}, but the key needs ${describeMaterial(spec)}`);
-}
-
-/**
- * Text is never taken for a key's bytes, so that a typing mistake in hex cannot become an HMAC key.
- * The chance that 32 random bytes count as text is about one in a billion.
- */
-function isText(text: string): boolean {
-  const printable = text.replaceAll(/[^\t\n\r -~]/g, '');
-  return text !== '' && printable.length >= 0.9 * text.length;
 }

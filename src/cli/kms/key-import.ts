@@ -4,9 +4,11 @@ import { ServiceError } from '../../client/service-error.js';
 import { parseArn, rootArn } from '../../core/arn.js';
 import { formatBase64, wipe } from '../../core/bytes.js';
 import { wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
+import { importedMaterialId } from '../../core/cryptography/material-ids.js';
 import { importPublicKey } from '../../core/cryptography/spki.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import type { KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
 import { line } from '../../core/text/printable-text.js';
@@ -19,11 +21,14 @@ import { withHint } from '../../terminal/error-text.js';
 import { DeferredInterrupt } from '../../terminal/interrupt.js';
 import { note } from '../../terminal/output.js';
 import {
-  decodeMaterial,
   detectSpec,
+  isBareNumber,
+  readMaterial,
   readMaterialFile,
   type MaterialFile,
 } from '../files/material-file.js';
+import type { MaterialFormat } from '../files/material-formats.js';
+import type { Reading } from '../files/secret-file.js';
 import { buildKeyParams, describeCreator, printKey, type CreateOptions } from './key-creation.js';
 import { chooseKeyKind, isImportable } from './key-kinds.js';
 import { chooseRegion } from './key-region.js';
@@ -32,12 +37,12 @@ import { callKms, findKey, type KeyOptions } from './key-verbs.js';
 
 interface ImportOptions extends CreateOptions {
   readonly file: string;
+  readonly format?: MaterialFormat;
   readonly key?: string;
 }
 
-interface Material {
+interface Material extends Reading {
   readonly spec: KeySpec;
-  readonly bytes: Uint8Array;
 }
 
 type CallKms = (action: KmsAction, params: object) => ReturnType<typeof callKms>;
@@ -47,12 +52,16 @@ const HIDDEN_KEY_POLL_MS = 200;
 /** Imports as AWS's clients do, so the material leaves this process only wrapped for the HSMs. */
 export async function importKey(options: ImportOptions): Promise<number> {
   const { key } = options;
-  const file = await readMaterialFile(options.file);
+  const file = { ...(await readMaterialFile(options.file)), format: options.format };
   try {
     const arn = await (key === undefined
       ? importIntoNewKey(options, file)
       : importIntoWaitingKey({ ...options, key }, file));
-    return printKey(options, 'Imported', await findKey({ ...options, key: arn }));
+    const imported = await findKey({ ...options, key: arn });
+    if (imported.state === 'PendingImport') {
+      note(line`The key cannot be used yet. ${describeMissing(imported)}`);
+    }
+    return printKey(options, 'Imported', imported);
   } finally {
     wipe(file.bytes);
   }
@@ -62,16 +71,24 @@ function useMaterial(file: MaterialFile, spec: KeySpec): Material & Disposable {
   if (!isImportable(spec)) {
     throw new KeyspanError('KeyspanUsage', `Keys of spec ${spec} cannot be imported.`);
   }
-  const bytes = decodeMaterial(file, spec);
-  return { spec, bytes, [Symbol.dispose]: () => wipe(bytes) };
+  const reading = readMaterial(file, spec);
+  return { spec, ...reading, [Symbol.dispose]: () => wipe(reading.bytes) };
+}
+
+/** Call it after the import, because with --json an error must be alone on standard error. */
+function reportReading({ name }: MaterialFile, { summary, warning }: Reading): void {
+  note(line`Read ${name} as ${summary}.`);
+  if (warning) note(`Warning: ${warning}.`);
 }
 
 async function importIntoWaitingKey(options: KeyOptions, file: MaterialFile): Promise<string> {
   const key = await findKey({ ...options, region: chooseRegion(options) });
   requireWaiting(key);
   using material = useMaterial(file, key.spec as KeySpec);
+  refusePresentMaterial(key, file, material);
   const caller = { ...options, region: key.region, account: key.account };
   await importMaterial((action, params) => callKms(caller, action, params), key.arn, material);
+  reportReading(file, material);
   return key.arn;
 }
 
@@ -84,10 +101,34 @@ function requireWaiting(key: KeyDetails): void {
   throw withHint(new KeyspanError('KMSInvalidStateException', message), hint);
 }
 
+/** A rotated key can lack one version and have another, whose expiry a reimport would remove. */
+function refusePresentMaterial(key: KeyDetails, { name }: MaterialFile, { bytes }: Material): void {
+  if (listMissing(key).length === 0) return;
+  const id = importedMaterialId(key.id as KmsKeyId, bytes);
+  if (!key.materials.some((material) => material.id === id && material.hsmKey)) return;
+  const message =
+    line`${nameKey(key)} already has the material in ${name}. ` +
+    `Nothing was imported, and no expiry date was changed. ${describeMissing(key)}`;
+  const hint = 'Give the file of that version of the key.';
+  throw withHint(new KeyspanError('IncorrectKeyMaterialException', message), hint);
+}
+
+const listMissing = ({ materials }: KeyDetails): string[] =>
+  materials.flatMap(({ id, hsmKey }, at) =>
+    hsmKey ? [] : `version ${at + 1} of ${materials.length} (material ${id})`,
+  );
+
+const describeMissing = (key: KeyDetails): string =>
+  `It waits for ${listMissing(key).join(' and ') || 'material'}.`;
+
 /** Checks all that it can before it creates the key, because KMS cannot delete a key at once. */
 async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Promise<string> {
   const given = options.spec ?? detectSpec(file);
   const { KeySpec: spec } = chooseKeyKind({ ...options, ...(given && { spec: given }) });
+  if (!given && spec.startsWith('ECC_') && isBareNumber(file)) {
+    const advice = 'Add --spec, which is ECC_SECG_P256K1 for Bitcoin and Ethereum.';
+    throw new KeyspanError('KeyspanUsage', line`${file.name} does not name its curve. ${advice}`);
+  }
   using material = useMaterial(file, spec);
   const params = await buildKeyParams({ ...options, spec }, 'EXTERNAL');
   const aliases = [...new Set(options.alias)];
@@ -108,6 +149,7 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
       added.push(alias);
     }
     await importMaterial(call, arn, material);
+    reportReading(file, material);
     if (interrupt.isPending) note(`The import had already finished, so ${arn} is kept.`);
     return arn;
   } catch (error) {
@@ -124,8 +166,10 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
   }
 }
 
-function adviseToFinish({ file }: ImportOptions, arn: string): string {
-  const finish = inlineSh`keyspan key import ${file} --key ${arn}`;
+function adviseToFinish({ file, format }: ImportOptions, arn: string): string {
+  const finish = format
+    ? inlineSh`keyspan key import ${file} --format ${format} --key ${arn}`
+    : inlineSh`keyspan key import ${file} --key ${arn}`;
   return `If that key still waits for this material, run ${finish}.`;
 }
 

@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { ALIAS_RULE, toAliasName } from '../../protocol/aws/key-creation.js';
 import { KEY_SPECS } from '../../protocol/aws/kms-fields.js';
 import type { Command } from '../command.js';
+import { MATERIAL_FORMATS } from '../files/material-formats.js';
 import { caller, regionOption } from '../shared-options.js';
 import { checked, each, integer, onePair } from '../../terminal/option-values.js';
 import { formatUsage, isImportable, USAGES } from './key-kinds.js';
@@ -162,7 +163,8 @@ function addCreate(group: Command): void {
 
 const IMPORTS = `
 The file has a secret key as bytes, hex or base64, or an RSA or elliptic-curve
-private key in PEM or DER. A private key sets --spec. The material never expires.
+private key in PEM or DER. Such a key sets --spec. With --spec, an elliptic-curve
+key can also be hex, as wallets store it. The material never expires.
   openssl rand -out secret.bin 32
   keyspan key import secret.bin --alias own
   openssl genrsa -out private.pem 2048
@@ -176,6 +178,14 @@ function addImport(group: Command): void {
   const command = group
     .add('import', 'import your own key material, into a new key or one that is pending import')
     .argument('<file>', 'the key material; - is standard input')
+    .addOption(
+      oneOf(
+        '--format <format>',
+        'how the file is encoded; by default this is detected',
+        MATERIAL_FORMATS,
+        (text) => text.toLowerCase(),
+      ),
+    )
     .addOption(
       new Option('--key <key>', 'the id, ARN or alias of a key that is pending import').conflicts(
         NEW_KEY_OPTIONS,

@@ -1,8 +1,9 @@
-import { generateKeyPairSync } from 'node:crypto';
+import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { decodeMaterial, detectSpec } from '../../../src/cli/files/material-file.js';
+import { detectSpec, readMaterial } from '../../../src/cli/files/material-file.js';
 
 const toFile = (content: string | Uint8Array) => ({ name: 'FILE', bytes: Buffer.from(content) });
+const decodeMaterial = (...args: Parameters<typeof readMaterial>) => readMaterial(...args).bytes;
 const SECRET = Buffer.from(Array.from({ length: 32 }, (_, at) => 7 * at + 20));
 const HEX = SECRET.toString('hex');
 const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
@@ -73,4 +74,47 @@ test.each([
 test('a public key in DER is not taken for a secret', () => {
   const file = toFile(publicKey.export({ format: 'der', type: 'spki' }));
   expect(() => decodeMaterial(file, 'HMAC_512')).toThrow('it is a public key');
+});
+
+describe.each([
+  ['ECC_NIST_P256', generateKeyPairSync('ec', { namedCurve: 'P-256' })],
+  ['ECC_NIST_P384', generateKeyPairSync('ec', { namedCurve: 'P-384' })],
+  ['ECC_NIST_P521', generateKeyPairSync('ec', { namedCurve: 'P-521' })],
+  ['ECC_SECG_P256K1', generateKeyPairSync('ec', { namedCurve: 'secp256k1' })],
+  ['ECC_NIST_EDWARDS25519', generateKeyPairSync('ed25519')],
+] as const)('the bare number of a key of spec %s', (spec, pair) => {
+  const jwk = pair.privateKey.export({ format: 'jwk' });
+  const number = Buffer.from(jwk.d ?? '', 'base64url');
+  const hex = number.toString('hex');
+
+  test.each([
+    ['hex', hex, undefined],
+    ['hex after 0x', `0x${hex.toUpperCase()}\r\n`, undefined],
+    ['base64', number.toString('base64'), 'base64'],
+    ['bytes', number, 'raw'],
+  ] as const)('is read from %s', (_name, content, format) => {
+    const key = Buffer.from(decodeMaterial({ ...toFile(content), format }, spec));
+    const read = createPrivateKey({ key, format: 'der', type: 'pkcs8' });
+    expect(read.export({ format: 'jwk' })).toEqual(jwk);
+  });
+
+  test.each([
+    ['a byte missing', hex.slice(2), `it has ${number.length - 1} bytes`],
+    ['a letter O', `${hex.slice(0, 9)}O${hex.slice(10)}`, 'column 10 is not a hex digit'],
+  ])('is refused with %s', (_name, content, message) => {
+    expect(() => decodeMaterial(toFile(content), spec)).toThrow(message);
+  });
+});
+
+test.each(['00', 'ff'])('a number of the bytes %s is no private key', (byte) => {
+  const file = toFile(byte.repeat(32));
+  expect(() => decodeMaterial(file, 'ECC_SECG_P256K1')).toThrow('zero, or too large');
+});
+
+test('--format applies to a private key too', () => {
+  const file = toFile(PKCS8.toString('base64'));
+  expect(decodeMaterial({ ...file, format: 'base64' }, 'ECC_NIST_P256')).toEqual(PKCS8);
+  expect(() => decodeMaterial({ ...file, format: 'hex' }, 'ECC_NIST_P256')).toThrow(
+    'not valid hex',
+  );
 });

@@ -3,12 +3,14 @@ import {
   createHmac,
   createPublicKey,
   generateKeyPairSync,
+  publicEncrypt,
   randomBytes,
   type KeyObject,
 } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { importPublicKey } from '../../../src/core/cryptography/spki.js';
 import type { KeySummary } from '../../../src/protocol/keyspan/key-actions.js';
 import { policy } from '../../support/aws/principals-fixture.js';
 import { query } from '../../support/aws/query-client.js';
@@ -66,6 +68,24 @@ describe('a new key', () => {
     expect(Mac).toBe(createHmac('sha256', SECRET).update('hi').digest('base64'));
   });
 
+  test("has a wallet's key", async () => {
+    const key = ec('secp256k1');
+    const number = Buffer.from(key.export({ format: 'jwk' }).d ?? '', 'base64url');
+    const wallet = file(`0x${number.toString('hex')}\n`);
+    const id = await text(`key import ${wallet} --spec ECC_SECG_P256K1`);
+    const publicKey = createPublicKey(key).export({ format: 'pem', type: 'spki' });
+    expect(`${await text(`key public-key ${id}`)}\n`).toBe(publicKey);
+  });
+
+  test.each([
+    ['', 'hex, which gave 32 bytes'],
+    [' --format base64', 'base64, which gave 48 bytes'],
+    [' --format raw', 'raw bytes, which gave 64 bytes'],
+  ])('is reported with how its file was read:%s', async (option, reading) => {
+    const { stderr } = await run(`key import ${file(SECRET.toString('hex'))} --usage mac${option}`);
+    expect(stderr).toBe(`Read ${path('material')} as ${reading}.\n`);
+  });
+
   test("gets an alias as the caller of the environment's access key", async () => {
     const env = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
     const printed = await text(`key import ${file(SECRET)} --alias mine --as env --json`, env);
@@ -88,6 +108,8 @@ describe('a new key', () => {
 
   test.each([
     ['a short secret', randomBytes(31), '', 'it has 31 bytes, but the key needs 32 bytes'],
+    ['a number without its curve', SECRET.toString('hex'), ' --usage sign', 'Add --spec'],
+    ["a wallet's key without a spec", `0x${SECRET.toString('hex')}`, '', 'give its --spec'],
     ['RSA without a usage', pem(rsaPair().privateKey), '', 'RSA_2048 needs --usage'],
     ['a usage that does not fit', pem(ec('P-256')), ' --usage mac', 'not compatible'],
     ['a usage without imports', SECRET, ' --usage encapsulate', 'one of encrypt, sign, mac, agree'],
@@ -133,6 +155,44 @@ test('a key that waits again takes only the material that it had', async () => {
   );
   expect(await text(`key import ${file(SECRET.toString('hex'))} --key ${id}`)).toBe(id);
   expect(await text(`decrypt ${path('sealed')}`)).toBe('dear bob');
+});
+
+test('a rotated key takes only the versions that it lacks, and says which they are', async () => {
+  const [second, third] = [randomBytes(32), randomBytes(32)];
+  const KeyId = await text(`key import ${file(SECRET)}`);
+  const call = (action: string, params = {}) =>
+    json(`call ${action} ${JSON.stringify({ KeyId, ...params })}`);
+  const list = async () =>
+    (await call('ListKeyRotations', { IncludeKeyMaterial: 'ALL_KEY_MATERIAL' })).Rotations;
+  for (const material of [second, third]) {
+    const terms = { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
+    const { PublicKey, ImportToken } = await call('GetParametersForImport', terms);
+    const key = importPublicKey(Buffer.from(PublicKey, 'base64'));
+    const { KeyMaterialId } = await call('ImportKeyMaterial', {
+      ImportToken,
+      ImportType: 'NEW_KEY_MATERIAL',
+      ValidTo: Math.floor(Date.now() / 1_000) + 864_000,
+      EncryptedKeyMaterial: publicEncrypt({ key, oaepHash: 'sha256' }, material).toString('base64'),
+    });
+    await call('RotateKeyOnDemand');
+    await expect
+      .poll(() => call('DescribeKey'))
+      .toMatchObject({ KeyMetadata: { CurrentKeyMaterialId: KeyMaterialId } });
+  }
+  const { materials } = await json(`key show ${KeyId}`);
+  for (const { id } of materials.slice(0, 2)) {
+    await call('DeleteImportedKeyMaterial', { KeyMaterialId: id });
+  }
+  const before = await list();
+  expect(await failure(`key import ${file(third)} --key ${KeyId}`)).toMatch(
+    /^IncorrectKeyMaterialException.* waits for version 1 of 3 .* and version 2 of 3/,
+  );
+  expect(await list()).toEqual(before);
+  const { stderr } = await run(`key import ${file(second)} --key ${KeyId}`);
+  expect(stderr).toContain(`It waits for version 1 of 3 (material ${materials[0].id}).`);
+  expect(await json(`key import ${file(SECRET)} --key ${KeyId}`)).toMatchObject({
+    state: 'Enabled',
+  });
 });
 
 describe('an interrupted import', () => {

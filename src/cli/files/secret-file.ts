@@ -1,0 +1,118 @@
+// Reads the bytes of a secret from a file, and says how it read them.
+import { parseBase64, parseHex } from '../../core/bytes.js';
+import {
+  decodeSecret,
+  describeMaterial,
+  hasSecretLength,
+  isHexSecret,
+  secretLengths,
+  type SecretKeySpec,
+} from '../../core/text/input-material.js';
+import { decodeLeniently } from '../../core/text/input-pem.js';
+import { InputError } from '../../core/text/input-text.js';
+import { findSecretMistake, hasEncodedSecret } from '../../core/text/secret-mistakes.js';
+import type { MaterialFormat } from './material-formats.js';
+
+export interface Reading {
+  readonly bytes: Uint8Array;
+  /** how the file was read, such as "hex, which gave 32 bytes" */
+  readonly summary: string;
+  /** why the bytes may not be the ones that the user meant */
+  readonly warning?: string | undefined;
+}
+
+const NEWLINE_ENDS = [Buffer.from('\r\n'), Buffer.from('\n')];
+
+/** @returns undefined if the file is not in that format */
+export function decodeAs(file: Uint8Array, format: MaterialFormat): Uint8Array | undefined {
+  if (format === 'raw') return file;
+  const digits = decodeLeniently(file).replaceAll(/\s/g, '');
+  if (format === 'base64') return parseBase64(digits);
+  const hex = digits.replace(/^0x/i, '');
+  return isHexSecret(hex) ? parseHex(hex) : undefined;
+}
+
+/** @throws InputError */
+export function requireFormat(file: Uint8Array, format: MaterialFormat): Uint8Array {
+  const bytes = decodeAs(file, format);
+  if (bytes) return bytes;
+  const cause = findSecretMistake(decodeLeniently(file));
+  throw new InputError(`it is not valid ${format}${cause ? ` (${cause})` : ''}`);
+}
+
+export const describeReading = (format: MaterialFormat, { length }: Uint8Array): string =>
+  `${format === 'raw' ? 'raw bytes' : format}, which gave ${length} bytes`;
+
+/**
+ * @param given the user's choice, which turns off all guessing
+ * @throws InputError
+ */
+export function readSecret(file: Uint8Array, spec: SecretKeySpec, given?: MaterialFormat): Reading {
+  const format = given ?? detectFormat(file, spec);
+  const bytes = requireFormat(file, format);
+  const warning = format === 'raw' ? warnOfNewline(bytes, spec) : warnOfSeveral(file, format, spec);
+  if (hasSecretLength(bytes, spec)) {
+    return { bytes, summary: describeReading(format, bytes), warning: given ? undefined : warning };
+  }
+  const found = `${format === 'raw' ? 'it has' : 'its text encodes'} ${bytes.length} bytes`;
+  const cause = warning ? ` (${warning})` : '';
+  throw new InputError(`${found}, but the key needs ${describeMaterial(spec)}${cause}`);
+}
+
+/** @throws InputError for text that is no secret, or probably not the one that it encodes */
+function detectFormat(file: Uint8Array, spec: SecretKeySpec): MaterialFormat {
+  const text = decodeLeniently(file);
+  if (!isText(text)) return 'raw';
+  const secret = decodeSecret(text);
+  const mistake = findSecretMistake(text);
+  if (!secret) {
+    const cause = mistake ? ` (${mistake})` : '';
+    throw new InputError(`it is text, but neither hex nor base64${cause}. ${adviseOnText(file)}`);
+  }
+  const format = isHexSecret(text) ? 'hex' : 'base64';
+  // a mistake would have changed the length, which is fixed for AES
+  if (!mistake || (spec === 'AES_256' && hasSecretLength(secret, spec))) return format;
+  const override = `If all of the file is the secret in ${format}, add --format ${format}`;
+  const isPrefixed = format === 'base64' && decodeAs(file, 'hex');
+  throw new InputError(`${mistake}. ${isPrefixed ? PREFIX_ADVICE : override}`);
+}
+
+const PREFIX_ADVICE = "For a secret, add --format hex. For a wallet's key, give its --spec";
+
+function adviseOnText(file: Uint8Array): string {
+  if (decodeAs(file, 'hex')) return PREFIX_ADVICE;
+  return hasEncodedSecret(decodeLeniently(file))
+    ? 'Check that the file has one whole secret, and nothing else'
+    : 'If the text itself is the secret, add --format raw';
+}
+
+/**
+ * Text is not taken for a key's bytes, so that a typing mistake in hex cannot become an HMAC key.
+ * The chance that 32 random bytes count as text is about one in a billion.
+ */
+function isText(text: string): boolean {
+  const printable = text.replaceAll(/[^\t\n\r -~]/g, '');
+  if (text !== '' && printable.length >= 0.9 * text.length) return true;
+  // no-break spaces, or a comment in another script
+  const hasControls = /[^\t\n\r -\u{10ffff}]/u.test(text);
+  return !hasControls && hasEncodedSecret(text);
+}
+
+function warnOfNewline(bytes: Uint8Array, spec: SecretKeySpec): string | undefined {
+  const rest = bytes.subarray(secretLengths(spec).min);
+  if (!NEWLINE_ENDS.some((end) => end.equals(rest))) return undefined;
+  return 'the file ends with a newline, which counts as part of the secret';
+}
+
+/** Two secrets on two lines look the same as one that is wrapped. */
+function warnOfSeveral(
+  file: Uint8Array,
+  format: MaterialFormat,
+  spec: SecretKeySpec,
+): string | undefined {
+  const lines = decodeLeniently(file).trim().split(/\s+/);
+  const isWhole = (line: string): boolean =>
+    decodeAs(Buffer.from(line), format)?.length === secretLengths(spec).min;
+  if (lines.length < 2 || !lines.every(isWhole)) return undefined;
+  return `the file may hold ${lines.length} secrets, but they count as one`;
+}
