@@ -8,6 +8,7 @@ import { tokenHandlers } from '../operator/token-actions.js';
 import { backupHandlers } from '../operator/backup-actions.js';
 import { certificateHandlers, csrHandlers } from '../operator/certificate-actions.js';
 import { clockHandlers } from '../operator/clock-actions.js';
+import { watchLosses } from '../operator/clock-losses.js';
 import { clusterHandlers } from '../operator/cluster-actions.js';
 import { credentialHandlers } from '../operator/credential-actions.js';
 import { faultHandlers } from '../faults/fault-actions.js';
@@ -198,6 +199,11 @@ export function serviceHandlers(
     // nothing is set up until snapshots are first used
     ...snapshotHandlers(() => (snapshots ??= cleanup.use(new InstallationSnapshots(options)))),
     // from now on, moving the clock also waits for the KMS jobs that become due
-    ...clockHandlers(clock, events, () => kms.jobs.runDueJobs()),
+    ...clockHandlers(
+      clock,
+      events,
+      () => kms.jobs.runDueJobs(),
+      () => watchLosses({ ...parts.hsms, kms, simulated }),
+    ),
   } satisfies Partial<OperatorHandlers>;
 }

@@ -1,5 +1,5 @@
 import type { Events } from '../audit/events.js';
-import type { ClockStatus } from '../protocol/keyspan/operator.js';
+import type { ClockLosses, ClockStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
 
 /** The simulated clock, which the operator can move. */
@@ -15,25 +15,30 @@ export interface AdjustableClock {
  * The operator's actions on the simulated clock.
  * @param settled waits until the jobs that are due at the new time have run, so that the operator
  * sees their effects
+ * @param watchLosses is called before a move, and its result after it
  */
 export function clockHandlers(
   clock: AdjustableClock,
   events: Events,
   settled: () => Promise<void>,
+  watchLosses?: () => () => Promise<ClockLosses | undefined>,
 ) {
+  async function move(
+    change: () => Promise<ClockStatus>,
+    event: Parameters<Events['operatorEvent']>[0],
+  ): Promise<ClockStatus> {
+    const listLosses = watchLosses?.();
+    const status = await change();
+    events.operatorEvent(event);
+    await settled();
+    const destroyed = await listLosses?.();
+    return { ...status, ...(destroyed && { destroyed }) };
+  }
+
   return {
     ClockShow: async () => clock.status(),
-    ClockAdvance: async (by) => {
-      const status = await clock.advance(by);
-      events.operatorEvent({ action: 'clock advance', target: `${by.byMs} ms` });
-      await settled();
-      return status;
-    },
-    ClockReset: async (how) => {
-      const status = await clock.reset(how);
-      events.operatorEvent({ action: 'clock reset' });
-      await settled();
-      return status;
-    },
+    ClockAdvance: (by) =>
+      move(() => clock.advance(by), { action: 'clock advance', target: `${by.byMs} ms` }),
+    ClockReset: (how) => move(() => clock.reset(how), { action: 'clock reset' }),
   } satisfies Partial<OperatorHandlers>;
 }

@@ -1,11 +1,11 @@
 import { findHome } from '../../home/find-home.js';
 import { durationMs, durationText } from '../../core/text/duration.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClockStatus } from '../../protocol/keyspan/operator.js';
+import type { ClockLosses, ClockStatus } from '../../protocol/keyspan/operator.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { printResult } from '../../terminal/output.js';
+import { note, printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   const clock = program.add(
@@ -52,7 +52,22 @@ async function resetClock(options: SharedOptions & { readonly force?: boolean })
 
 function show(options: SharedOptions, status: ClockStatus): number {
   // `civil` is the older name, which scripts may still read
-  return printResult(options, { simulated: status.civil, ...status }, clockText(status));
+  const code = printResult(options, { simulated: status.civil, ...status }, clockText(status));
+  if (status.destroyed && !options.json) note(formatLosses(status.destroyed));
+  return code;
+}
+
+function formatLosses({ keys, materials, backups }: ClockLosses): string {
+  const nameKey = ({ arn, aliases }: ClockLosses['keys'][number]): string =>
+    aliases.length > 0 ? `${arn} (${aliases.join(', ')})` : arn;
+  const list = (heading: string, names: readonly string[]): string[] =>
+    names.length > 0 ? [heading, ...names.map((name) => line`  ${name}`)] : [];
+  return [
+    ...list('These keys have reached their deletion date, and are deleted:', keys.map(nameKey)),
+    ...list('Imported material of these keys has expired:', materials.map(nameKey)),
+    ...list('These backups have expired, and are being deleted:', backups),
+    'Moving the clock back does not undo this. To avoid it, see `keyspan clock advance --help`.',
+  ].join('\n');
 }
 
 function clockText({ civil, real, offsetMs }: ClockStatus): string {

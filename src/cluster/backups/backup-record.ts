@@ -125,12 +125,24 @@ export function expired(
 ): BackupRecord[] {
   const clusters = new Set(records.map(({ cluster }) => cluster));
   const last = new Set([...clusters].map((cluster) => findLatestBackup(cluster, records)?.id));
-  return records.filter((record) => {
-    const { id, cluster, source, neverExpires, deleteMs, createdMs, retentionDays } = record;
-    if (deleteMs !== null) return nowMs + rewoundMs >= deleteMs;
-    if (source !== null || neverExpires || last.has(id) || !isComplete(record)) return false;
-    return nowMs >= createdMs + (getRetentionDays(cluster) ?? retentionDays) * DAY_MS;
-  });
+  return records.filter(
+    (record) =>
+      !last.has(record.id) && isOverdue(record, nowMs, getRetentionDays(record.cluster), rewoundMs),
+  );
+}
+
+/** Whether a backup is to be removed, unless it is its cluster's latest. */
+export function isOverdue(
+  record: BackupRecord,
+  nowMs: number,
+  retentionDays = record.retentionDays,
+  rewoundMs = 0,
+): boolean {
+  const { source, neverExpires, deleteMs, createdMs, copiedMs } = record;
+  if (deleteMs !== null) return nowMs + rewoundMs >= deleteMs;
+  if (source !== null || neverExpires || !isComplete(record)) return false;
+  // count from the import, or an old file would be deleted again as soon as it is imported
+  return nowMs >= (copiedMs ?? createdMs) + retentionDays * DAY_MS;
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   expired,
   findLatestBackup,
   excess,
+  isOverdue,
   takenAt,
   type BackupRecord,
 } from '../backups/backup-record.js';
@@ -280,6 +281,23 @@ export class BackupJobs implements AsyncDisposable {
     }
     const { holders, unreadable } = await search.search(askForLost(cluster));
     return [...holders.map(({ id }) => id), ...unreadable];
+  }
+
+  /**
+   * Selects the backups that the next pass will remove. That includes a cluster's latest backup if
+   * it is overdue, because the pass first takes a newer one.
+   */
+  async selectExpiring(records: readonly BackupRecord[]): Promise<BackupRecord[]> {
+    const { clusters, simulated, rewound } = this.#options;
+    const expiring = records.filter((record) => {
+      const cluster = clusters().find(({ id }) => id === record.cluster);
+      if (!isOverdue(record, simulated(), cluster?.record.retentionDays, rewound())) return false;
+      const isRenewed = cluster !== undefined && !findObstacle(cluster);
+      return isRenewed || findLatestBackup(record.cluster, records) !== record;
+    });
+    if (expiring.length === 0) return [];
+    const needed = await this.#needed();
+    return expiring.filter(({ id }) => !needed.has(id));
   }
 
   async #purge(): Promise<void> {

@@ -260,6 +260,22 @@ export interface ClockStatus {
   readonly real: string;
   /** how far the simulated time is ahead of the machine's, in milliseconds */
   readonly offsetMs: number;
+  /** only after a move of the clock that has destroyed something */
+  readonly destroyed?: ClockLosses;
+}
+
+export interface ClockLosses {
+  /** the KMS keys that have reached their deletion date */
+  readonly keys: readonly NamedKmsKey[];
+  /** the KMS keys of which imported material has expired */
+  readonly materials: readonly NamedKmsKey[];
+  /** the ids of the backups that have expired, or whose deletion can no longer be undone */
+  readonly backups: readonly string[];
+}
+
+interface NamedKmsKey {
+  readonly arn: string;
+  readonly aliases: readonly string[];
 }
 
 /** A snapshot: the state that users had created at some point in time. */

@@ -80,6 +80,15 @@ export class KeyInventory {
     return sortRows(keys, read, order.descending, order.skip + limit).slice(order.skip);
   }
 
+  /** The keys that have a deletion date, or imported material that expires. */
+  listEnding(): StoredKey[] {
+    return this.#records
+      .allKeys()
+      .filter(
+        ({ goneAtMs, imported }) => goneAtMs < Infinity || imported?.nextExpiry !== undefined,
+      );
+  }
+
   /** The names of a key's aliases; none if the ARN is not that of an existing key. */
   listAliases(arn: string): string[] {
     const key = this.findByArn(arn);

@@ -1,0 +1,40 @@
+import type { Kms } from '../aws/kms/kms.js';
+import { simulatedMs } from '../aws/kms/records/records.js';
+import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
+import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
+import type { ClockLosses } from '../protocol/keyspan/operator.js';
+
+interface LossParts {
+  readonly kms: Kms;
+  readonly backups: BackupRequests;
+  readonly jobs: BackupJobs;
+  readonly simulated: () => number;
+}
+
+/**
+ * Notes what a move of the clock could destroy, while its names can still be looked up.
+ * @returns a function to call after the move, which lists what is gone, if anything is
+ */
+export function watchLosses(parts: LossParts): () => Promise<ClockLosses | undefined> {
+  const { inventory } = parts.kms;
+  const startMs = parts.simulated();
+  const earlierBackups = parts.backups.present();
+  const ending = inventory.listEnding().map(({ arn, goneAtMs, imported }) => ({
+    name: { arn, aliases: inventory.listAliases(arn) },
+    goneAtMs,
+    expiryMs: simulatedMs(imported?.nextExpiry ?? Infinity),
+  }));
+  return async () => {
+    const nowMs = parts.simulated();
+    const isPassed = (atMs: number): boolean => startMs < atMs && atMs <= nowMs;
+    const deleted = ending.filter(({ goneAtMs }) => isPassed(goneAtMs));
+    const expired = ending.filter((key) => isPassed(key.expiryMs) && !isPassed(key.goneAtMs));
+    const backups = await parts.jobs.selectExpiring(earlierBackups);
+    if (deleted.length + expired.length + backups.length === 0) return undefined;
+    return {
+      keys: deleted.map(({ name }) => name),
+      materials: expired.map(({ name }) => name),
+      backups: backups.map(({ id }) => id),
+    };
+  };
+}
