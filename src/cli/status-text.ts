@@ -7,6 +7,7 @@ import type {
   TokenStatus,
 } from '../protocol/keyspan/operator.js';
 import { line } from '../core/text/printable-text.js';
+import { OLD_STORE_ADVICE } from '../core/recovery/recovery-advice.js';
 import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
 import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
@@ -149,6 +150,7 @@ export function statusText(status: InstallationStatus): string {
         'that HSM is lost.',
     );
   }
+  if (cluster?.storeBehind) lines.push('', OLD_STORE_ADVICE);
   if (status.endpoints.awsNotice) lines.push('', status.endpoints.awsNotice);
   const fipsWarning = warnOfFipsMode(status);
   if (fipsWarning) lines.push('', fipsWarning);

@@ -15,6 +15,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { ClusterId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { TaskQueue } from '../core/tasks/queue.js';
+import { OLD_STORE_ADVICE } from '../core/recovery/recovery-advice.js';
 import type { KmsMemory } from '../aws/kms/kms.js';
 import type { SnapshotStatus, RestoredSnapshot } from '../protocol/keyspan/operator.js';
 import type { S3 } from '../aws/s3/s3.js';
@@ -28,6 +29,8 @@ import {
 import type { Store } from '../store/store.js';
 import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
 import { findChanges, restoreRecords } from './restore-records.js';
+
+const LAST_COPIES = 'A snapshot may hold the last copy of a deleted key.';
 
 export interface InstallationSnapshotsOptions {
   readonly store: Store;
@@ -86,15 +89,14 @@ export class InstallationSnapshots implements AsyncDisposable {
     return this.#turns.run(async () => {
       if (name !== undefined && this.#taken.has(name)) {
         const remove = inlineSh`keyspan snapshot delete ${name}`;
-        const message = `${name} exists. Run ${remove} first.`;
+        const advice = `Choose another name, or run ${remove} first. ${LAST_COPIES}`;
+        const message = `${name} exists. ${advice}`;
         throw new KeyspanError('KeyspanRefused', message);
       }
       if (this.#taken.size >= LIMITS.snapshots_max) {
         const message = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
-        throw new KeyspanError(
-          'KeyspanRefused',
-          `${message} Delete one: keyspan snapshot delete ID`,
-        );
+        const advice = 'Delete one that you no longer need: keyspan snapshot delete ID';
+        throw new KeyspanError('KeyspanRefused', `${message} ${LAST_COPIES} ${advice}`);
       }
       const clusters = await this.#servingClusters();
       await this.#options.kms.write();
@@ -134,11 +136,7 @@ export class InstallationSnapshots implements AsyncDisposable {
         const message = `No HSM of ${id} is active, but snapshots include its users and keys.`;
         throw new KeyspanError('KeyspanRefused', message);
       }
-      if (!cluster.isStoreBehind) continue;
-      throw new KeyspanError(
-        'KeyspanRefused',
-        'The store is an old copy. Run: keyspan store adopt',
-      );
+      if (cluster.isStoreBehind) throw new KeyspanError('KeyspanRefused', OLD_STORE_ADVICE);
     }
     return active;
   }

@@ -8,7 +8,7 @@ import {
   type LostKey,
 } from '../../protocol/keyspan/repair-actions.js';
 import { nameKmsKey } from '../../protocol/keyspan/key-actions.js';
-import { adviseOnPlan } from '../../core/recovery/recovery-advice.js';
+import { adviseOnPlan, KEEP_UNKNOWN_KEYS } from '../../core/recovery/recovery-advice.js';
 import type { RecoveryPlan } from '../../core/recovery/recovery-rule.js';
 import { formatRemedy } from '../kms/trouble-text.js';
 
@@ -35,7 +35,12 @@ export function advise(
     ...(lostKeys.length > 0 || canProceed ? adviseOnLost(lostKeys, cluster, plan) : []),
   ];
   if (hsms.some(({ unknown }) => unknown > 0)) {
-    lines.push(`To destroy the unknown copies: ${discardUnknown}`);
+    lines.push(
+      'Unknown copies do no harm. If you have adopted an old store, they may be the only copies ' +
+        'of the keys that are newer than it.',
+      KEEP_UNKNOWN_KEYS,
+      `To destroy the unknown copies for good instead: ${discardUnknown}`,
+    );
   }
   if (lines.length > 0 && !needsRepair(check)) return lines;
   const revivals = hsms

@@ -26,7 +26,10 @@ export async function deleteCluster(
   // the API would refuse only the last HSM, after the others are gone
   if (isForKms(status, id)) {
     const error = new KeyspanError('KeyspanRefused', `KMS keeps its keys in ${id}.`);
-    throw withHint(error, '`keyspan down --delete` deletes the whole installation.');
+    const hint =
+      '`keyspan down` stops the cluster, and keeps its keys. ' +
+      '`keyspan down --delete` deletes the whole installation, with every key and backup.';
+    throw withHint(error, hint);
   }
   const store = status.keyStores?.find((one) => one.cluster === id);
   const loss = store ? line` The keys of the key store ${store.name} will be unusable.` : '';

@@ -1,4 +1,5 @@
 import { Help, Option, type Command, type HelpConfiguration } from 'commander';
+import { describeLoss } from './losses.js';
 
 /** Leaves out the lines that recommend what this system cannot do. */
 const fitToSystem = (text: string): string =>
@@ -63,6 +64,10 @@ Operate the clusters, after keyspan up --detach:
 /** The list of all commands has only names, which leaves room for the verbs of each group. */
 const LAYOUT: HelpConfiguration = {
   showGlobalOptions: false,
+  commandDescription(command) {
+    const loss = describeLoss(formatPath(command).replace(/^\S+ /, ''));
+    return loss ? `${command.description()}\n\n${loss}` : command.description();
+  },
   subcommandTerm(command) {
     const term = Help.prototype.subcommandTerm.call(this, command).replace(' [options]', '');
     return command.parent?.parent ? term : term.replace(/ .*/, '');

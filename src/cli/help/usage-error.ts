@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { withHint } from '../../terminal/error-text.js';
 import { errorStyle, EXIT, isErrorForPeople, note, printError } from '../../terminal/output.js';
 import { findCommand, guessCommands, listCommands, listPath } from './guesses.js';
+import { describeLoss } from './losses.js';
 
 /**
  * Prints one of commander's errors with the next step: on a terminal like any other error, in a
@@ -66,16 +67,18 @@ const quote = (...words: readonly string[]): string => `\`${['keyspan', ...words
 
 /** Names the commands that were probably meant, and always the way to all the others. */
 function explainGuess(group: Command, [word = '', next = '']: readonly string[]): string {
-  const meant = guessCommands(group, word, next.startsWith('-') ? '' : next).map((one) =>
-    quote(one),
-  );
+  const guesses = guessCommands(group, word, next.startsWith('-') ? '' : next);
+  const meant = guesses.map((one) => quote(one));
   const verbs = listCommands(group).map((one) => one.name());
   const all = group.parent
     ? `${quote(...listPath(group))} has: ${verbs.join(', ')}.`
     : `${quote('--help --all')} lists all commands.`;
   const last = meant.pop();
   if (last === undefined) return all;
-  return `Did you mean ${meant.length > 0 ? `${meant.join(', ')} or ` : ''}${last}? ${all}`;
+  const question = `Did you mean ${meant.length > 0 ? `${meant.join(', ')} or ` : ''}${last}?`;
+  // the user has not typed this option, and may not know what it does
+  const warning = guesses.includes('down --delete') ? describeLoss('down') : undefined;
+  return [question, warning, all].filter(Boolean).join(' ');
 }
 
 /** A stray word is usually the name of a new key, or the value of an option. */

@@ -50,5 +50,8 @@ async function removeMachine(
 ): Promise<number> {
   const { name, force } = options;
   const removed = await callLongRunning(findHome(options.home), 'MachineRemove', { name, force });
-  return printResult(options, removed, `Machine ${name} was removed. Delete its home.`);
+  const advice = force
+    ? 'Keep its home if `keyspan cluster check` lists lost keys: it may have their only copies.'
+    : 'Delete its home.';
+  return printResult(options, removed, `Machine ${name} was removed. ${advice}`);
 }

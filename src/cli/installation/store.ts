@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
+import { KEEP_UNKNOWN_KEYS } from '../../core/recovery/recovery-advice.js';
 import { isHome, isPermanent } from '../../home/home-contents.js';
 import { findHome } from '../../home/find-home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
@@ -12,7 +13,7 @@ import { ownNode } from '../../core/packaging/distribution.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { printResult } from '../../terminal/output.js';
+import { note, printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   const store = program.add('store', "the installation's database");
@@ -34,8 +35,16 @@ async function adoptStore(options: ClusterOptions): Promise<number> {
     cluster: options.cluster,
   });
   const text = 'The store was accepted. The HSMs will be repaired to match it.';
-  return printResult(options, status, text);
+  const code = printResult(options, status, text);
+  if (!options.json) note(NEWER_KEYS);
+  return code;
 }
+
+const NEWER_KEYS = [
+  'Keys that are newer than this store stay on the HSMs, as unknown copies.',
+  KEEP_UNKNOWN_KEYS,
+  '`keyspan cluster discard-unknown` would destroy the newer keys for good.',
+].join('\n');
 
 type MoveResult =
   | { readonly moved: { readonly store: string; readonly records: number } }

@@ -54,12 +54,16 @@ export function define(program: Command): void {
       integer(7, LIMITS.kms_deletion_window_max_days),
     )
     .addOption(new Option('--cancel', 'cancel the deletion instead').conflicts('days'))
-    .addHelpText('after', '\nTo skip the waiting period: keyspan clock advance 30d')
+    .addHelpText('after', SKIP_WAITING)
     .addOption(caller());
   addSettings(group);
   addPublicKey(group);
   addAliasVerbs(group.add('alias', "a key's other names; key list shows them"));
 }
+
+const SKIP_WAITING = `
+To skip the waiting period: keyspan clock advance 30d
+That also destroys the other keys, material and backups that are due by then.`;
 
 const MEMBERS = `
 WHO is a user's name, role/NAME, an account id or an ARN. These options write

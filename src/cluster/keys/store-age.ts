@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
+import { OLD_STORE_ADVICE } from '../../core/recovery/recovery-advice.js';
 import { Condition } from '../../core/tasks/condition.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';
@@ -53,7 +54,7 @@ export class StoreAge {
   /** @throws KeyspanError KeyspanRefused if the store is an old copy */
   requireCurrent(): void {
     if (!this.#isBehind) return;
-    throw new KeyspanError('KeyspanRefused', 'The store is an old copy. Run: keyspan store adopt');
+    throw new KeyspanError('KeyspanRefused', OLD_STORE_ADVICE);
   }
 
   watermarkAt(revision: number): number {

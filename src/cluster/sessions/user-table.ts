@@ -5,6 +5,7 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
+import { OLD_STORE_ADVICE } from '../../core/recovery/recovery-advice.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import type { Policies } from '../../protocol/hsm/quorum-frames.js';
@@ -315,12 +316,7 @@ export class UserTable extends UserReader<UserTableOptions> {
   async #store(change: Change, commit?: Commit): Promise<Table> {
     const { age, members } = this.options;
     return await retryOnConflict(async () => {
-      if (age.isBehind) {
-        throw new KeyspanError(
-          'KeyspanRefused',
-          'the store is an old copy; run keyspan store adopt',
-        );
-      }
+      if (age.isBehind) throw new KeyspanError('KeyspanRefused', OLD_STORE_ADVICE);
       const { table: before, modRevision } = await this.read();
       // the commit will have a higher revision than the current one
       const stamp = (await age.now()) + 1;

@@ -9,6 +9,20 @@ export const RECOVERY_WITH_ETCD =
   '`keyspan up --recover`. Otherwise, put back a copy of the folder hsms on one machine, ' +
   'however old, start it, and run `keyspan cluster recover-lost`.';
 
+const ADOPTION_CHOICE =
+  'If you have the current one, stop Keyspan and put it back, which keeps every key. If you ' +
+  'accept this one instead, keys that are newer than it cannot be used, those deleted since may ' +
+  'return, and deletions that you have canceled since will go ahead.';
+
+/** For the status, and for every change that an old store rules out. */
+export const OLD_STORE_ADVICE =
+  `The store is an old copy. ${ADOPTION_CHOICE} ` + 'To accept it, run: keyspan store adopt';
+
+/** The adoption has left its mark on the tokens, so the newer store needs to be adopted too. */
+export const KEEP_UNKNOWN_KEYS =
+  'To use them again, stop Keyspan, put the newer store back, start Keyspan and run ' +
+  '`keyspan store adopt`. Keys that you have created since the adoption then become unknown.';
+
 export interface AdviceContext {
   /** the option `--cluster` of the commands */
   readonly cluster: string | undefined;
@@ -107,7 +121,10 @@ function describeAbsent(hsms: readonly HsmEvidence[]): string {
 
 function adviseOnFailing(hsms: readonly HsmEvidence[]): string {
   const wipes = hsms.map(({ id }) => inlineSh`keyspan hsm wipe ${id}`).join(' and ');
-  return `See why, and remove the cause. If a token is gone for good, give it up with ${wipes}.`;
+  return (
+    `See why, and remove the cause. If a token is gone for good, give it up with ${wipes}. ` +
+    'That destroys its files, with any key that only they hold.'
+  );
 }
 
 const describeUndamaged = (token: TokenFinding): string =>
@@ -131,10 +148,7 @@ function describeMissingBackup(unreadable: readonly string[]): string {
 
 /** An old store lists keys as live that were deleted since, and those must not return unasked. */
 function adviseAdoption(reason: string, { cluster, isDown }: AdviceContext): AdviceStep {
-  const text =
-    `The store may be an old copy, because ${reason}. If you have the current one, put it back. ` +
-    'If you accept this one instead, keys that are newer than it cannot be used, and those ' +
-    'deleted since may return.';
+  const text = `The store may be an old copy, because ${reason}. ${ADOPTION_CHOICE}`;
   if (!isDown) return advise(text, sh`keyspan store adopt` + formatOptions({ cluster }));
   const why = '`keyspan store adopt` needs a running daemon, so accept it with an option.';
   return advise(`${text} ${why}`, sh`keyspan up --recover --adopt-store`);

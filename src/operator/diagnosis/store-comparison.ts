@@ -197,7 +197,8 @@ function findOrphans({ store, cluster, kept }: Contents): StoreComparison['orpha
     keys: listed.map((id) => ({ id, reference: deriveReference(id) })),
     keyCount: orphans.length,
     advice:
-      'No KMS key uses them. To delete one, take kmsuser over from KMS, and then give it back.',
+      'No KMS key uses them, and they can stay. To destroy one for good, take kmsuser over from ' +
+      'KMS, and then give it back.',
     commands: [
       sh`keyspan key-store disconnect ${store.id}`,
       sh`keyspan user change-password kmsuser --cluster ${cluster.id}`,

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Argument, Command, Option } from 'commander';
 import { expect, test } from 'vitest';
+import { describeLoss } from '../../../src/cli/help/losses.js';
 import { loadProgram } from '../../../src/cli/program.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import {
@@ -62,7 +63,9 @@ function formatCommand(command: Command): string[] {
   const usage = [formatPath(command), ...args.map(formatArgument)].join(' ');
   const aliases = command.aliases().map((alias) => `, or ${quote(alias)}`);
   const title = `**${quote(usage)}**${aliases.join('')}`;
-  const description = capitalize(formatHelpText(command.description()));
+  const loss = describeLoss(formatPath(command))?.replace(/\.$/, '');
+  const texts = [command.description(), loss ?? []].flat();
+  const description = texts.map((text) => capitalize(formatHelpText(text))).join(' ');
   const items = [
     ...args
       .filter(explain)

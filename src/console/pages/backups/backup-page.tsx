@@ -61,7 +61,8 @@ const Deletion = ({ backup }: { backup: BackupStatus }) =>
       blocked={backup.state !== 'READY' && 'The backup is not complete yet.'}
       confirm={[
         `Delete ${backup.id}?`,
-        'No cluster can be created from it any more. You can undo this for seven days.',
+        'To keep a copy, run keyspan backup export first. No cluster can be created from a ' +
+          'deleted backup. You can undo this for seven days, and then it is destroyed.',
       ]}
     >
       Delete

@@ -21,6 +21,11 @@ const advance = (count: number, unit: Unit) =>
     byMs: count * UNIT_MS[unit],
   });
 
+const LOSSES =
+  'To keep a key, cancel its deletion first. To keep a backup, set NeverExpires on it. Keys, ' +
+  'imported material and backups whose time runs out are destroyed, and a reset does not bring ' +
+  'them back.';
+
 const KINDS: Readonly<Record<DueItem['kind'], string>> = {
   rotation: 'Key is rotated',
   deletion: 'Key is destroyed',
@@ -95,7 +100,7 @@ function Times() {
       blocked={offset === 0 && "The clock already has the machine's time."}
       confirm={[
         "Reset the clock to the machine's time?",
-        'Keys that were rotated or destroyed in the meantime stay so.',
+        offset < 0 ? LOSSES : 'Keys that were rotated or destroyed in the meantime stay so.',
       ]}
     >
       Reset
@@ -131,6 +136,7 @@ function Advance() {
   const isValid = /^[1-9]\d*$/.test(count.value);
   return (
     <Panel title="Move it forward" aside="What becomes due happens at once">
+      <p class="muted">{LOSSES}</p>
       <ActionForm
         submit="Advance the clock"
         action={advance(isValid ? Number(count.value) : 0, unit.value as Unit)}
@@ -155,8 +161,7 @@ function Advance() {
 
 function AdvanceTo({ item: { atMs, kind, name, resource } }: { item: DueItem }) {
   const minutes = Math.max(1, Math.ceil((atMs - simulatedMs()) / UNIT_MS.m));
-  const consequence =
-    'Everything that is due until then happens at once. Destroyed keys cannot be brought back.';
+  const consequence = `Everything that is due until then happens at once. ${LOSSES}`;
   return (
     <ActionButton
       class="quiet"

@@ -119,8 +119,8 @@ function HsmButtons({ hsm: { id, state } }: { hsm: LiveHsm }) {
     children: text,
   });
   const consequence =
-    'The HSM and its token are destroyed. A new HSM takes its place, and receives ' +
-    'the keys from the others.';
+    'To test an outage, kill the HSM instead. A wipe destroys the HSM and its token, with any ' +
+    'key that only it holds. A new HSM takes its place, and receives the keys from the others.';
   return (
     <>
       <ActionButton {...(isDown ? button('start', 'Start') : button('kill', 'Kill'))} />

@@ -64,8 +64,8 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
   const unusable = key.state !== 'Enabled' && `The key's state is ${key.state}.`;
   const notSymmetric = key.spec !== 'SYMMETRIC_DEFAULT' && 'This needs a symmetric encryption key.';
   const consequence =
-    'The key stops working now. After 30 days it is destroyed, and nothing that it ' +
-    'encrypted can be read again.';
+    'If you may need the key again, disable it instead. The key stops working now. After 30 ' +
+    'days it is destroyed, and nothing that it encrypted can be read again.';
   return (
     <>
       <ActionButton

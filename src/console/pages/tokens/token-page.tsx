@@ -45,7 +45,8 @@ export function TokenPage({ serial }: { serial: string }) {
           })}
           confirm={[
             `Delete the token ${nameToken(token)}?`,
-            `This destroys ${plural(token.objects, 'object')}, and closes all its sessions.`,
+            'If you may need the token again, run keyspan snapshot take first. ' +
+              `This destroys ${plural(token.objects, 'object')}, and closes all its sessions.`,
           ]}
           onDone={() => (location.hash = link('tokens'))}
         >
