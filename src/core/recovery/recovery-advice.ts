@@ -15,8 +15,11 @@ const ADOPTION_CHOICE =
   'return, and deletions that you have canceled since will go ahead.';
 
 /** For the status, and for every change that an old store rules out. */
-export const OLD_STORE_ADVICE =
-  `The store is an old copy. ${ADOPTION_CHOICE} ` + 'To accept it, run: keyspan store adopt';
+export const OLD_STORE_ADVICE = [
+  'The store is an old copy.',
+  ADOPTION_CHOICE,
+  'To accept it, run: keyspan store adopt',
+].join(' ');
 
 /** The adoption has left its mark on the tokens, so the newer store needs to be adopted too. */
 export const KEEP_UNKNOWN_KEYS =

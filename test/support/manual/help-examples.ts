@@ -1,6 +1,7 @@
 // The commands that the help pages show.
 import type { Command } from 'commander';
 import { listPath } from '../../../src/cli/help/guesses.js';
+import { describeLoss } from '../../../src/cli/help/losses.js';
 import { loadProgram } from '../../../src/cli/program.js';
 
 /** The help of a command, without the line breaks that would fit it to a terminal. */
@@ -48,7 +49,8 @@ export async function listHelpExamples(): Promise<Map<string, string[]>> {
       (text, child) => text.replace(child.description(), ''),
       printHelp(command),
     );
-    const own = parseHelpExamples(help);
+    // that paragraph has no examples, and test/cli/losses.slow.test.ts follows its advice
+    const own = parseHelpExamples(help.replace(describeLoss(name) ?? '', ''));
     const known = pages.get(name) ?? [];
     if (own.length > 0) pages.set(name, [...new Set([...known, ...own])]);
   }
