@@ -94,7 +94,7 @@ const PROCESSES: ImportRulesByProcess = {
     store: rule('core', '@grpc/grpc-js @grpc/proto-loader'),
     auth: rule('core protocol store'),
     audit: rule('core', 'prom-client'),
-    supervision: rule('core protocol'),
+    supervision: rule('core protocol home'),
     cluster: rule('core protocol store supervision audit'),
     'aws/codecs': rule('core protocol'),
     'aws/endpoint': rule('core protocol aws/codecs auth audit'),

@@ -25,6 +25,11 @@ export const GROUPS = [
     ],
   },
   {
+    name: 'home-copies',
+    files: ['src/home/copy-rule.ts'],
+    tests: ['test/home/copy-rule.test.ts'],
+  },
+  {
     name: 'policies',
     files: [
       'src/auth/policies/evaluate.ts',

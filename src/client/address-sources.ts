@@ -13,6 +13,7 @@ import {
   type HsmAddresses,
 } from '../protocol/keyspan/hsm-addresses.js';
 import { downloadAddresses } from './remote/public-files.js';
+import { isFreshCopy } from '../home/home-processes.js';
 
 /** Where to look up the addresses of HSMs. */
 export interface AddressSources {
@@ -73,6 +74,7 @@ export async function requireNoneIsPrivate(addresses: readonly string[]): Promis
 async function readFromHome(option: string | undefined): Promise<HsmAddresses> {
   // a user in a container may have no home directory
   const home = recoverFrom('KeyspanConfig', () => findHome(option), undefined);
-  if (!home) return NO_ADDRESSES;
+  // until a copy has been started, its file has the original's addresses
+  if (!home || isFreshCopy(home)) return NO_ADDRESSES;
   return parseAddressFile(await readFile(join(home.public, ADDRESS_FILE), 'utf8').catch(() => ''));
 }

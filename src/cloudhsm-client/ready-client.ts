@@ -1,5 +1,5 @@
 // A client that needs no setup, for `--cloudhsm`.
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable, type Environment } from '../core/processes/environment.js';
@@ -9,8 +9,10 @@ import { COMPONENTS } from './components.js';
 import { configure } from './configure/configure.js';
 import { writeClient } from './install.js';
 import { writeClientFile } from './installed-files.js';
-import { CA_FILE, COMPONENT_NAMES, Layout, type Component } from './layout.js';
+import { CA_FILE, COMPONENT_NAMES, Layout, type Component, readInstallRecord } from './layout.js';
 import type { Programs } from './programs.js';
+import { namesAnotherHome } from '../home/home-processes.js';
+import { tryOr } from '../core/fallback.js';
 
 /**
  * Installs every component, and configures it for an installation's default cluster.
@@ -28,6 +30,13 @@ export async function prepareClient(
 
 /** Where `keyspan up --cloudhsm` keeps the client. */
 export const findHomeClient = (home: Home): Layout => new Layout(join(home.public, 'cloudhsm'));
+
+/** Removes the client that came with a copy of a home, because it leads to the original. */
+export function removeCopiedClient(home: Home): void {
+  const layout = findHomeClient(home);
+  const named = tryOr(() => readInstallRecord(layout)?.home, undefined);
+  if (namesAnotherHome(home, named)) rmSync(layout.prefix, { recursive: true });
+}
 
 /** The variables with which programs find an installed client, and log in. */
 export async function describeClient(

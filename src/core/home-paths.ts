@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { tryOr } from './fallback.js';
@@ -40,7 +40,7 @@ export interface Home {
   readonly audit: string;
   /** a marker file that exists if the installation is to be deleted when it stops */
   readonly ephemeralMark: string;
-  /** records the daemon's process id and the location of its sockets */
+  /** records the daemon's process id, its home and the location of its sockets */
   readonly daemonRecord: string;
   /** the options of the last successful start, for `keyspan restart` */
   readonly lastStart: string;
@@ -68,23 +68,18 @@ export const findClientFolderPath = (home?: string): string | undefined =>
   home === undefined ? readVariable(CLIENT_DIR) : undefined;
 
 /**
- * Finds the paths of a home. It uses the socket paths that the running daemon recorded, because
- * this shell may have different variables or a different path to the home.
- */
-export function findOriginalHome(root: string): Home {
-  const home = newHome(root);
-  const runtime = recordedRuntime(home.daemonRecord);
-  return runtime === undefined ? home : layOut(home.root, runtime);
-}
-
-/**
  * Computes the paths for a daemon that is about to start.
  * @throws the same errors as `resolveRoot`
  */
 export function newHome(option?: string): Home {
   const root = resolveRoot(option);
-  const name = createHash('sha256').update(root).digest('hex').slice(0, 12);
-  return layOut(root, join(runtimeBase(), `keyspan-${ownUserId()}-${name}`));
+  return layOut(root, join(runtimeBase(), nameRuntime(root)));
+}
+
+/** The name of the socket directory of a daemon that is started with this path. */
+export function nameRuntime(root: string): string {
+  const digest = createHash('sha256').update(root).digest('hex').slice(0, 12);
+  return `keyspan-${ownUserId()}-${digest}`;
 }
 
 /** The numeric user id. Users in containers often have no name. */
@@ -139,16 +134,7 @@ function isOwnedFolder(path: string): boolean {
   }
 }
 
-function recordedRuntime(path: string): string | undefined {
-  try {
-    const { runtime } = JSON.parse(readFileSync(path, 'utf8')) as { runtime?: unknown };
-    return typeof runtime === 'string' && runtime !== '' ? runtime : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function layOut(root: string, runtime: string): Home {
+export function layOut(root: string, runtime: string): Home {
   const secrets = join(root, 'secrets');
   const shared = join(root, 'public');
   const logs = join(root, 'logs');

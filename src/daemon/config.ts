@@ -20,10 +20,13 @@ import {
   type Settings,
 } from '../settings/settings.js';
 import { exportedBackup, type ExportedBackup } from '../protocol/keyspan/repair-actions.js';
+import { isFreshCopy } from '../home/home-processes.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
   readonly home: Home;
+  /** whether this is the first start of a copy of a running home */
+  readonly isCopy?: boolean;
   /** the setting `account` if it is not in AWS's form; `account` is then the default */
   readonly arnAccount?: string | undefined;
   /** false if `hsms` is only the default */
@@ -88,6 +91,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...splitAccount(settings),
     ...given,
     home,
+    isCopy: isFreshCopy(home),
     accessKey,
     backupFile,
     startedWith,

@@ -1,17 +1,17 @@
 import { isKeyspanError } from '../core/errors.js';
 import { findHome } from '../home/find-home.js';
 import { listKnownHomes } from '../core/known-homes.js';
-import { findRunning } from '../core/processes/process-identity.js';
 import { listLastPorts } from '../settings/last-start.js';
 import { nameVariable } from '../settings/settings.js';
 import type { DaemonContext } from './context.js';
+import { findDaemon } from '../home/home-processes.js';
 
 type PortSetting = 'port' | 'metricsPort' | 'xksPort' | 'pkcs11Port';
 
 const isOfOtherHome = (port: number): boolean =>
   listKnownHomes()
     .map((root) => findHome(root))
-    .filter((home) => (findRunning(home.daemonRecord)?.pid ?? process.pid) !== process.pid)
+    .filter((home) => (findDaemon(home)?.pid ?? process.pid) !== process.pid)
     .some((home) => listLastPorts(home).includes(port));
 
 /**

@@ -4,8 +4,9 @@ import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js
 import { KeyspanError } from '../core/errors.js';
 import { createExclusively } from '../core/files/exclusive-file.js';
 import type { Home } from '../core/home-paths.js';
-import { findRunning, ownIdentity, readIdentity } from '../core/processes/process-identity.js';
+import { readIdentity } from '../core/processes/process-identity.js';
 import { withFile } from '../core/text/input-file.js';
+import { describeProcess, findOwnProcess } from './home-processes.js';
 
 const POLL_MS = 100;
 
@@ -33,11 +34,11 @@ function tryLock(home: Home, path: string): boolean {
   if (stale !== undefined) {
     const suffix = createHash('sha256').update(stale).digest('hex').slice(0, 12);
     const guard = `${home.restartLock}.${suffix}`;
-    if (findRunning(path) || !tryLock(home, guard)) return false;
+    if (findOwnProcess(home, path) || !tryLock(home, guard)) return false;
     if (identifyFile(path) === stale) rmSync(path);
     rmSync(guard);
   }
-  return createExclusively(path, JSON.stringify({ v: 1, ...ownIdentity() }));
+  return createExclusively(path, JSON.stringify({ v: 1, ...describeProcess(home.root) }));
 }
 
 /** Tells a lock from a later one at the same path, which may reuse its inode. */
@@ -49,7 +50,7 @@ function identifyFile(path: string): string | undefined {
 /** @throws KeyspanError KeyspanRefused if a restart is still in progress at the deadline */
 export async function waitForRestart(home: Home, deadline: Deadline): Promise<void> {
   for (;;) {
-    const owner = findRunning(home.restartLock);
+    const owner = findOwnProcess(home, home.restartLock);
     if (!owner) return;
     if (hasPassed(deadline)) {
       const message = `Process ${owner.pid} is still restarting the installation. Try again later.`;

@@ -4,11 +4,11 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { removeRuntime } from '../core/files/runtime-folder.js';
-import { HSM_PID_FILE, newHome, type Home } from '../core/home-paths.js';
+import { newHome, type Home } from '../core/home-paths.js';
 import { findHome } from '../home/find-home.js';
 import { isHome, removeHome } from '../home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
-import { findRunning, readIdentity, signalUnlessGone } from '../core/processes/process-identity.js';
+import { readIdentity, signalUnlessGone } from '../core/processes/process-identity.js';
 import { removeWatchFolder } from '../core/pkcs11-libraries/softhsm-library.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
@@ -34,6 +34,7 @@ import { parseTokens, selectProfile } from './softhsm/token-option.js';
 import { createWrapperFolder, wrapSofthsmUtil } from './softhsm/util-wrapper.js';
 import { warnOfFipsMode } from './softhsm/fips-warning.js';
 import { warnOnce } from '../terminal/warn-once.js';
+import { findDaemon, findHsmProcess } from '../home/home-processes.js';
 
 export interface EphemeralOptions extends StartOptions, ProjectOptions {
   /** the earlier name of `cloudhsm` */
@@ -241,8 +242,9 @@ function removeAbandoned(): void {
 /** @throws KeyspanError KeyspanRefused if the home is persistent or a daemon is running in it */
 async function checkUnused(home: Home): Promise<void> {
   await checkEphemeral(home);
-  const { daemonRecord, root } = findHome(home.root);
-  if (!findRunning(daemonRecord)) return;
+  const found = findHome(home.root);
+  if (!findDaemon(found)) return;
+  const { root } = found;
   const message = `Another installation is running on ${root}. Choose another --home, or omit it.`;
   throw new KeyspanError('KeyspanRefused', message);
 }
@@ -251,7 +253,7 @@ async function checkUnused(home: Home): Promise<void> {
 function killHsms({ hsms }: Home): void {
   if (!existsSync(hsms)) return;
   for (const name of readdirSync(hsms)) {
-    const left = findRunning(join(hsms, name, HSM_PID_FILE));
+    const left = findHsmProcess(join(hsms, name));
     if (left) signalUnlessGone(left.pid, 'SIGKILL');
   }
 }

@@ -6,7 +6,7 @@ import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
 import { errorWithRemedy } from '../core/errors/remedy.js';
 import { timedOut } from '../core/errors/timeout.js';
-import { findOriginalHome, type Home } from '../core/home-paths.js';
+import { type Home } from '../core/home-paths.js';
 import { findService, suggestStart } from '../home/service.js';
 import {
   listOuterCommands,
@@ -17,7 +17,7 @@ import {
 } from '../run-state/run-folder.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
-import { findRunning, isSuspended } from '../core/processes/process-identity.js';
+import { isSuspended } from '../core/processes/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
 import type {
   OPERATOR_ACTIONS,
@@ -26,6 +26,8 @@ import type {
 } from '../protocol/keyspan/operator.js';
 import type { JsonParams } from '../protocol/action.js';
 import type { Exact, Json } from '../protocol/schema.js';
+import { findOriginalHome } from '../home/find-home.js';
+import { findDaemon } from '../home/home-processes.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -54,7 +56,7 @@ export function reportSuspension(tell: (text: string) => void): void {
 }
 
 function checkSuspension(home: Home): void {
-  const pid = tellSuspension && findRunning(home.daemonRecord)?.pid;
+  const pid = tellSuspension && findDaemon(home)?.pid;
   if (pid === undefined || !isSuspended(pid)) return;
   tellSuspension?.(`Waiting for the daemon, which is suspended. To resume it: kill -CONT ${pid}`);
   tellSuspension = undefined;
@@ -96,7 +98,7 @@ const POLL_MS = 50;
 export async function awaitSockets(given: Home): Promise<Home> {
   const deadline = deadlineIn(LIMITS.socket_return_timeout_ms);
   let home = given;
-  while (!existsSync(home.runtime) && findRunning(home.daemonRecord) && !hasPassed(deadline)) {
+  while (!existsSync(home.runtime) && findDaemon(home) && !hasPassed(deadline)) {
     await pause(POLL_MS);
     home = findOriginalHome(home.root);
   }
@@ -230,7 +232,7 @@ export async function fetchMetrics(given: Home): Promise<string> {
 export function whyUnreachable(home: Home): string | undefined {
   if (isInaccessible(home.root)) return `This user has no access to ${home.root}.`;
   if (existsSync(home.runtime)) return undefined;
-  const running = findRunning(home.daemonRecord);
+  const running = findDaemon(home);
   if (!running) return undefined;
   const what = `process ${running.pid} is the daemon of ${home.root}, but its sockets are gone`;
   return `${what}: ${home.runtime} was removed. Stop it with keyspan down, and start it again.`;

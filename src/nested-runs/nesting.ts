@@ -1,13 +1,12 @@
 // Gives a run, a kit or `startKeyspan` the installation that nesting-rule.ts chooses.
 import { readVariable } from '../core/processes/environment.js';
-import { findOriginalHome } from '../core/home-paths.js';
 import {
   locateReplacement,
   readReplacement,
   noteJoined,
   type OuterCommand,
 } from '../run-state/run-folder.js';
-import { findHome } from '../home/find-home.js';
+import { findHome, findOriginalHome } from '../home/find-home.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { note } from '../terminal/output.js';

@@ -6,7 +6,7 @@ import { monotonic } from '../core/clock.js';
 import { pause, type Deadline, hasPassed } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { identify, isRunning, readIdentity } from '../core/processes/process-identity.js';
+import { isRunning } from '../core/processes/process-identity.js';
 import { HSM_PID_FILE } from '../core/home-paths.js';
 import { accept } from '../protocol/schema.js';
 import {
@@ -22,6 +22,7 @@ import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monit
 import { checkRegularly } from './regular-checks.js';
 import { isStarved } from './hang-detection.js';
 import { readCpuMs, readProcessState, ProcessObserver } from '../core/processes/process-state.js';
+import { describeProcess, findHomeOfHsm, findHsmProcess } from '../home/home-processes.js';
 
 export interface ProcessEvents {
   /** the process is listening, or reported why it cannot start */
@@ -161,7 +162,7 @@ export class HsmProcess {
   #writePidFile(): void {
     const { pid } = this.#child;
     if (pid === undefined) return;
-    const line = JSON.stringify(identify(pid));
+    const line = JSON.stringify(describeProcess(findHomeOfHsm(this.#launch.directory), pid));
     writeFileSync(join(this.#launch.directory, HSM_PID_FILE), line, { mode: 0o600 });
   }
 
@@ -254,10 +255,9 @@ function killQuietly(pid: number): void {
  * @throws KeyspanError HsmDeviceError if it cannot be killed
  */
 export async function killLeftover(directory: string): Promise<boolean> {
-  const file = join(directory, HSM_PID_FILE);
-  const left = readIdentity(file);
-  const found = left !== undefined && left.pid > 1 && isRunning(left);
+  const left = findHsmProcess(directory);
+  const found = left !== undefined && left.pid > 1;
   if (found) await killUntilEnded(left.pid, () => isRunning(left));
-  rmSync(file, { force: true });
+  rmSync(join(directory, HSM_PID_FILE), { force: true });
   return found;
 }

@@ -1,7 +1,6 @@
 // The installation of a test runner's global setup. Inside `keyspan run` the suite still gets its
 // own, because it may rely on three HSMs, but the run's verdict must not suffer from that.
 import { isDeepStrictEqual } from 'node:util';
-import { findOriginalHome } from '../core/home-paths.js';
 import { readVariable } from '../core/processes/environment.js';
 import type { RunningInstallation } from '../installation/joining.js';
 import { callOperator } from '../installation/operator-client.js';
@@ -13,6 +12,7 @@ import { FLAGS } from '../settings/flags.js';
 import { note } from '../terminal/output.js';
 import type { Keyspan } from './keyspan.js';
 import { startKeyspan, type KeyspanOptions } from './start.js';
+import { findOriginalHome } from '../home/find-home.js';
 
 export interface SuiteInstallation {
   readonly env: Keyspan['env'];

@@ -7,7 +7,7 @@ import { listUnrelatedEntries, isHome, removeHome } from '../../home/home-conten
 import { homeDirectory, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findService } from '../../home/service.js';
-import { findRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
+import { signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import {
@@ -25,6 +25,7 @@ import { confirm } from '../../terminal/prompt.js';
 import { listOuterCommands } from '../../run-state/run-folder.js';
 import { waitForRestart } from '../../home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
+import { findDaemon } from '../../home/home-processes.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -119,7 +120,7 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<number | 
     if (!isDaemonGone(error)) throw error;
   }
   // the daemon is starting or already stopping, or its socket was deleted
-  const running = findRunning(home.daemonRecord);
+  const running = findDaemon(home);
   if (running) {
     signalUnlessGone(running.pid, 'SIGTERM');
     return running.pid;

@@ -31,6 +31,7 @@ import { stop } from './down.js';
 import { lockRestart } from '../../home/restart-lock.js';
 import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
+import { isFreshCopy } from '../../home/home-processes.js';
 
 export function define(program: Command): void {
   const command = program
@@ -106,7 +107,16 @@ async function startAgain(home: Home, given: UpOptions): Promise<number> {
   if (last.options.pkcs11Profile === 'softhsm' && given.token === undefined) {
     note('PINs are not saved. For `keyspan env` to print one, add --token LABEL:PIN.');
   }
-  return await up(inherit(last, given));
+  return await up(inherit(isFreshCopy(home) ? withFreePorts(last) : last, given));
+}
+
+/** The ports of a copy's last start are the original's. */
+function withFreePorts(last: LastStart): LastStart {
+  const used = PORT_FLAGS.filter(
+    ({ option, variable = '' }) => option in last.options || variable in last.variables,
+  );
+  const ports = Object.fromEntries(used.map(({ option }) => [option, 0]));
+  return { ...last, options: { ...last.options, ...ports } };
 }
 
 /**

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { isAccount } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findOwnService } from '../../home/service.js';
-import { findRunning } from '../../core/processes/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
@@ -52,6 +52,7 @@ import { notifySystemd, refuseSecondDaemon, warnOfService } from './service-star
 import { warnOnce } from '../../terminal/warn-once.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
+import { findDaemon } from '../../home/home-processes.js';
 
 const LOG_LINES = 20;
 const POLL_MS = 100;
@@ -192,7 +193,7 @@ async function awaitRunning(
   let home = given;
   while (!existsSync(home.operatorSocket)) {
     // the operator client is loaded lazily, because it is not needed when no daemon is running
-    if (!findRunning(home.daemonRecord) || hasPassed(deadline)) return undefined;
+    if (!findDaemon(home) || hasPassed(deadline)) return undefined;
     const { awaitSockets, whyUnreachable } = await import('../../installation/operator-client.js');
     home = await awaitSockets(home);
     const obstacle = whyUnreachable(home);
@@ -247,7 +248,7 @@ async function start(
     if (afterStart) status = await afterStart({ home: started, status });
     // in the foreground, this function returns only when the daemon stops
     seed?.[Symbol.dispose]();
-    if (status.settings?.['cloudhsm'] === true) await installClient(started);
+    await installClient(started, status);
     const whole = await addTokens(tokens, started, status);
     if (options.stages) await options.stages.whenReady(whole);
     else announce(home, whole, options);
@@ -287,9 +288,13 @@ async function recoverIfAsked(
 }
 
 /** At each start, because the HSMs' addresses and the port may have changed. */
-async function installClient(home: Home): Promise<void> {
-  const { findHomeClient, prepareClient } = await import('../../cloudhsm-client/ready-client.js');
-  await prepareClient(findHomeClient(home), home, process.env);
+async function installClient(home: Home, { settings }: InstallationStatus): Promise<void> {
+  const isWanted = settings?.['cloudhsm'] === true;
+  if (!isWanted && !existsSync(join(home.public, 'cloudhsm'))) return;
+  const { findHomeClient, prepareClient, removeCopiedClient } =
+    await import('../../cloudhsm-client/ready-client.js');
+  removeCopiedClient(home);
+  if (isWanted) await prepareClient(findHomeClient(home), home, process.env);
 }
 
 /** Forwards signals to the daemon, which then stops gracefully. */

@@ -1,8 +1,17 @@
 import { createHash } from 'node:crypto';
-import { existsSync, lstatSync, mkdirSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { ownUserId } from '../../core/home-paths.js';
 import { reservationFolder } from '../../core/known-homes.js';
+import { tryOr } from '../../core/fallback.js';
 
 /**
  * Tracks the address blocks that a user's homes have chosen. Probing is not enough to find a free
@@ -51,6 +60,15 @@ export class Reservations {
     } catch {
       return false;
     }
+  }
+
+  /** The owners that have reserved a block, unless this one is among them. */
+  listEarlierOwners(block: string): string[] {
+    const names: string[] = tryOr(() => readdirSync(this.#folder), []);
+    if (names.includes(`${block}${this.#suffix}`)) return [];
+    return names
+      .filter((name) => name.startsWith(`${block}@`))
+      .flatMap((name) => tryOr(() => readlinkSync(join(this.#folder, name)), []));
   }
 
   release(block: string): void {

@@ -40,6 +40,15 @@ export function isSuspended(pid: number): boolean {
   }
 }
 
+/** The id of a process's parent. Known only on Linux. */
+export function findParent(pid: number): number | undefined {
+  try {
+    return Number(/^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+  } catch {
+    return undefined;
+  }
+}
+
 function startTimeFromProc(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -19,7 +19,7 @@ import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
 import { ensureAuthorities } from '../home/authorities.js';
-import { loadAddressBlock, readAddressBlock } from '../home/installation.js';
+import { leaveOriginalBlock, loadAddressBlock, readAddressBlock } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 import { requireMode } from '../../settings/cluster-mode.js';
@@ -65,6 +65,7 @@ export async function openClusterServices(
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
   const isFirstStart = (await readAddressBlock(store)) === undefined;
+  const hasMoved = await leaveOriginalBlock(store, config, reservations);
   const block = await loadAddressBlock(store, config, reservations);
   const subnets = new Subnets(store, block, home.root, reservations);
   await subnets.renewReservations();
@@ -93,7 +94,7 @@ export async function openClusterServices(
     }),
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
-  await placeClusters(clusters, { block, isFirstStart }, options);
+  await placeClusters(clusters, { block, isFirstStart, hasMoved }, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
     new BackupJobs({ backups, search, store, secrets, ...time, timeScale, log, clusters: all }),
@@ -130,6 +131,8 @@ interface Addresses {
   readonly block: Block;
   /** whether this start has chosen the block */
   readonly isFirstStart: boolean;
+  /** whether this start has left the block of the home from which this one was copied */
+  readonly hasMoved: boolean;
 }
 
 async function placeClusters(
@@ -137,10 +140,26 @@ async function placeClusters(
   addresses: Addresses,
   options: ClusterServicesOptions,
 ): Promise<void> {
-  const { block, isFirstStart } = addresses;
+  const { block, isFirstStart, hasMoved } = addresses;
   // the default cluster of a copied home gets new addresses anyway
   if (block.mode === 'ports' && !isFirstStart) await moveEnis(clusters, block.bind);
+  if (hasMoved) await moveOtherClusters(clusters, block);
   await ensureOwn(clusters, addresses, options);
+}
+
+/** In a copy, the HSMs of further clusters listen in its block, and keep their `EniIp`. */
+async function moveOtherClusters(clusters: Clusters, block: Block): Promise<void> {
+  for (const { members, clusterRecords } of clusters.all.filter((one) => one !== clusters.own)) {
+    for (const member of members) {
+      const to = await freeEni(block, clusters.takenEnis());
+      member.record = await clusterRecords.changeHsm(member.id, (hsm) => ({
+        ...hsm,
+        eniIp: to.ip,
+        eniPort: to.port,
+        privateIp: getEniIp(hsm),
+      }));
+    }
+  }
 }
 
 /**
@@ -161,7 +180,7 @@ async function moveEnis(clusters: Clusters, address: string): Promise<void> {
 
 async function ensureOwn(
   clusters: Clusters,
-  { block, isFirstStart }: Addresses,
+  { block, isFirstStart, hasMoved }: Addresses,
   { config, store, secrets, simulated, log }: ClusterServicesOptions,
 ): Promise<void> {
   const { account, region, hsms, hsmsGiven, ownCluster, fips } = config;
@@ -174,7 +193,8 @@ async function ensureOwn(
     );
   }
   // a home has a cluster at its first start only if it is a copy
-  if (own) await separateAddresses(own, clusters, { block, log, isCopy: isFirstStart });
+  const isCopy = isFirstStart || hasMoved;
+  if (own) await separateAddresses(own, clusters, { block, log, isCopy });
   if (own || !ownCluster) return;
   clusters.checkCapacity(hsms);
   const wanted = { account, region, hsms, block, taken: clusters.takenEnis(), nowMs: simulated() };

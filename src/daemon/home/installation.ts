@@ -10,9 +10,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
 import { prepareRuntime } from '../../core/files/runtime-folder.js';
-import type { Home } from '../../core/home-paths.js';
+import { newHome, type Home } from '../../core/home-paths.js';
 import { isPermanent, removeState } from '../../home/home-contents.js';
-import { isRunning, ownIdentity, readIdentity } from '../../core/processes/process-identity.js';
 import {
   blockName,
   canListen,
@@ -28,6 +27,7 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import type { DaemonConfig } from '../config.js';
 import { tryOr } from '../../core/fallback.js';
 import { flushPathSync } from '../../core/files/flush.js';
+import { describeProcess, findDaemon, findOwnProcess } from '../../home/home-processes.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
 const VERSION = 1;
@@ -82,7 +82,7 @@ function flushFolders({ root }: Home): void {
  * cannot be locked.
  */
 function markEphemeral(home: Home): void {
-  const daemon = JSON.stringify(ownIdentity());
+  const daemon = JSON.stringify(describeProcess(home.root));
   if (!createExclusively(home.ephemeralMark, daemon, { flush: false })) throw inUse(home);
 }
 
@@ -92,8 +92,7 @@ function markEphemeral(home: Home): void {
  * @throws KeyspanError StoreInUse
  */
 function removeStaleMark(home: Home): void {
-  const left = readIdentity(home.ephemeralMark);
-  if (left && isRunning(left)) throw inUse(home);
+  if (findOwnProcess(home, home.ephemeralMark)) throw inUse(home);
   const taken = `${home.ephemeralMark}.${process.pid}`;
   try {
     renameSync(home.ephemeralMark, taken);
@@ -101,8 +100,7 @@ function removeStaleMark(home: Home): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw inUse(home);
     throw error;
   }
-  const found = readIdentity(taken);
-  if (!found || !isRunning(found)) return rmSync(taken);
+  if (!findOwnProcess(home, taken)) return rmSync(taken);
   // a running daemon created this marker in the meantime, so put it back
   renameSync(taken, home.ephemeralMark);
   throw inUse(home);
@@ -129,7 +127,7 @@ const inUse = (home: Home): KeyspanError =>
  */
 export function recordDaemon(home: Home): void {
   const runtime = prepareRuntime(home);
-  const content = JSON.stringify({ v: 1, ...ownIdentity(), runtime });
+  const content = JSON.stringify({ v: 1, ...describeProcess(home.root), runtime });
   try {
     replaceAtomically(home.daemonRecord, content, { mode: 0o600 });
   } catch {
@@ -178,6 +176,31 @@ export async function loadAddressBlock(
   if (wanted === block.bind) return block;
   return await saveAddressBlock(store, { ...block, bind: wanted }, entry.modRevision);
 }
+
+/**
+ * Gives a copy of a home a block of its own, so that it can run beside the original.
+ * @returns whether the block has changed
+ */
+export async function leaveOriginalBlock(
+  store: Store,
+  config: DaemonConfig,
+  reservations: Reservations,
+): Promise<boolean> {
+  const entry = await store.get(KEYSPACE.installation);
+  if (!entry || store.isShared) return false;
+  const { block } = decodeValue(entry.value, schema);
+  // a copy lacks the original's daemon.json if it was taken from a stopped home, or failed to start
+  const isInUse = reservations.listEarlierOwners(blockName(block)).some(hasOtherDaemon);
+  if (!config.isCopy && !isInUse) return false;
+  const { home, hsms } = config;
+  const bind = block.mode === 'ports' && !config.bindGiven ? block.bind : config.bind;
+  const own = await claimBlock({ home: home.root, mode: block.mode, bind, hsms, reservations });
+  await saveAddressBlock(store, own, entry.modRevision);
+  return true;
+}
+
+const hasOtherDaemon = (secrets: string): boolean =>
+  (findDaemon(newHome(dirname(secrets)))?.pid ?? process.pid) !== process.pid;
 
 async function saveAddressBlock(
   store: Store,

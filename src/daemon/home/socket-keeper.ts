@@ -5,9 +5,9 @@ import { locateRuntime, prepareRuntime, relocateRuntime } from '../../core/files
 import type { Home } from '../../core/home-paths.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { findRunning } from '../../core/processes/process-identity.js';
 import { reopenHsmSockets } from '../../supervision/process.js';
 import { recordDaemon } from './installation.js';
+import { findDaemon } from '../../home/home-processes.js';
 
 interface KeptSocket {
   /** The socket and the links to it. They move with the runtime folder. */
@@ -58,8 +58,8 @@ export class SocketKeeper implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
-    const { installationKey, daemonRecord } = this.#home;
-    const recorded = findRunning(daemonRecord)?.pid;
+    const { installationKey } = this.#home;
+    const recorded = findDaemon(this.#home)?.pid;
     // the home has been deleted, and may have another daemon by now
     if (!existsSync(installationKey) || (recorded ?? process.pid) !== process.pid) return;
     const areIntact = !this.#hasFailed && !this.#sockets.some(hasVanished);

@@ -6,7 +6,6 @@ import { isMainThread, threadId } from 'node:worker_threads';
 import type { RunnerTestFile } from 'vitest';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import { findOriginalHome } from '../../core/home-paths.js';
 import { formatWorkerTag } from '../../protocol/keyspan/test-actions.js';
 import { explainEndedDaemon } from '../ended-daemon.js';
 import { Keyspan, type TestAccount } from '../keyspan.js';
@@ -15,6 +14,7 @@ import type { FailedStart, Handover } from './handover.js';
 import { isConcurrent } from './tasks.js';
 import { TestFile, type HookContext } from './test-file.js';
 import { setVariables } from './variables.js';
+import { findOriginalHome } from '../../home/find-home.js';
 
 export { HANDOVER } from './handover.js';
 export { NO_TIMEOUT } from './test-file.js';

@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/processes/environment.js';
-import { findOriginalHome, newHome, type Home } from '../../core/home-paths.js';
+import { newHome, type Home } from '../../core/home-paths.js';
 import {
   locateReplacement,
   readReplacement,
@@ -25,6 +25,7 @@ import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables
 import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
 import { explainLostDaemon } from './lost-daemon.js';
 import { mergeGaps, mergeRecords } from './merge-records.js';
+import { findOriginalHome } from '../../home/find-home.js';
 
 export type RecordRequest = Partial<Pick<RecordPlan, 'programs' | 'check' | 'drill' | 'role'>>;
 

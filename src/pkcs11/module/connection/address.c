@@ -54,24 +54,57 @@ static bool append(struct address *address, const char *text, size_t count) {
   return true;
 }
 
+/* Reads the text that follows `prefix` in a record, up to its closing quote. */
+static bool read_field(const char *record, const char *prefix, char value[FILE_MAX]) {
+  const char *at = strstr(record, prefix);
+  if (at == NULL) return false;
+  for (at += strlen(prefix); *at != '"'; at++) {
+    if (*at == '\\') at++;
+    /* any other escape is a control character, which these paths never contain */
+    if (*at == '\0' || (at[-1] == '\\' && strchr("\\\"/", *at) == NULL)) return false;
+    *value++ = *at;
+  }
+  *value = '\0';
+  return true;
+}
+
+enum place { NO_HOME, THIS_HOME, ANOTHER_HOME };
+
+/* A folder counts as another home if it has the entry `sign`. */
+static enum place find_place(const char *folder, const char *sign, const char *home) {
+  char path[FILE_MAX];
+  struct stat other, own;
+  if (stat(folder, &other) != 0 || stat(home, &own) != 0) return NO_HOME;
+  if (other.st_dev == own.st_dev && other.st_ino == own.st_ino) return THIS_HOME;
+  int length = snprintf(path, sizeof path, "%s/%s", folder, sign);
+  bool has_sign = length > 0 && length < (int)sizeof path && stat(path, &other) == 0;
+  return has_sign ? ANOTHER_HOME : NO_HOME;
+}
+
+/* Whether the record was copied from another home, by the rule of src/home/copy-rule.ts. */
+static bool is_copy(const char *record, const char *home) {
+  static const char PID[] = "\"pid\":";
+  char folder[FILE_MAX];
+  enum place named = NO_HOME, working = NO_HOME;
+  if (read_field(record, "\"home\":\"", folder)) named = find_place(folder, "secrets", home);
+  const char *pid = strstr(record, PID);
+  if (pid != NULL) {
+    pid += sizeof PID - 1;
+    snprintf(folder, sizeof folder, "/proc/%.*s/cwd", (int)strspn(pid, "0123456789"), pid);
+    working = find_place(folder, "daemon.json", home);
+  }
+  if (named == THIS_HOME || working == THIS_HOME) return false;
+  return named == ANOTHER_HOME || working == ANOTHER_HOME;
+}
+
 /* Reads the socket's folder from a running daemon's record: {"v":1,...,"runtime":"FOLDER"}. */
 static void read_record(const char *home, struct address *address) {
-  static const char PREFIX[] = "\"runtime\":\"";
   char path[FILE_MAX], text[FILE_MAX];
   int length = snprintf(path, sizeof path, "%s/daemon.json", home);
   if (length < 0 || length >= (int)sizeof path) return;
   if (!read_file(path, text, &address->owner)) return;
-  const char *at = strstr(text, PREFIX);
-  if (at == NULL) return;
-  for (at += sizeof PREFIX - 1; *at != '"'; at++) {
-    if (*at == '\\') at++;
-    /* any other escape is a control character, which these paths never contain */
-    if (*at == '\0' || (at[-1] == '\\' && strchr("\\\"/", *at) == NULL)) {
-      address->path[0] = '\0';
-      return;
-    }
-    if (!append(address, at, 1)) return;
-  }
+  if (is_copy(text, home) || !read_field(text, "\"runtime\":\"", path)) return;
+  if (!append(address, path, strlen(path))) return;
   address->is_owned = append(address, SOCKET_NAME, sizeof SOCKET_NAME - 1);
 }
 
