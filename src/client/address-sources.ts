@@ -10,6 +10,7 @@ import {
   parseAddressFile,
   isPrivate,
   NO_ADDRESSES,
+  type HsmAddress,
   type HsmAddresses,
 } from '../protocol/keyspan/hsm-addresses.js';
 import { downloadAddresses } from './remote/public-files.js';
@@ -60,9 +61,16 @@ export async function readAddresses(
  */
 export async function requireNoneIsPrivate(addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) return;
-  for (const home of listKnownHomes()) {
-    const { hsms } = await readFromHome(home);
-    const hsm = hsms.filter(isPrivate).find(({ eniIp }) => addresses.includes(eniIp));
+  const homes = await Promise.all(
+    listKnownHomes().map(async (home) => ({ home, hsms: (await readFromHome(home)).hsms })),
+  );
+  // the private address of a copy's HSM is the one on which the original's listens
+  const isListening = ({ id, eniIp }: HsmAddress): boolean =>
+    homes.some(({ hsms }) => hsms.some((one) => one.id === id && one.host === eniIp));
+  for (const { home, hsms } of homes) {
+    const hsm = hsms
+      .filter(isPrivate)
+      .find((one) => addresses.includes(one.eniIp) && !isListening(one));
     if (!hsm) continue;
     const message =
       `${hsm.eniIp} is the private address of an HSM in another installation, ${home}. Name that ` +
