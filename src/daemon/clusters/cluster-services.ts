@@ -64,9 +64,8 @@ export async function openClusterServices(
   const timeScale = getTimeScale(config);
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
-  const isFirstStart = (await readAddressBlock(store)) === undefined;
-  const hasMoved = await leaveOriginalBlock(store, config, reservations);
-  const block = await loadAddressBlock(store, config, reservations);
+  const addresses = await loadAddresses(options, reservations);
+  const { block } = addresses;
   const subnets = new Subnets(store, block, home.root, reservations);
   await subnets.renewReservations();
   const networks = cleanup.use(new LazyNetworks({ store, plain: subnets, block }));
@@ -94,7 +93,7 @@ export async function openClusterServices(
     }),
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
-  await placeClusters(clusters, { block, isFirstStart, hasMoved }, options);
+  await placeClusters(clusters, addresses, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
     new BackupJobs({ backups, search, store, secrets, ...time, timeScale, log, clusters: all }),
@@ -133,6 +132,15 @@ interface Addresses {
   readonly isFirstStart: boolean;
   /** whether this start has left the block of the home from which this one was copied */
   readonly hasMoved: boolean;
+}
+
+async function loadAddresses(
+  { store, config }: ClusterServicesOptions,
+  reservations: Reservations,
+): Promise<Addresses> {
+  const isFirstStart = (await readAddressBlock(store)) === undefined;
+  const hasMoved = await leaveOriginalBlock(store, config, reservations);
+  return { block: await loadAddressBlock(store, config, reservations), isFirstStart, hasMoved };
 }
 
 async function placeClusters(
