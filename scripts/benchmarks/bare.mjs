@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
-import { loadModuleProfile } from '../../dist/token/softhsm.js';
+import { loadModuleProfile } from '../../dist/hsm/token/softhsm.js';
 
 const SO_PIN = '12345678';
 const USER_PIN = '87654321';

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { provideArtifact } from '../../dist/native-files/lookup.js';
-import { loadModuleProfile } from '../../dist/token/softhsm.js';
+import { loadModuleProfile } from '../../dist/hsm/token/softhsm.js';
 import { execFileSync, run, spawn, waitFor } from './deadlines.mjs';
 import { median, middle } from './figures.mjs';
 

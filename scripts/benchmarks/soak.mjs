@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deadlineIn } from '../../dist/core/deadline.js';
 import { findHome } from '../../dist/home/find-home.js';
-import { Channel } from '../../dist/supervision/channel.js';
+import { Channel } from '../../dist/cluster/supervision/channel.js';
 
 const OPERATIONS = 300_000;
 /**

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { LIMITS } from '../../dist/core/limits.js';
 import { CKM } from '../../dist/core/pkcs11.js';
 import { Tracer } from '../../dist/pkcs11/trace/tracer.js';
-import { loadModuleProfile } from '../../dist/token/softhsm.js';
+import { loadModuleProfile } from '../../dist/hsm/token/softhsm.js';
 import { execFileSync, run, spawn } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 

@@ -1,6 +1,6 @@
 // Measures what --program and --reports cost a request, and how `permissions` grows.
 import { join } from 'node:path';
-import { buildPolicy, nameUses } from '../../dist/run-analysis/learned-policy.js';
+import { buildPolicy, nameUses } from '../../dist/verdicts/analysis/learned-policy.js';
 import { execFileSync } from './deadlines.mjs';
 import { compare, measure } from './softhsm.mjs';
 

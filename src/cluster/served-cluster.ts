@@ -1,8 +1,8 @@
 import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
-import type { Channel } from '../supervision/channel.js';
-import type { HsmSupervisor } from '../supervision/supervisor.js';
+import type { Channel } from './supervision/channel.js';
+import type { HsmSupervisor } from './supervision/supervisor.js';
 import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
 import { readClusterKey } from './keys/cluster-key.js';
 import type { ServedState } from './keys/cluster-state.js';

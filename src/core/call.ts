@@ -30,7 +30,7 @@ export interface CallPurpose {
     | undefined;
 }
 
-/** How a request breaks one of the rules in src/rule-books/aws-rules.ts. */
+/** How a request breaks one of the rules in src/protocol/rules/aws-rules.ts. */
 export interface RuleBreach {
   readonly rule: string;
   /** baselines match it, so its spelling must not change */

@@ -14,11 +14,11 @@ import type { Store } from '../store/store.js';
 import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { SocketKeeper } from './home/socket-keeper.js';
-import type { CallFaults } from '../faults/call-faults.js';
+import type { CallFaults } from '../operator/faults/call-faults.js';
 import type { ProxyMonitors } from './kms/proxy-monitors.js';
 import type { OperatorClock } from './operator-clock.js';
-import type { RunningTests } from '../recorder/running-tests.js';
-import type { PermissionLog } from '../recorder/permissions/permission-log.js';
+import type { RunningTests } from '../verdicts/recorder/running-tests.js';
+import type { PermissionLog } from '../verdicts/recorder/permissions/permission-log.js';
 import type { RequiredWaits } from '../core/tasks/required-waits.js';
 
 /** Where a listener is bound. */

@@ -6,7 +6,7 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { cacheCompiledCode } from '../core/packaging/code-cache.js';
 import { findHome } from '../home/find-home.js';
-import { dismiss, warm } from '../supervision/process-pool.js';
+import { dismiss, warm } from '../cluster/supervision/process-pool.js';
 import type { DaemonConfig } from './config.js';
 import type { OpenedHome } from './open-home.js';
 

@@ -9,7 +9,7 @@ import type { Store } from '../store/store.js';
 import { Cleanup } from '../core/tasks/cleanup.js';
 import { nameVariable } from '../settings/settings.js';
 import { invalidAccount, type DaemonConfig } from './config.js';
-import type { Seed } from '../seeds/seed-file.js';
+import type { Seed } from '../operator/seeds/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
 import { locatePkcs11Port } from './pkcs11/port.js';
 import { openHomeStore, openLocalStore } from './home/home-store.js';
@@ -70,7 +70,7 @@ export const loadKey = ({ home, ephemeral }: DaemonConfig): Promise<Installation
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
 async function loadSeed(path: string, { arnAccount, standIn }: DaemonConfig): Promise<Seed> {
-  const { readSeed, readSeedLeniently } = await import('../seeds/seed-file.js');
+  const { readSeed, readSeedLeniently } = await import('../operator/seeds/seed-file.js');
   const seed = await (standIn === 'local-kms' ? readSeedLeniently(path) : readSeed(path));
   if (arnAccount === undefined) return seed;
   if (!seed.isOfLocalKms) throw invalidAccount();

@@ -8,7 +8,7 @@ import {
   encodeMovedClock,
   UNMOVED_CLOCK,
   type ClockRecord,
-} from '../snapshots/clock-record.js';
+} from '../operator/snapshots/clock-record.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import { WatchCache } from '../store/watch-cache.js';
 import type { Store } from '../store/store.js';

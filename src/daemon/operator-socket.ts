@@ -1,7 +1,7 @@
 import type { ServedClusters } from '../cluster/clusters.js';
 import { KeyspanError } from '../core/errors.js';
 import { locateRuntime } from '../core/files/runtime-folder.js';
-import type { DataPlane } from '../hsm-users/data-plane.js';
+import type { DataPlane } from '../cluster/users/actions/data-plane.js';
 import { repairHandlers } from '../operator/repair-actions.js';
 import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
 import { tokenHandlers } from '../operator/token-actions.js';
@@ -11,12 +11,12 @@ import { clockHandlers } from '../operator/clock-actions.js';
 import { watchLosses } from '../operator/clock-losses.js';
 import { clusterHandlers } from '../operator/cluster-actions.js';
 import { credentialHandlers } from '../operator/credential-actions.js';
-import { faultHandlers } from '../faults/fault-actions.js';
+import { faultHandlers } from '../operator/faults/fault-actions.js';
 import { hsmHandlers } from '../operator/hsm-actions.js';
 import { keyHandlers } from '../operator/key-actions.js';
 import { MetricsServer } from '../operator/metrics.js';
 import { policyHandlers } from '../operator/policy-actions.js';
-import { snapshotHandlers } from '../snapshots/snapshot-actions.js';
+import { snapshotHandlers } from '../operator/snapshots/snapshot-actions.js';
 import type { CONSOLE_ACTIONS } from '../protocol/keyspan/console-actions.js';
 import type { MACHINE_ACTIONS } from '../protocol/keyspan/machines.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -25,15 +25,15 @@ import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import { listenOnConfiguredPort } from './configured-port.js';
 import type { DaemonContext } from './context.js';
-import type { Recorder } from '../recorder/recorder.js';
-import { copyHome } from '../nested-runs/daemon/home-copy.js';
+import type { Recorder } from '../verdicts/recorder/recorder.js';
+import { copyHome } from '../installation/nested-runs/daemon/home-copy.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
-import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
-import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
+import { seedHandlers, type SeedTarget } from '../operator/seeds/apply-seed.js';
+import { InstallationSnapshots } from '../operator/snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { Pkcs11Services } from './pkcs11/endpoint.js';
-import { Roles } from '../recorder/permissions/roles.js';
+import { Roles } from '../verdicts/recorder/permissions/roles.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
 import type { NameLost } from '../operator/diagnosis/key-troubles.js';
 import { discardHandlers } from '../operator/discard-actions.js';
@@ -158,7 +158,7 @@ function reviewHandlers(options: AwsOptions) {
   return {
     ClusterEvidence: async ({ cluster }) => ({ files: await collect(cluster) }),
     ClusterReview: async ({ cluster }) => {
-      const { reviewCluster } = await import('../cluster-review/review.js');
+      const { reviewCluster } = await import('../verdicts/review/review.js');
       return await reviewCluster({ files: await collect(cluster), nowMs: options.simulated() });
     },
   } satisfies Partial<OperatorHandlers>;

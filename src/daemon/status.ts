@@ -5,7 +5,7 @@ import type { ServedCluster } from '../cluster/served-cluster.js';
 import { listTokens } from '../operator/token-actions.js';
 import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { KeyStoreSummary } from '../protocol/keyspan/key-stores.js';
-import { findNextStep } from '../cluster-setup/next-step.js';
+import { findNextStep } from '../protocol/setup/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';

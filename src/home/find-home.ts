@@ -1,5 +1,5 @@
 import { layOut, newHome, resolveRoot, type Home } from '../core/home-paths.js';
-import { findReplacementRoot } from '../run-state/run-folder.js';
+import { findReplacementRoot } from './run-state/run-folder.js';
 import { findRecordedRuntime } from './home-processes.js';
 
 /**

@@ -3,14 +3,14 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { monotonicOfProcess } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
-import { findMaskingKeys } from '../token/keys/masking-keys.js';
-import { loadModuleProfile } from '../token/softhsm.js';
-import { Token } from '../token/token.js';
+import { findMaskingKeys } from './token/keys/masking-keys.js';
+import { loadModuleProfile } from './token/softhsm.js';
+import { Token } from './token/token.js';
 import type { Settings } from './state/installer.js';
 import type { GenerateRsa } from './state/hsm.js';
 import type { MaskingContext } from './state/masking.js';
 import { writeCopy } from './state/write-copy.js';
-import { generateWrappedRsa } from '../token/keys/key-generation.js';
+import { generateWrappedRsa } from './token/keys/key-generation.js';
 
 const { directory, cluster } = workerData as Settings;
 const token = Token.attach({ profile: loadModuleProfile(), directory });

@@ -8,7 +8,7 @@ import {
   type HsmOperation,
   type HsmResults,
 } from '../protocol/hsm/frames.js';
-import type { Flusher } from '../token/flusher.js';
+import type { Flusher } from './token/flusher.js';
 import { toError } from './authority/refusal.js';
 import { audited, auditRefusal, type Handler } from './state/command-audit.js';
 import { admit, type Session } from './authority/authority.js';

@@ -14,7 +14,7 @@ import {
   reportUnreadableFolders,
   isBeingStarted,
   type OuterCommand,
-} from '../run-state/run-folder.js';
+} from '../home/run-state/run-folder.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import { isSuspended } from '../core/processes/process-identity.js';

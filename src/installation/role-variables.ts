@@ -7,7 +7,7 @@ import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import { leaveToOwner } from '../home/home-owner.js';
-import { listOuterCommands } from '../run-state/run-folder.js';
+import { listOuterCommands } from '../home/run-state/run-folder.js';
 import { callOperator } from './operator-client.js';
 
 /** Names the role or user of a surrounding command. */

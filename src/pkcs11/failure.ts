@@ -1,5 +1,5 @@
 import { CKR, ckrName } from '../core/pkcs11.js';
-import type { Breach } from '../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../protocol/rules/cloudhsm-rules.js';
 
 /** The failure of a PKCS #11 call: any return value other than CKR_OK. */
 export class P11Failure extends Error {

@@ -5,9 +5,12 @@ import {
   listUnmetFlags,
   type RunningInstallation,
 } from '../installation/joining.js';
-import type { InnerKind } from '../nested-runs/nesting-rule.js';
-import { planNesting } from '../nested-runs/nesting.js';
-import { readOuterCommands, type OuterCommands } from '../nested-runs/outer-commands.js';
+import type { InnerKind } from '../installation/nested-runs/nesting-rule.js';
+import { planNesting } from '../installation/nested-runs/nesting.js';
+import {
+  readOuterCommands,
+  type OuterCommands,
+} from '../installation/nested-runs/outer-commands.js';
 import { note } from '../terminal/output.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {

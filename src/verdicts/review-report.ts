@@ -1,7 +1,7 @@
 // A cluster's review, for the terminal and for CI.
 import { line } from '../core/text/printable-text.js';
 import type { RemedyStep, Review, ReviewFinding } from '../protocol/cloudhsm/review.js';
-import { count, formatRemark, type Remark } from '../run-analysis/record-text.js';
+import { count, formatRemark, type Remark } from './analysis/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from './runner/junit.js';
 import { explainExitCode, formatFinding } from './finding-text.js';
 import { EXIT } from '../terminal/output.js';

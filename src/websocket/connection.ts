@@ -39,8 +39,12 @@ import {
 import { isKmsAction, isMutating, isSlow } from '../protocol/aws/kms.js';
 import { createMessageWriter } from '../core/streams/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
-import { isFaultAction, performFault, type FaultControl } from '../faults/fault-actions.js';
-import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
+import {
+  isFaultAction,
+  performFault,
+  type FaultControl,
+} from '../operator/faults/fault-actions.js';
+import { isPublicDataPlaneCode, type DataPlane } from '../cluster/users/actions/data-plane.js';
 import type { RemoteClient } from '../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';

@@ -1,5 +1,5 @@
 // What a certificate from `cert issue --kms-only` may do.
-import { isFaultAction } from '../faults/fault-actions.js';
+import { isFaultAction } from '../operator/faults/fault-actions.js';
 import { isKmsAction } from '../protocol/aws/kms.js';
 import { isHsmSessionAction } from '../protocol/hsm/session.js';
 import type { Refusal } from './refusal.js';

@@ -93,8 +93,8 @@ test('every command with a value in it is valid to its end', () => {
 
 test('every command with a value in it is built with sh', () => {
   const prose = [
-    'src/run-analysis/record-text.ts: up has ',
-    'src/seeds/seed-warnings.ts: check lists ',
+    'src/verdicts/analysis/record-text.ts: up has ',
+    'src/operator/seeds/seed-warnings.ts: check lists ',
   ];
   const unbuilt = sources.flatMap(({ path, text }) =>
     listUnbuilt(text).map((words) => `${path}: ${words}`),

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vit
 import { newHsmKeyId, type HsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKM, CKR } from '../../src/core/pkcs11.js';
-import { CkrFailure } from '../../src/token/ckr.js';
+import { CkrFailure } from '../../src/hsm/token/ckr.js';
 import { CryptoFixture, SECRET_USES, type ImportedPair } from '../support/hsm/crypto-fixture.js';
 import { initialPassword } from '../support/hsm/in-process-hsm.js';
 import { rsaPair } from '../support/cryptography/rsa-pair.js';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { newMaskingKeyId } from '../../src/core/ids.js';
 import { DataObjectStore } from '../../src/hsm/state/data-object-store.js';
-import { Flusher } from '../../src/token/flusher.js';
-import { isObjectFile, tokenFolders } from '../../src/token/softhsm.js';
+import { Flusher } from '../../src/hsm/token/flusher.js';
+import { isObjectFile, tokenFolders } from '../../src/hsm/token/softhsm.js';
 import { InProcessHsm, PASSWORDS } from '../support/hsm/in-process-hsm.js';
 
 afterEach(() => {

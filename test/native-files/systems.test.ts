@@ -50,7 +50,7 @@ test('macOS refuses to watch before anything has started, and does not recommend
   await expect(configure('--module', '/a.dylib')).rejects.toThrow('--module needs Linux');
   const { listCausesOfSilence } = await import('../../src/verdicts/runner/call-advice.js');
   expect(listCausesOfSilence({ isRedirecting: false })).not.toContain('--softhsm');
-  const { ProgramFilter } = await import('../../src/recorder/program-filter.js');
+  const { ProgramFilter } = await import('../../src/verdicts/recorder/program-filter.js');
   expect(new ProgramFilter(['app']).admits(undefined)).toBe(true);
 });
 
@@ -84,7 +84,7 @@ test(
     await compile(library, `long inner(void); ${exported} outer(void) { return inner(); }`, {
       flags: [dependency],
     });
-    const { LibraryCopy } = await import('../../src/token/instances/library-copy.js');
+    const { LibraryCopy } = await import('../../src/hsm/token/instances/library-copy.js');
     imitate({ platform: 'darwin' });
     const copy = new LibraryCopy({ library, configuration: {} }, join(temporaryDirectory(), 'a'));
     expect(copy.call('outer', [])).toBe(42);

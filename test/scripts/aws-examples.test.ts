@@ -2,7 +2,7 @@
 // the real AWS. The other tests of the manual cannot notice, because their `aws` adds the endpoint.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { CA_OPTIONS } from '../../src/cluster-setup/next-step.js';
+import { CA_OPTIONS } from '../../src/protocol/setup/next-step.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { readFiles } from '../support/tidy.js';
 

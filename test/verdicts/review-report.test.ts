@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { readStableLines } from '../../scripts/previous/stable-lines.mjs';
 import { packageFile } from '../../src/core/package-file.js';
-import { REVIEW_RULES } from '../../src/cluster-review/review.js';
+import { REVIEW_RULES } from '../../src/verdicts/review/review.js';
 import { formatReview } from '../../src/verdicts/review-report.js';
 import {
   admin,

@@ -5,7 +5,7 @@ import { ExplainedError } from '../../core/errors/explained-error.js';
 import { isRoleToken, ROLE_TOKEN_PREFIX } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import type { AwsBreach } from '../../rule-books/aws-rules.js';
+import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 import { actingAs, parsePrincipal, type Principal } from '../principal.js';
 import type { AccessKeyPair } from './access-keys.js';
 import { INVALID_TOKEN, type AccessKey } from './credentials.js';

@@ -9,7 +9,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
-import type { AwsRuleKind } from '../../rule-books/aws-rule.js';
+import type { AwsRuleKind } from '../../protocol/rules/aws-rule.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
 import type { Identities, IamIdentity, LinkedService } from '../policies/identities.js';

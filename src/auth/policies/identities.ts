@@ -1,5 +1,5 @@
 import { tryOr } from '../../core/fallback.js';
-import type { AwsRuleKind } from '../../rule-books/aws-rule.js';
+import type { AwsRuleKind } from '../../protocol/rules/aws-rule.js';
 import type { PermissionObserver } from './permission-observer.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { Organization } from '../organization.js';

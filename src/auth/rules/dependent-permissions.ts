@@ -2,7 +2,7 @@
 import { formatArn } from '../../core/arn.js';
 import type { ErrorCode } from '../../core/errors.js';
 import { NETWORK_ACTIONS } from '../../protocol/aws/dependent-actions.js';
-import { AWS_RULES, type AwsRuleId } from '../../rule-books/aws-rules.js';
+import { AWS_RULES, type AwsRuleId } from '../../protocol/rules/aws-rules.js';
 import { serviceRoleArn } from '../directory/service-roles.js';
 import {
   buildChecks,

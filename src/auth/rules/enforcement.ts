@@ -1,8 +1,8 @@
 // Decides what happens to a request that breaks one of AWS's rules.
 import type { Call } from '../../core/call.js';
 import { LIMITS } from '../../core/limits.js';
-import { AWS_RULE_KINDS, type AwsRuleKind } from '../../rule-books/aws-rule.js';
-import { AWS_RULES, type AwsBreach, type AwsRuleId } from '../../rule-books/aws-rules.js';
+import { AWS_RULE_KINDS, type AwsRuleKind } from '../../protocol/rules/aws-rule.js';
+import { AWS_RULES, type AwsBreach, type AwsRuleId } from '../../protocol/rules/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { Principal } from '../principal.js';
 

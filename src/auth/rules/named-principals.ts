@@ -2,7 +2,7 @@
 import { isAccount, isForeignArn, lastPart, rootArn, shortenArn } from '../../core/arn.js';
 import { isSeedPath } from '../../core/ids.js';
 import { isEnabledRegion, isKnownRegion } from '../../protocol/aws/regions.js';
-import type { AwsBreach } from '../../rule-books/aws-rules.js';
+import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import type { PrincipalIds } from '../policies/principal-ids.js';

@@ -1,6 +1,6 @@
 // The rules about ARNs that belong to another partition than the installation's.
 import { getAwsPartition, isForeignArn, localizeArn } from '../../core/arn.js';
-import { AWS_RULES } from '../../rule-books/aws-rules.js';
+import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import { applyRule, isEnforced, noteBreach, type RuledRequest } from './enforcement.js';

@@ -43,7 +43,7 @@ import {
 } from './operation.js';
 import { selectPolled } from './waits.js';
 import { describeChanges } from '../../protocol/keyspan/backup-actions.js';
-import { AWS_RULES } from '../../rule-books/aws-rules.js';
+import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
 import { LIMITS } from '../../core/limits.js';
 
 /**

@@ -2,7 +2,7 @@
 import { applyRule, noteBreach, type RuledRequest } from '../../auth/rules/enforcement.js';
 import { HSM2 } from '../../cluster/records/cluster-states.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
-import type { AwsBreach } from '../../rule-books/aws-rules.js';
+import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 import type { CloudHsmParts } from './operation.js';
 
 const AWS_MESSAGE = 'Mode is a required argument for this hsm type';

@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../../core/errors.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { ConnectionErrorCode } from '../../core/key-stores/connection-failure.js';
-import { XksFailure, type XksFault } from '../../xks-api/failure.js';
+import { XksFailure, type XksFault } from '../../protocol/xks/failure.js';
 import { adviseOnProxy } from './store-advice.js';
 
 /** What KMS returns when a proxy fails, unless the failure is transient. */

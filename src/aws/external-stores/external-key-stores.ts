@@ -12,16 +12,16 @@ import type {
 } from '../../core/key-stores/connector.js';
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
-import { buildHealth } from '../../xks-api/kms-requests.js';
+import { buildHealth } from '../../protocol/xks/kms-requests.js';
 import type { Store } from '../../store/store.js';
 import { connectionError, toException } from './exceptions.js';
 import { DisconnectedVault } from './disconnected-vault.js';
 import { ExternalKeys } from './external-keys.js';
 import { ExternalVault } from './external-vault.js';
-import { XksFailure } from '../../xks-api/failure.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
 import type { ProxyMonitor } from './proxy-monitor.js';
 import { getHostName, isPrivate, requireService, requireUnshared } from './private-link.js';
-import { ProxyClient, type Exchange, type ProxySettings } from '../../xks-api/proxy-client.js';
+import { ProxyClient, type Exchange, type ProxySettings } from '../../protocol/xks/proxy-client.js';
 
 export interface ExternalKeyStoresOptions {
   readonly store: Store;

@@ -28,14 +28,14 @@ import {
   requireSameLength,
   requireUsable,
   type RequestMetadata,
-} from '../../xks-api/kms-requests.js';
-import type { XksResponses } from '../../xks-api/responses.js';
+} from '../../protocol/xks/kms-requests.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 import type { DisconnectedVaultParts } from './disconnected-vault.js';
 import { toException } from './exceptions.js';
 import type { ExternalKey } from './external-keys.js';
-import { XksFailure } from '../../xks-api/failure.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
 import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
-import type { ProxyClient } from '../../xks-api/proxy-client.js';
+import type { ProxyClient } from '../../protocol/xks/proxy-client.js';
 import { parseArn } from '../../core/arn.js';
 
 interface ExternalVaultParts extends DisconnectedVaultParts {

@@ -1,7 +1,7 @@
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import type { OuterCiphertext } from '../../xks-api/kms-requests.js';
+import type { OuterCiphertext } from '../../protocol/xks/kms-requests.js';
 
 const VERSION = 1;
 /** stored instead of the metadata length if the proxy returned no metadata */

@@ -7,10 +7,10 @@ import type {
   ProxyHealth,
   ProxyTracePage,
 } from '../../protocol/keyspan/key-stores.js';
-import type { XksFailure, XksFault } from '../../xks-api/failure.js';
-import { buildHealth, type RequestMetadata } from '../../xks-api/kms-requests.js';
-import type { Exchange, ProxyClient } from '../../xks-api/proxy-client.js';
-import type { XksResponses } from '../../xks-api/responses.js';
+import type { XksFailure, XksFault } from '../../protocol/xks/failure.js';
+import { buildHealth, type RequestMetadata } from '../../protocol/xks/kms-requests.js';
+import type { Exchange, ProxyClient } from '../../protocol/xks/proxy-client.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 import { adviseOnProxy } from './store-advice.js';
 
 /** These say that the whole proxy is in trouble, and not just one key or caller. */

@@ -1,5 +1,5 @@
-import type { XksFailure, XksFault } from '../../xks-api/failure.js';
-import { findProxyFix } from '../../xks-api/fixes.js';
+import type { XksFailure, XksFault } from '../../protocol/xks/failure.js';
+import { findProxyFix } from '../../protocol/xks/fixes.js';
 
 /** What can be changed on the side of KMS. */
 const OWN_CHANGES: Partial<Record<XksFault, string>> = {

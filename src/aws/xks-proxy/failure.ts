@@ -1,7 +1,7 @@
 import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import type { XksErrorName } from '../../xks-api/errors.js';
+import type { XksErrorName } from '../../protocol/xks/errors.js';
 
 /** An error as the XKS proxy API reports it. */
 export class XksRefusal extends Error {

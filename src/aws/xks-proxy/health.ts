@@ -11,7 +11,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { CKM } from '../../core/pkcs11.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import type { XksResponses } from '../../xks-api/responses.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 
 type Health = XksResponses['GetHealthStatus'];
 type HsmHealth = Health['ekmFleetDetails'][number]['healthStatus'];

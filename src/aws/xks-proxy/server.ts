@@ -10,8 +10,8 @@ import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.j
 import type { Logger } from '../../core/logs/log.js';
 import { closeHttp, listen, originAt } from '../../core/network/server.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
-import { writeXksBody } from '../../xks-api/body.js';
-import { XKS_ERRORS } from '../../xks-api/errors.js';
+import { writeXksBody } from '../../protocol/xks/body.js';
+import { XKS_ERRORS } from '../../protocol/xks/errors.js';
 import { readBody } from '../endpoint/request-body.js';
 import { toXksRefusal, type XksRefusal } from './failure.js';
 import type { XksProxy } from './proxy.js';

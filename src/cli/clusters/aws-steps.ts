@@ -12,7 +12,7 @@ import { toCliName } from '../../protocol/aws/cli-names.js';
 import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
-import type { ClusterSteps } from '../../cluster-setup/cluster-steps.js';
+import type { ClusterSteps } from '../../protocol/setup/cluster-steps.js';
 import type { HsmStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';

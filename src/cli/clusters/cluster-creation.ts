@@ -4,7 +4,7 @@ import { inlineSh, sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
-import { createHsm, requestCluster, waitForState } from '../../cluster-setup/cluster-steps.js';
+import { createHsm, requestCluster, waitForState } from '../../protocol/setup/cluster-steps.js';
 import type { ClusterStatus, NextStep } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import { deleteWithHsms } from '../../cluster-setup/cluster-steps.js';
+import { deleteWithHsms } from '../../protocol/setup/cluster-steps.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { EXIT, note } from '../../terminal/output.js';

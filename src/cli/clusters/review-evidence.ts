@@ -1,7 +1,7 @@
 // The evidence of a review as a folder, and the commands that fill one for a real cluster.
 import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { REGION_QUERY } from '../../cluster-review/outputs.js';
+import { REGION_QUERY } from '../../verdicts/review/outputs.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputBytes, toFileError, withFile } from '../../core/text/input-file.js';

@@ -22,7 +22,7 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
-import { listOuterCommands } from '../../run-state/run-folder.js';
+import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import { waitForRestart } from '../../home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { findDaemon } from '../../home/home-processes.js';
@@ -57,7 +57,7 @@ async function down(options: DownOptions): Promise<number> {
   // a script that starts and stops the default home has got the outer command's instead
   const outer = listOuterCommands().find((command) => command.home === home.root);
   if (outer) {
-    const { leaveOuter } = await import('../../nested-runs/nested-up.js');
+    const { leaveOuter } = await import('../../installation/nested-runs/nested-up.js');
     await leaveOuter(outer, { isDeleted: options.delete });
     note('The surrounding keyspan command will stop this installation.');
     if (options.json) printJson({ state: 'STOPPED' });

@@ -26,8 +26,8 @@ import {
   type StartOptions,
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
-import type { NestedUp } from '../../nested-runs/replacement.js';
-import { listOuterCommands } from '../../run-state/run-folder.js';
+import type { NestedUp } from '../../installation/nested-runs/replacement.js';
+import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand } from '../../installation/own-command.js';
 import { quoteWord } from '../../core/text/shell-words.js';
@@ -139,7 +139,7 @@ async function openBackupIfGiven(options: UpOptions): Promise<OpenBackupFile | u
 async function followOuterCommands(options: UpOptions): Promise<NestedUp<UpOptions>> {
   const commands = listOuterCommands();
   if (commands.length === 0) return { options };
-  const { planUp } = await import('../../nested-runs/nested-up.js');
+  const { planUp } = await import('../../installation/nested-runs/nested-up.js');
   const { hasTokens } = await import('../../testing/seed-content.js');
   const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
   return await planUp({ ...profile, ...options }, commands);

@@ -1,4 +1,7 @@
-import { createCloudHsmStore, describeExternalStore } from '../../cluster-setup/key-store-steps.js';
+import {
+  createCloudHsmStore,
+  describeExternalStore,
+} from '../../protocol/setup/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';

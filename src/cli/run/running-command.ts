@@ -3,7 +3,7 @@ import { listInheritedDescriptors } from '../../core/processes/inherited-descrip
 import type { ExitStatus } from '../../installation/child.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { readOuterCommands } from '../../nested-runs/outer-commands.js';
+import { readOuterCommands } from '../../installation/nested-runs/outer-commands.js';
 import { exitAs } from '../../verdicts/runner/exit-status.js';
 import type { RunPlan, Words } from '../../verdicts/runner/plan.js';
 import { FLAGS_WITHOUT_RECOVERY } from '../../settings/flags.js';

@@ -17,8 +17,8 @@ import { examine } from '../../verdicts/xks-check/examination.js';
 import type { ProxyPlan } from '../../verdicts/xks-check/plan.js';
 import { formatJunit, formatSummary, listFailures } from '../../verdicts/xks-check/report-text.js';
 import { describeRun, readSavedRun } from '../../verdicts/xks-check/saved-run.js';
-import { AllowedAddresses } from '../../xks-api/allowed-addresses.js';
-import type { ConnectionSettings } from '../../xks-api/https-connection.js';
+import { AllowedAddresses } from '../../protocol/xks/allowed-addresses.js';
+import type { ConnectionSettings } from '../../protocol/xks/https-connection.js';
 import { CheckOutput } from './check-output.js';
 import { readCa, readProxyAccess, type ProxyOptions } from './proxy-access.js';
 

@@ -1,4 +1,4 @@
-import type { ProxyAccess } from '../../xks-api/signed-request.js';
+import type { ProxyAccess } from '../../protocol/xks/signed-request.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';

@@ -1,7 +1,7 @@
 // Tells a check when a command relies on something that AWS's cloudhsm-cli lacks. The daemon cannot
 // see that in the command's requests, which other clients send too.
 import type { Command } from 'commander';
-import { CLI_EXTENSION_NAMES, type CliExtension } from '../../rule-books/cli-extensions.js';
+import { CLI_EXTENSION_NAMES, type CliExtension } from '../../protocol/rules/cli-extensions.js';
 import type { MechanismOptions } from './commands/crypto-handlers.js';
 import { isUncheckedByVariable } from './commands/key-handlers.js';
 import type { CliSession } from './session.js';

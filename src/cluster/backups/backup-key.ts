@@ -23,7 +23,7 @@ const NAME = 'recovery';
 const SPKI = { type: 'spki', format: 'der' } as const;
 
 /**
- * RSA-OAEP with SHA-1, the only OAEP variant that tokens support (src/token/DESIGN.md,
+ * RSA-OAEP with SHA-1, the only OAEP variant that tokens support (src/hsm/token/DESIGN.md,
  * "Mechanisms").
  */
 const OAEP = { padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha1' } as const;
@@ -123,7 +123,7 @@ function wrapFor(key: KeyObject, keys: WrappedMaskingKeys): WrappedMaskingKeys {
   return { wrap: wrapped(keys.wrap), seal: wrapped(keys.seal), auth: wrapped(keys.auth) };
 }
 
-/** Wraps keys the way an HSM does for a joining HSM (src/token/keys/masking-transport.ts). */
+/** Wraps keys the way an HSM does for a joining HSM (src/hsm/token/keys/masking-transport.ts). */
 function agreedWrap(publicKey: KeyObject): (secret: Uint8Array) => Uint8Array {
   const own = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const agreed = diffieHellman({ privateKey: own.privateKey, publicKey });

@@ -9,7 +9,7 @@ import type { KeyStoreSecrets } from '../../core/key-stores/connector.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
 import type { HsmUser } from '../../protocol/hsm/frames.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../supervision/channel.js';
 import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
 import { newPassword } from '../records/secrets.js';

@@ -9,7 +9,7 @@ import { newHsmKeyId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { PreparedKey } from '../../core/vault.js';
-import { channelLost } from '../../supervision/channel.js';
+import { channelLost } from '../supervision/channel.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { ClusterState } from './cluster-state.js';
 import type { Intent, LedgerEntry } from './key-ledger.js';

@@ -5,7 +5,7 @@ import { timedOut } from '../../core/errors/timeout.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
-import { channelLost, type Channel } from '../../supervision/channel.js';
+import { channelLost, type Channel } from '../supervision/channel.js';
 import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';

@@ -5,8 +5,8 @@ import { LIMITS } from '../../core/limits.js';
 import { isLoopback } from '../../core/network/server.js';
 import type { HsmStatus } from '../../protocol/keyspan/operator.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
-import { channelLost, type Channel } from '../../supervision/channel.js';
-import type { HsmSupervisor } from '../../supervision/supervisor.js';
+import { channelLost, type Channel } from '../supervision/channel.js';
+import type { HsmSupervisor } from '../supervision/supervisor.js';
 import { getEniIp, type HsmRecord } from './cluster.js';
 
 /** A user's login on one HSM. */

@@ -8,7 +8,7 @@ import { newHsmId, type HsmId } from '../../core/ids.js';
 import type { TokenCondition } from '../../core/recovery/recovery-rule.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
-import { killLeftover } from '../../supervision/process.js';
+import { killLeftover } from '../supervision/process.js';
 import { Member } from '../records/member.js';
 import type { Secrets } from '../records/secrets.js';
 import type { RunningCluster } from '../running-cluster.js';

@@ -2,8 +2,8 @@ import { deadlineIn, within } from '../../core/deadline.js';
 import { isErrorCode, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
-import { Channel } from '../../supervision/channel.js';
-import { HsmProcess } from '../../supervision/process.js';
+import { Channel } from '../supervision/channel.js';
+import { HsmProcess } from '../supervision/process.js';
 
 const ignore = (): void => undefined;
 

@@ -2,7 +2,7 @@ import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../core/tasks/condition.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../supervision/channel.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import type { OpenedBackup } from '../backups/restoring.js';

@@ -1,7 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../supervision/channel.js';
 import { USERS } from '../records/new-cluster.js';
 import { Member, type HsmLogin } from '../records/member.js';
 import { Joining, type JoiningOptions } from './joining.js';

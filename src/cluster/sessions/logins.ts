@@ -3,7 +3,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { unavailableError } from '../../core/errors/unavailable.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../supervision/channel.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';

@@ -1,6 +1,6 @@
 import type { Deadline } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../supervision/channel.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import type { HsmLogin, Member } from '../records/member.js';
 import type { Candidate } from './hsm-selection.js';

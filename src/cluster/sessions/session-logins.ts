@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
 import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../supervision/channel.js';
 import { Member, type HsmLogin } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
 import type { UserReader } from './user-reader.js';

@@ -5,12 +5,12 @@ import type { ClusterId, HsmId } from '../../core/ids.js';
 import type { Home } from '../../core/home-paths.js';
 import { getApplicationSocket, getPartitionDirectory } from '../../protocol/hsm-launch.js';
 import { permitFilePath } from '../../core/processes/permit-file.js';
-import { killLeftover } from '../../supervision/process.js';
+import { killLeftover } from '../supervision/process.js';
 import {
   Supervisor,
   type HsmSupervisor,
   type SupervisorOptions,
-} from '../../supervision/supervisor.js';
+} from '../supervision/supervisor.js';
 import type { Member } from '../records/member.js';
 import { getHsmSocket } from './launch.js';
 

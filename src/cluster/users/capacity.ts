@@ -2,7 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { findExceededQuota, listQuotas } from '../../rule-books/capacity.js';
+import { findExceededQuota, listQuotas } from '../../protocol/rules/capacity.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import { OBJECT_PURPOSE, USER_PURPOSE } from '../keys/key-ledger.js';

@@ -2,8 +2,8 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Channel } from '../../supervision/channel.js';
-import { FIPS_STATES } from '../../rule-books/fips.js';
+import type { Channel } from '../supervision/channel.js';
+import { FIPS_STATES } from '../../protocol/rules/fips.js';
 import type { HsmInfo, ListedUser, UserStrategy } from '../../protocol/hsm/session-results.js';
 import type { HsmResults, HsmRole, HsmUser } from '../../protocol/hsm/frames.js';
 import {

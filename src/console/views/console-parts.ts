@@ -11,7 +11,7 @@ import type { ViewHandlers } from '../server/page-actions.js';
 import type { TrafficReading } from '../server/traffic-meter.js';
 import type { Home } from '../../core/home-paths.js';
 import type { Logger } from '../../core/logs/log.js';
-import type { DataPlane } from '../../hsm-users/data-plane.js';
+import type { DataPlane } from '../../cluster/users/actions/data-plane.js';
 import type { OperatorServer } from '../../operator/server.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';

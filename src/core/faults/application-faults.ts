@@ -1,4 +1,4 @@
-// Faults that an application sees, as the endpoints and KMS know them (src/faults).
+// Faults that an application sees, as the endpoints and KMS know them (src/operator/faults).
 import { KeyspanError, type ErrorCode } from '../errors.js';
 import { withKind } from '../errors/detail.js';
 import type { CountingDrill } from './counting-drill.js';

@@ -14,7 +14,7 @@ import { listenOnConfiguredPort } from '../configured-port.js';
 import { describeEndpoint, type DaemonContext, type Endpoint } from '../context.js';
 import { offerModules } from '../pkcs11/module-downloads.js';
 import { newServerIdentity } from '../server-certificates.js';
-import { followHooks } from '../../recorder/hooks.js';
+import { followHooks } from '../../verdicts/recorder/hooks.js';
 import { createAwsServices, type AwsOptions } from './services.js';
 import type { Enis } from '../enis/enis.js';
 

@@ -3,7 +3,7 @@
 import type { Kms } from '../../aws/kms/kms.js';
 import { diagnoseKey, diagnoseMaterial } from '../../cluster/keys/key-diagnosis.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
-import type { Item } from '../../cluster-review/outputs.js';
+import type { Item } from '../../verdicts/review/outputs.js';
 import type { KeySummary } from '../../protocol/keyspan/key-actions.js';
 
 type TriedKey = Item<'trials'>['Keys'][number];

@@ -10,7 +10,7 @@ import type { Logger } from '../../core/logs/log.js';
 import { formatAddress, isWildcardAddress } from '../../core/network/server.js';
 import { Broadcast } from '../../websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../../websocket/eni-listener.js';
-import type { EniDataPlane } from '../../hsm-users/data-plane.js';
+import type { EniDataPlane } from '../../cluster/users/actions/data-plane.js';
 import { Idempotency } from '../../websocket/idempotency.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { WebSocketEndpoint } from '../../websocket/websocket.js';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ServedClusters } from '../../cluster/clusters.js';
-import type { EniDataPlane } from '../../hsm-users/data-plane.js';
+import type { EniDataPlane } from '../../cluster/users/actions/data-plane.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { DaemonContext } from '../context.js';
 import type { ClientServices } from '../kms/kms-services.js';

@@ -5,7 +5,10 @@ import { openStore } from '../../store/open.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
-import { persistCopiedRecords, takeCopiedRecords } from '../../nested-runs/daemon/home-copy.js';
+import {
+  persistCopiedRecords,
+  takeCopiedRecords,
+} from '../../installation/nested-runs/daemon/home-copy.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);

@@ -19,7 +19,7 @@ import {
   type Block,
 } from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';
-import { killLeftover } from '../../supervision/process.js';
+import { killLeftover } from '../../cluster/supervision/process.js';
 import { accept, int, object, oneOf, orElse, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';

@@ -5,7 +5,7 @@ import { locateRuntime, prepareRuntime, relocateRuntime } from '../../core/files
 import type { Home } from '../../core/home-paths.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { reopenHsmSockets } from '../../supervision/process.js';
+import { reopenHsmSockets } from '../../cluster/supervision/process.js';
 import { recordDaemon } from './installation.js';
 import { findDaemon } from '../../home/home-processes.js';
 

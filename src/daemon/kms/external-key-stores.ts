@@ -1,7 +1,7 @@
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
-import { AllowedAddresses } from '../../xks-api/allowed-addresses.js';
+import { AllowedAddresses } from '../../protocol/xks/allowed-addresses.js';
 import { ExternalKeyStores } from '../../aws/external-stores/external-key-stores.js';
 import type { DaemonConfig } from '../config.js';
 import { readCaSetting, readIdentity } from '../xks/tls.js';

@@ -9,7 +9,7 @@ import type { CompletedRequests } from '../../websocket/idempotency.js';
 import { Kms, type KmsDependencies } from '../../aws/kms/kms.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
-import { isFromHook } from '../../recorder/hooks.js';
+import { isFromHook } from '../../verdicts/recorder/hooks.js';
 import type { DaemonContext } from '../context.js';
 import { S3Service } from '../s3/s3-service.js';
 import { readAttestationRoots } from './attestation-roots.js';

@@ -7,8 +7,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { ProxyHealth } from '../../protocol/keyspan/key-stores.js';
-import type { XksFault } from '../../xks-api/failure.js';
-import type { Exchange } from '../../xks-api/proxy-client.js';
+import type { XksFault } from '../../protocol/xks/failure.js';
+import type { Exchange } from '../../protocol/xks/proxy-client.js';
 
 const DAY_MS = 86_400_000;
 /** A script may ask for the status in a loop. */

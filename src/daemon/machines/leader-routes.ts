@@ -10,7 +10,7 @@ import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { InstallationKey } from '../../store/sealed.js';
 import type { DaemonContext } from '../context.js';
-import { applySeed } from '../../seeds/apply-seed.js';
+import { applySeed } from '../../operator/seeds/apply-seed.js';
 import * as calls from '../../machines/forwarding/calls.js';
 import type { Leadership } from './leader.js';
 

@@ -11,7 +11,7 @@ import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { InstallationKey } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonContext } from '../context.js';
-import type { Seed } from '../../seeds/seed-file.js';
+import type { Seed } from '../../operator/seeds/seed-file.js';
 import { CONFIRM } from '../../machines/forwarding/calls.js';
 import { forwardSeed } from '../../machines/forwarding/forward-operator.js';
 import { lead } from './leader.js';

@@ -3,7 +3,7 @@
 // `usage`. The functions are pure, as in `authority`.
 import { CURVES, type Curve } from '../../core/cryptography/curves.js';
 import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
-import { findNeededHash } from '../../rule-books/fips.js';
+import { findNeededHash } from '../../protocol/rules/fips.js';
 import { hasKemUse, isKemUse, type KemUse } from '../../protocol/hsm/kem-uses.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import {

@@ -2,7 +2,7 @@ import { CKA, CKK, CKM, CKR } from '../../core/pkcs11.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
 import { KeyInspector } from './key-inspector.js';
 import { callNative } from './native-calls.js';
 

@@ -6,7 +6,7 @@ import type { HsmFields } from '../../protocol/hsm/frames.js';
 import { findCallById, type P11CallName, type P11ReplyValue } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
 import type { PermitFile } from '../../core/processes/permit-file.js';
 import type { CrashGuard } from './crash-guard.js';
 import { callNative } from './native-calls.js';

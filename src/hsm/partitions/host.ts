@@ -13,7 +13,7 @@ import type {
 import type { P11Values } from '../../protocol/p11/calls.js';
 import { readRequest } from '../../protocol/p11/codec.js';
 import { P11WireError } from '../../protocol/p11/wire.js';
-import { WorkingDirectory } from '../../token/instances/working-directory.js';
+import { WorkingDirectory } from '../token/instances/working-directory.js';
 import type { Session } from '../authority/authority.js';
 import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
 import type { Hsm } from '../state/hsm.js';

@@ -1,7 +1,7 @@
 import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { FileChanges } from '../../protocol/hsm/partition-frames.js';
-import type { WorkingDirectory } from '../../token/instances/working-directory.js';
+import type { WorkingDirectory } from '../token/instances/working-directory.js';
 import type { OpenLibrary } from './library-pool.js';
 
 /** Unlike `process.exit`, this does not wait for a thread that is inside SoftHSM2. */

@@ -1,9 +1,9 @@
 import { CKA, CKR } from '../../core/pkcs11.js';
 import type { InstanceObject } from '../../protocol/hsm/partition-frames.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
-import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
-import { tagType, type WorkingDirectory } from '../../token/instances/working-directory.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
+import { callMemory, WORD_BYTES } from '../token/instances/native-memory.js';
+import { tagType, type WorkingDirectory } from '../token/instances/working-directory.js';
 import { callNative } from './native-calls.js';
 
 const PAGE = 1_024;

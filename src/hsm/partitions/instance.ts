@@ -18,8 +18,8 @@ import {
   RELAYED_CALLS,
   type RelayedCall,
 } from '../../protocol/p11/relayed-calls.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
-import { callMemory } from '../../token/instances/native-memory.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
+import { callMemory } from '../token/instances/native-memory.js';
 import { CrashGuard } from './crash-guard.js';
 import { DirectKeys } from './direct-keys.js';
 import type { InstanceMount, TrackedFiles } from './instance-mount.js';

@@ -1,6 +1,6 @@
 import { CKA, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
 import { searchObjects } from './instance-objects.js';
 import { callNative } from './native-calls.js';
 

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { LibraryCopy } from '../../token/instances/library-copy.js';
-import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
-import type { WorkingDirectory } from '../../token/instances/working-directory.js';
-import { loadModuleProfile, prepareTokenDirectory } from '../../token/softhsm.js';
+import { LibraryCopy } from '../token/instances/library-copy.js';
+import { callMemory, WORD_BYTES } from '../token/instances/native-memory.js';
+import type { WorkingDirectory } from '../token/instances/working-directory.js';
+import { loadModuleProfile, prepareTokenDirectory } from '../token/softhsm.js';
 
 /** An initialized copy of SoftHSM2 that exposes one token. */
 export interface OpenLibrary {

@@ -6,8 +6,8 @@ import {
   type CallOutcome,
   type FileChanges,
 } from '../../protocol/hsm/partition-frames.js';
-import { callMemory } from '../../token/instances/native-memory.js';
-import type { WorkingDirectory } from '../../token/instances/working-directory.js';
+import { callMemory } from '../token/instances/native-memory.js';
+import type { WorkingDirectory } from '../token/instances/working-directory.js';
 import { InstanceMount, type TrackedFiles } from './instance-mount.js';
 import { Instance } from './instance.js';
 import type { LibraryPool, OpenLibrary } from './library-pool.js';

@@ -10,14 +10,14 @@ import {
 } from '../../protocol/p11/calls.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { NO_POINTER } from '../../protocol/p11/wire.js';
-import { clearOpensslErrors } from '../../token/ckr.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import { clearOpensslErrors } from '../token/ckr.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
 import {
   callMemory,
   NativeMemory,
   WORD_BYTES,
   type Block,
-} from '../../token/instances/native-memory.js';
+} from '../token/instances/native-memory.js';
 import { writeMechanism } from './native-mechanisms.js';
 import { AttributeBuffers, writeTemplate } from './native-templates.js';
 

@@ -3,7 +3,7 @@ import {
   type P11Mechanism,
   type P11Parameter,
 } from '../../protocol/p11/mechanism.js';
-import { WORD_BYTES, type NativeMemory } from '../../token/instances/native-memory.js';
+import { WORD_BYTES, type NativeMemory } from '../token/instances/native-memory.js';
 
 type Parameter = readonly [address: number, length: number];
 

@@ -2,8 +2,8 @@ import { LIMITS } from '../../core/limits.js';
 import { CKR } from '../../core/pkcs11.js';
 import type { CallOutcome } from '../../protocol/hsm/partition-frames.js';
 import { callNamed, type P11CallName } from '../../protocol/p11/calls.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
-import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
+import { callMemory, WORD_BYTES } from '../token/instances/native-memory.js';
 import { refused } from './native-calls.js';
 
 /** CK_TOKEN_INFO is the largest */

@@ -6,7 +6,7 @@ import {
   type P11Value,
 } from '../../protocol/p11/attributes.js';
 import { UNAVAILABLE } from '../../protocol/p11/wire.js';
-import { WORD_BYTES, type Block, type NativeMemory } from '../../token/instances/native-memory.js';
+import { WORD_BYTES, type Block, type NativeMemory } from '../token/instances/native-memory.js';
 
 /** CK_ATTRIBUTE has a type, a pointer and a length. */
 const ATTRIBUTE_WORDS = 3;

@@ -1,8 +1,8 @@
 import { wipe } from '../../core/bytes.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
-import type { LibraryCopy } from '../../token/instances/library-copy.js';
-import type { WorkingDirectory } from '../../token/instances/working-directory.js';
+import type { LibraryCopy } from '../token/instances/library-copy.js';
+import type { WorkingDirectory } from '../token/instances/working-directory.js';
 import { KeyInspector } from './key-inspector.js';
 import { callNative } from './native-calls.js';
 

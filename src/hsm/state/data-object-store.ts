@@ -5,8 +5,8 @@ import {
   listAllData,
   type DataByApplication,
   type ListedData,
-} from '../../token/objects.js';
-import type { Handle, Token } from '../../token/token.js';
+} from '../token/objects.js';
+import type { Handle, Token } from '../token/token.js';
 import { packDataObject, unpackDataObject, type DataObject } from '../authority/records.js';
 
 interface StoredItem extends DataObject {

@@ -2,7 +2,7 @@ import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { FaultRule, FaultRules } from '../../core/faults/fault-rules.js';
 import { CKR } from '../../core/pkcs11.js';
-import { CkrFailure, tokenError } from '../../token/ckr.js';
+import { CkrFailure, tokenError } from '../token/ckr.js';
 
 /**
  * Injects a fault, if a rule matches this operation.

@@ -1,7 +1,7 @@
 import { wipe } from '../../core/bytes.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Handle } from '../../token/token.js';
+import type { Handle } from '../token/token.js';
 
 /** A session object or, for an algorithm that the token lacks, the expanded key. */
 type Loaded = { readonly handle: Handle } | { readonly expanded: Buffer };

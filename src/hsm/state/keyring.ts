@@ -9,9 +9,9 @@ import {
   iterateKeys,
   type DataByApplication,
   type ListedKey,
-} from '../../token/objects.js';
-import type { Handle, Token } from '../../token/token.js';
-import { workingCopy } from '../../token/keys/wrapping.js';
+} from '../token/objects.js';
+import type { Handle, Token } from '../token/token.js';
+import { workingCopy } from '../token/keys/wrapping.js';
 import { DataObjectStore } from './data-object-store.js';
 import { toKeyNote, type KeyNote, type KeyNotes, type Manifest } from './manifest.js';
 import { getKeyKind, proveCopy } from './proofs.js';

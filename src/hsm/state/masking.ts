@@ -2,13 +2,13 @@ import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClusterId } from '../../core/ids.js';
-import { gcmDecrypt, gcmEncrypt } from '../../token/cryptography/cipher.js';
+import { gcmDecrypt, gcmEncrypt } from '../token/cryptography/cipher.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import { cmac } from '../../token/cryptography/mac.js';
-import type { MaskingKeys } from '../../token/keys/masking-keys.js';
-import { destroyObject } from '../../token/objects.js';
-import type { Token } from '../../token/token.js';
-import { generateSessionKey, canUnwrap, wrapKey } from '../../token/keys/wrapping.js';
+import { cmac } from '../token/cryptography/mac.js';
+import type { MaskingKeys } from '../token/keys/masking-keys.js';
+import { destroyObject } from '../token/objects.js';
+import type { Token } from '../token/token.js';
+import { generateSessionKey, canUnwrap, wrapKey } from '../token/keys/wrapping.js';
 import {
   decodeKeyRecord,
   decodeMaskedBody,

@@ -5,8 +5,8 @@ import {
   loadModuleProfile,
   quarantineTokens,
   restoreTokenFile,
-} from '../../token/softhsm.js';
-import { Token } from '../../token/token.js';
+} from '../token/softhsm.js';
+import { Token } from '../token/token.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
 import type { HsmLog } from './deferred-log.js';
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { proveHandle } from '../../token/keys/key-proof.js';
-import type { KeyKind } from '../../token/key-kind.js';
-import { proveKey } from '../../token/cryptography/mac.js';
-import type { Handle, Token } from '../../token/token.js';
+import { proveHandle } from '../token/keys/key-proof.js';
+import type { KeyKind } from '../token/key-kind.js';
+import { proveKey } from '../token/cryptography/mac.js';
+import type { Handle, Token } from '../token/token.js';
 import type { KeyRecord } from '../authority/records.js';
 
 const PROOF_BYTES = 16;

@@ -1,10 +1,10 @@
 import { KeyspanError } from '../../core/errors.js';
 import { asBuffer, equalConstantTime, parseHex } from '../../core/bytes.js';
-import { gcmDecrypt, gcmEncrypt } from '../../token/cryptography/cipher.js';
-import { cmac } from '../../token/cryptography/mac.js';
-import { destroyObject } from '../../token/objects.js';
-import type { Token } from '../../token/token.js';
-import { importKnownKey } from '../../token/keys/known-answer-key.js';
+import { gcmDecrypt, gcmEncrypt } from '../token/cryptography/cipher.js';
+import { cmac } from '../token/cryptography/mac.js';
+import { destroyObject } from '../token/objects.js';
+import type { Token } from '../token/token.js';
+import { importKnownKey } from '../token/keys/known-answer-key.js';
 
 /**
  * Known-answer tests that run before the HSM goes into service. AES-256-GCM: test case 16 of "The

@@ -2,8 +2,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { destroyObject } from '../../token/objects.js';
-import type { Handle, Token } from '../../token/token.js';
+import { destroyObject } from '../token/objects.js';
+import type { Handle, Token } from '../token/token.js';
 import type { KeyRecord } from '../authority/records.js';
 
 /** A key that exists only on this HSM, until its session ends. */

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { MultiPartOperation } from '../../token/cryptography/digest.js';
+import type { MultiPartOperation } from '../token/cryptography/digest.js';
 
 /** A multi-part digest or MAC in progress. */
 export interface Stream {

@@ -1,6 +1,6 @@
 import type { HsmKeyId } from '../../core/ids.js';
-import { iterateKeys, type ListedKey } from '../../token/objects.js';
-import type { Token } from '../../token/token.js';
+import { iterateKeys, type ListedKey } from '../token/objects.js';
+import type { Token } from '../token/token.js';
 import type { KeyNote, Manifest } from './manifest.js';
 
 /** Keys in the manifest whose objects were not read yet. */

@@ -1,8 +1,8 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { unwrapToToken } from '../../token/keys/wrapping.js';
-import { destroyObject } from '../../token/objects.js';
-import type { Handle, Token } from '../../token/token.js';
+import { unwrapToToken } from '../token/keys/wrapping.js';
+import { destroyObject } from '../token/objects.js';
+import type { Handle, Token } from '../token/token.js';
 import type { KeyRecord } from '../authority/records.js';
 import type { Installed } from './hsm.js';
 import { unmask, type MaskingContext } from './masking.js';

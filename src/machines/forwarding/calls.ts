@@ -3,13 +3,13 @@ import { X509Certificate } from 'node:crypto';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import type { Call, ForwardedOutcome } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
-import type { EniCaller } from '../../hsm-users/data-plane.js';
+import type { EniCaller } from '../../cluster/users/actions/data-plane.js';
 import type { KmsCall } from '../../aws/kms/following.js';
 import type { Method, Tunnel } from '../peers/messages.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import type { OperatorAction, SeedResult } from '../../protocol/keyspan/operator.js';
 import type { ServiceViews } from '../../console/views/console-parts.js';
-import type { Seed } from '../../seeds/seed-file.js';
+import type { Seed } from '../../operator/seeds/seed-file.js';
 
 /** A `Call` on its way to another machine. */
 export interface SentCall extends Pick<Call, 'requestId' | 'entry' | 'identity'> {

@@ -11,7 +11,7 @@ import {
   type OperatorAction,
   type SeedResult,
 } from '../../protocol/keyspan/operator.js';
-import type { Seed } from '../../seeds/seed-file.js';
+import type { Seed } from '../../operator/seeds/seed-file.js';
 import { OPERATOR, SEED } from './calls.js';
 
 /** Joining an HSM takes as long as its keys need, and the command has its own timeout. */
@@ -30,7 +30,10 @@ export function forwardOperator(machine: Machine): OperatorHandlers {
     BackupExport: withFile('BackupExport'),
     BackupImport: withFile('BackupImport'),
     Seed: async ({ path }: { path: string }) =>
-      forwardSeed(machine, await (await import('../../seeds/seed-file.js')).readSeed(path)),
+      forwardSeed(
+        machine,
+        await (await import('../../operator/seeds/seed-file.js')).readSeed(path),
+      ),
   } as unknown as OperatorHandlers;
 }
 

@@ -28,7 +28,7 @@ import { unavailableError } from '../../core/errors/unavailable.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../../cluster/supervision/channel.js';
 import { currentRevision } from '../../store/revision.js';
 import type { ReadLease } from '../leases/read-lease.js';
 import { decodeError } from '../peers/messages.js';

@@ -1,4 +1,4 @@
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../../cluster/supervision/channel.js';
 import type { ReadLease } from '../leases/read-lease.js';
 import type { HsmView } from '../records/records.js';
 import { HsmLink, type LinkOptions } from './hsm-link.js';

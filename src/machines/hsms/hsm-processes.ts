@@ -9,7 +9,7 @@ import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
 import type { Logger } from '../../core/logs/log.js';
-import { Supervisor } from '../../supervision/supervisor.js';
+import { Supervisor } from '../../cluster/supervision/supervisor.js';
 import type { Roster } from '../records/roster.js';
 import type { ClusterCatalog } from './cluster-catalog.js';
 

@@ -1,7 +1,7 @@
 import type { HostedHsm, HostedSupervisor, HsmHost } from '../../cluster/startup/hsm-host.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
-import type { Channel } from '../../supervision/channel.js';
+import type { Channel } from '../../cluster/supervision/channel.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Term } from '../leases/term.js';
 import { MACHINE_ID, type MachineRecord } from '../records/records.js';

@@ -1,7 +1,7 @@
 // Suggests alternatives to what CloudHSM does not support.
 import { CKM } from '../../core/pkcs11.js';
-import { describeBreach, type Breach, type Detail } from '../../rule-books/cloudhsm-rules.js';
-import { citeMechanism } from '../../rule-books/vendor-mechanisms.js';
+import { describeBreach, type Breach, type Detail } from '../../protocol/rules/cloudhsm-rules.js';
+import { citeMechanism } from '../../protocol/rules/vendor-mechanisms.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { blockBytes, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../protocol/p11/mechanism-uses.js';

@@ -1,6 +1,6 @@
 import { isKeyspanError } from '../../core/errors.js';
 import { CKA, CKO } from '../../core/pkcs11.js';
-import { RuleSet, type Breach } from '../../rule-books/cloudhsm-rules.js';
+import { RuleSet, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { hasFlag, isKeyClass, type FlagName } from '../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { CALLS_WITHOUT_SESSION, type P11CallName } from '../../protocol/p11/calls.js';

@@ -1,5 +1,5 @@
 // Runs the code with which the server reads a call, to learn what it would refuse.
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { LimitFailure, P11Failure } from '../failure.js';
 
 /** Returns the failure instead of throwing it. */

@@ -1,4 +1,4 @@
-import { describeBreach, type Breach } from '../../rule-books/cloudhsm-rules.js';
+import { describeBreach, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import type { Leniencies } from '../../protocol/keyspan/request-check.js';
 import type { FinishedCall } from '../trace/tracer.js';
 import { ApplicationCheck } from './application-check.js';

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { describeBreach, type Breach } from '../../rule-books/cloudhsm-rules.js';
+import { describeBreach, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
 import { FindingList } from './finding-list.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import { Application } from '../server/application.js';

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKA } from '../../core/pkcs11.js';
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { isKeyClass } from '../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { P11Failure } from '../failure.js';

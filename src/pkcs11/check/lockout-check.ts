@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKR, CKU } from '../../core/pkcs11.js';
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { returnValue } from '../server/failure.js';
 import type { FinishedCall } from '../trace/tracer.js';
 import { findSession } from './caller.js';

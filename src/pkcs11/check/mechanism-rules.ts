@@ -1,5 +1,5 @@
 import { CKM } from '../../core/pkcs11.js';
-import type { Breach, Detectors, RuleSet } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach, Detectors, RuleSet } from '../../protocol/rules/cloudhsm-rules.js';
 import { isBlank } from '../../protocol/p11/hsm-mechanism.js';
 import type { MechanismInfo, Profile } from '../../protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';

@@ -1,6 +1,6 @@
 // Judges an object by its attributes, for when its template was not seen or did not say enough.
 import { CKA, CKK } from '../../core/pkcs11.js';
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { isKeyClass, type ObjectClass } from '../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { ATTRIBUTES_NOT_IN_CLOUDHSM } from '../../protocol/p11/mechanism-table.js';

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import type { Breach, RuleSet } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach, RuleSet } from '../../protocol/rules/cloudhsm-rules.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { dataMaxIn, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';

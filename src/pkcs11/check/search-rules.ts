@@ -1,7 +1,7 @@
 // Finds the searches that give other keys on CloudHSM, because a template left out a flag.
 import { asBuffer } from '../../core/bytes.js';
 import { CKA } from '../../core/pkcs11.js';
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { FLAGS, hasFlag, withFlag } from '../../protocol/hsm/objects.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKF } from '../../core/pkcs11.js';
-import type { Breach } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { CALLS_WITHOUT_SESSION, type P11CallName } from '../../protocol/p11/calls.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import type { FinishedCall } from '../trace/tracer.js';

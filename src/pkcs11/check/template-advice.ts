@@ -3,7 +3,7 @@ import { CKA } from '../../core/pkcs11.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import type { MechanismInfo } from '../../protocol/p11/mechanism-table.js';
-import type { Detail } from '../../rule-books/cloudhsm-rules.js';
+import type { Detail } from '../../protocol/rules/cloudhsm-rules.js';
 import { LimitFailure, P11Failure } from '../failure.js';
 import { readPairSpec } from '../server/calls/generation-calls.js';
 import { CREATING_CALLS, type NewObject } from '../server/cloudhsm/creation.js';

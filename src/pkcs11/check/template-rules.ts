@@ -1,6 +1,6 @@
 // Applies the `cloudhsm` profile's rules to the templates of new objects, without side effects.
 import { CKA, CKR } from '../../core/pkcs11.js';
-import type { Breach, Detail, RuleSet } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach, Detail, RuleSet } from '../../protocol/rules/cloudhsm-rules.js';
 import {
   hasFlag,
   isKeyClass,

@@ -2,7 +2,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKU } from '../../core/pkcs11.js';
-import type { Breach, Detectors } from '../../rule-books/cloudhsm-rules.js';
+import type { Breach, Detectors } from '../../protocol/rules/cloudhsm-rules.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { P11Failure } from '../failure.js';
 import { findHandler } from '../server/call-table.js';

@@ -19,7 +19,7 @@ import {
   supportsAttribute,
 } from '../../cluster/objects/attribute-values.js';
 import type { Catalog, Catalogs } from '../../cluster/objects/catalog.js';
-import type { RuleSet } from '../../rule-books/cloudhsm-rules.js';
+import type { RuleSet } from '../../protocol/rules/cloudhsm-rules.js';
 import { ATTRIBUTES_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mechanism-table.js';
 import { readAsLibrary } from './cloudhsm/attribute-reading.js';
 import { selectRules } from './cloudhsm/refusal.js';

@@ -1,4 +1,4 @@
-// A cluster's review (src/cluster-review), and the operator's actions for it.
+// A cluster's review (src/verdicts/review), and the operator's actions for it.
 import type { AdviceStep } from '../../core/advice.js';
 import { action, returns } from '../action.js';
 import { object, text } from '../schema.js';

@@ -2,7 +2,7 @@
 // `UserLogin` returns a session id, which the user's other actions need. Blobs are bytes in CBOR
 // and base64 in JSON.
 import { LIMITS } from '../../core/limits.js';
-import { CLI_EXTENSION_NAMES } from '../../rule-books/cli-extensions.js';
+import { CLI_EXTENSION_NAMES } from '../rules/cli-extensions.js';
 import { parseBase64 } from '../../core/bytes.js';
 import {
   UNWRAP_KINDS,

@@ -1,5 +1,5 @@
-import type { Rule } from '../../rule-books/rule.js';
-import type { RuleId } from '../../rule-books/cloudhsm-rules.js';
+import type { Rule } from '../rules/rule.js';
+import type { RuleId } from '../rules/cloudhsm-rules.js';
 
 /** A decoded argument or result. Bytes that may be secret appear only as `{ bytes: LENGTH }`. */
 export type TraceValue = string | number | boolean | null | readonly TraceValue[] | TraceFields;

@@ -1,8 +1,8 @@
 // What the daemon tells about the requests and calls that AWS would have refused.
 import { SEED_ACTION } from '../../core/call.js';
-import type { AwsRuleKind } from '../../rule-books/aws-rule.js';
-import type { AwsRuleId } from '../../rule-books/aws-rules.js';
-import type { FIPS_RULES } from '../../rule-books/call-rules.js';
+import type { AwsRuleKind } from '../rules/aws-rule.js';
+import type { AwsRuleId } from '../rules/aws-rules.js';
+import type { FIPS_RULES } from '../rules/call-rules.js';
 import type { Finding } from './pkcs11-trace.js';
 
 export interface CheckedRequest {

@@ -1,6 +1,6 @@
 // What a check says about habits that pass tests and hurt in production (docs/guides/check.md).
 import { LIMITS } from '../../core/limits.js';
-import type { WasteRuleId } from '../../rule-books/waste-rules.js';
+import type { WasteRuleId } from '../rules/waste-rules.js';
 
 /** One habit of one program, in one test if that is known. */
 export interface WasteNote {

@@ -3,14 +3,17 @@ import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { readVariable } from '../../core/processes/environment.js';
 import { findHome } from '../../home/find-home.js';
-import { noteGap } from '../../run-state/run-folder.js';
+import { noteGap } from '../../home/run-state/run-folder.js';
 import { addSeedAndTokens } from '../../installation/joining.js';
-import { findEphemeral, planNesting } from '../../nested-runs/nesting.js';
+import { findEphemeral, planNesting } from '../../installation/nested-runs/nesting.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { readOuterCommands, type OuterCommands } from '../../nested-runs/outer-commands.js';
+import {
+  readOuterCommands,
+  type OuterCommands,
+} from '../../installation/nested-runs/outer-commands.js';
 import { Keyspan } from '../keyspan.js';
 import { hasTokens } from '../seed-content.js';
 import { joinKeyspan, startNested } from '../start.js';

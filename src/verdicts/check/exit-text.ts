@@ -1,5 +1,5 @@
 // Says why a check or a report does not exit with 0.
-import { count } from '../../run-analysis/record-text.js';
+import { count } from '../analysis/record-text.js';
 import { EXIT } from '../../terminal/output.js';
 import { explainExitCode } from '../finding-text.js';
 import type { RunFailure } from '../runner/single-run.js';

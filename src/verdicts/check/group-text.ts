@@ -1,11 +1,11 @@
 // The words for the findings of one rule.
-import { CHECK_RULES, describeProblem } from '../../rule-books/check-rules.js';
+import { CHECK_RULES, describeProblem } from '../../protocol/rules/check-rules.js';
 import {
   isAboutRequest,
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
-import { count } from '../../run-analysis/record-text.js';
+import { count } from '../analysis/record-text.js';
 import { formatCall, formatCaller } from '../../terminal/trace-text.js';
 import { capitalize } from '../../core/text/capitalize.js';
 import { indent, type FindingText } from '../finding-text.js';

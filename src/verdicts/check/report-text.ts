@@ -1,8 +1,8 @@
 // The whole printed report of a check.
 import { printable } from '../../core/text/printable-text.js';
-import { count, formatRemark } from '../../run-analysis/record-text.js';
+import { count, formatRemark } from '../analysis/record-text.js';
 import { formatFinding, indent } from '../finding-text.js';
-import { listCoverage } from '../../run-analysis/coverage.js';
+import { listCoverage } from '../analysis/coverage.js';
 import { nameCurves } from './curve-names.js';
 import { describeGroup, formatMessage, type GroupOptions, type GroupText } from './group-text.js';
 import { listAllRemarks, listSections, type Section } from './sections.js';

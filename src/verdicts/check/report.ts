@@ -4,7 +4,7 @@ import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
-import type { Expectations } from '../../run-analysis/evidence.js';
+import type { Expectations } from '../analysis/evidence.js';
 
 type Lists = 'findings' | 'notes';
 

@@ -1,6 +1,6 @@
 // The parts of a check's report that follow its failing findings.
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
-import { listRemarks, type Remark } from '../../run-analysis/record-text.js';
+import { listRemarks, type Remark } from '../analysis/record-text.js';
 import { countSubject, describeGroup, joinSubjects, type GroupText } from './group-text.js';
 import { groupByRule, type Verdict } from './verdict.js';
 import { describeWaste, formatWasteLine } from './waste-text.js';

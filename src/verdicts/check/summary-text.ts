@@ -1,6 +1,6 @@
 // Shortens the report of a check to one screen. A Why or a Fix that is shown is always complete.
 import { LIMITS } from '../../core/limits.js';
-import { count, formatRemark, type Remark } from '../../run-analysis/record-text.js';
+import { count, formatRemark, type Remark } from '../analysis/record-text.js';
 import { formatFinding } from '../finding-text.js';
 import { describeGroup, joinSubjects } from './group-text.js';
 import {

@@ -5,8 +5,8 @@ import {
   isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
-import { count, describeFatalGaps, describeSilent } from '../../run-analysis/record-text.js';
-import { explainMissingEvidence, type Expectations } from '../../run-analysis/evidence.js';
+import { count, describeFatalGaps, describeSilent } from '../analysis/record-text.js';
+import { explainMissingEvidence, type Expectations } from '../analysis/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
 import { findEntry, suggestPatterns, type Baseline } from './baseline.js';

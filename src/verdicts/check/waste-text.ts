@@ -1,7 +1,7 @@
 // The words for the notes about wasteful habits.
 import { capitalize } from '../../core/text/capitalize.js';
 import { describeSighting, type WasteNote } from '../../protocol/keyspan/waste.js';
-import { WASTE_RULES } from '../../rule-books/waste-rules.js';
+import { WASTE_RULES } from '../../protocol/rules/waste-rules.js';
 import type { FindingText } from '../finding-text.js';
 import { splitAdvice } from './group-text.js';
 

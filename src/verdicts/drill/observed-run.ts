@@ -1,7 +1,7 @@
 import type { DrillObservation } from '../../protocol/keyspan/drill.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { CommandRun } from '../runner/command-run.js';
-import { describeFatalGaps } from '../../run-analysis/record-text.js';
+import { describeFatalGaps } from '../analysis/record-text.js';
 import type { CapturedRun } from '../runner/runner.js';
 import type { Probes } from './probing.js';
 

@@ -1,12 +1,8 @@
 // The reasons for which a drill stops after its normal run.
 import { printable } from '../../core/text/printable-text.js';
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
-import {
-  explainMissingEvidence,
-  findEvidence,
-  formatFailures,
-} from '../../run-analysis/evidence.js';
-import { describeSilent } from '../../run-analysis/record-text.js';
+import { explainMissingEvidence, findEvidence, formatFailures } from '../analysis/evidence.js';
+import { describeSilent } from '../analysis/record-text.js';
 import { indent } from '../finding-text.js';
 import { listCausesOfSilence } from '../runner/call-advice.js';
 import { nameForJava } from '../runner/java-names.js';

@@ -1,10 +1,5 @@
 // The report of a drill, for the terminal and for CI.
-import {
-  count,
-  describeIgnored,
-  formatRemark,
-  listRemarks,
-} from '../../run-analysis/record-text.js';
+import { count, describeIgnored, formatRemark, listRemarks } from '../analysis/record-text.js';
 import { EXIT, table } from '../../terminal/output.js';
 import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';

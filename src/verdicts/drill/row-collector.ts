@@ -1,6 +1,6 @@
 import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { Gap } from '../../protocol/keyspan/record.js';
-import { isFatal } from '../../run-analysis/record-text.js';
+import { isFatal } from '../analysis/record-text.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';

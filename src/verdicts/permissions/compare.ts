@@ -3,14 +3,9 @@ import { shortenArn } from '../../core/arn.js';
 import { printable } from '../../core/text/printable-text.js';
 import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
-import { formatRemark, listRemarks } from '../../run-analysis/record-text.js';
+import { formatRemark, listRemarks } from '../analysis/record-text.js';
 import { examineDenials, RESTRICTED } from './expected-denials.js';
-import {
-  buildPolicy,
-  groupBy,
-  nameUses,
-  type LearnedPolicy,
-} from '../../run-analysis/learned-policy.js';
+import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from '../analysis/learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import {
   formatCounts,
@@ -19,7 +14,7 @@ import {
   listUnknowns,
   reviewPolicy,
   section,
-} from '../../run-analysis/policy-remarks.js';
+} from '../analysis/policy-remarks.js';
 
 /** What `--json` prints. */
 interface Comparison extends Pick<RecordedRun, 'denials' | 'gaps'> {

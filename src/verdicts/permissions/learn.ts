@@ -9,7 +9,7 @@ import {
   nameUses,
   type LearnedPolicy,
   type NamedUse,
-} from '../../run-analysis/learned-policy.js';
+} from '../analysis/learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import {
   formatCounts,
@@ -18,7 +18,7 @@ import {
   listUnknowns,
   reviewPolicy,
   section,
-} from '../../run-analysis/policy-remarks.js';
+} from '../analysis/policy-remarks.js';
 
 export const UNRESTRICTED = { purpose: 'with every permission', policy: ALLOW_EVERYTHING };
 export const REPETITION = { purpose: 'to see which names vary', policy: ALLOW_EVERYTHING };

@@ -3,15 +3,11 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
-import {
-  explainMissingEvidence,
-  formatFailures,
-  type Expectations,
-} from '../../run-analysis/evidence.js';
+import { explainMissingEvidence, formatFailures, type Expectations } from '../analysis/evidence.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../../installation/aws-refusals.js';
-import { describeFatalGaps, formatRemark, listRemarks } from '../../run-analysis/record-text.js';
+import { describeFatalGaps, formatRemark, listRemarks } from '../analysis/record-text.js';
 import { addTextToJobSummary } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import type { Runner } from '../runner/runner.js';

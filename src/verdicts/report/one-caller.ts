@@ -2,7 +2,7 @@
 import { shortenArn } from '../../core/arn.js';
 import { sum, sumCounts } from '../../core/counts.js';
 import { OTHERS, type Gap, type RunRecord } from '../../protocol/keyspan/record.js';
-import { isRoot } from '../../run-analysis/used-policies.js';
+import { isRoot } from '../analysis/used-policies.js';
 
 /** Leaves out the path, and names a session by its role. */
 const toName = (arn: string): string =>

@@ -8,7 +8,7 @@ import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Gap, OwnRecord } from '../../protocol/keyspan/record.js';
-import { findEvidence } from '../../run-analysis/evidence.js';
+import { findEvidence } from '../analysis/evidence.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { keepPatterns, readBaseline } from '../check/baseline.js';
 import { writeReports, type CheckPlan } from '../check/check.js';
@@ -17,18 +17,14 @@ import { formatReport } from '../check/report-text.js';
 import { toReport } from '../check/report.js';
 import { formatSummary } from '../check/summary-text.js';
 import { isClean, judgeRecord, type Verdict } from '../check/verdict.js';
-import { section } from '../../run-analysis/policy-remarks.js';
+import { section } from '../analysis/policy-remarks.js';
 import { mergeRecords } from '../runner/merge-records.js';
 import { refuse } from '../runner/plan.js';
-import { formatRemark, listRemarks } from '../../run-analysis/record-text.js';
+import { formatRemark, listRemarks } from '../analysis/record-text.js';
 import { clearReports } from '../runner/report-file.js';
 import { isCaller, selectCaller } from './one-caller.js';
-import { joinPermissions, readRecordFile, RECORD_SUFFIX } from '../../run-analysis/record-file.js';
-import {
-  listPolicyRemarks,
-  listUsedPolicies,
-  NOT_PROVED,
-} from '../../run-analysis/used-policies.js';
+import { joinPermissions, readRecordFile, RECORD_SUFFIX } from '../analysis/record-file.js';
+import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from '../analysis/used-policies.js';
 
 export interface ReportPlan extends Pick<
   CheckPlan,

@@ -5,14 +5,14 @@ import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
-import { findEvidence } from '../../run-analysis/evidence.js';
+import { findEvidence } from '../analysis/evidence.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { CAN_WATCH } from '../../native-files/watch-support.js';
 import { formatRefusedCalls } from '../../terminal/refused-calls.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
-import { UNANSWERED } from '../../run-analysis/record-text.js';
+import { UNANSWERED } from '../analysis/record-text.js';
 import { listClientCauses } from './client-advice.js';
 import type { AttachedRun } from './runner.js';
 

@@ -1,5 +1,5 @@
 import { formatXml, QUERY_XML, REST_XML, UNWRAPPED, type XmlFields } from '../../core/text/xml.js';
-import type { Remark } from '../../run-analysis/record-text.js';
+import type { Remark } from '../analysis/record-text.js';
 
 export interface TestCase {
   readonly name: string;

@@ -12,7 +12,7 @@ import {
 import { warnOnce } from '../../terminal/warn-once.js';
 import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
 import type { JoinedInstallation } from '../../installation/joining.js';
-import { describeToInnerRuns } from '../../nested-runs/outer-commands.js';
+import { describeToInnerRuns } from '../../installation/nested-runs/outer-commands.js';
 import type { PreparedCommand } from './prepared-command.js';
 import { unlessInterrupted } from './signals.js';
 

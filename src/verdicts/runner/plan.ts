@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import type { OuterCommands } from '../../nested-runs/outer-commands.js';
+import type { OuterCommands } from '../../installation/nested-runs/outer-commands.js';
 import { PROJECT_FILE } from '../../installation/project-settings.js';
 import { readVariable } from '../../core/processes/environment.js';
 

@@ -15,8 +15,8 @@ import {
   wasJoined,
   type OuterCommand,
   type Registration,
-} from '../../run-state/run-folder.js';
-import { watchForLosses } from '../../run-state/loss-alarm.js';
+} from '../../home/run-state/run-folder.js';
+import { watchForLosses } from '../../home/run-state/loss-alarm.js';
 import { isRunning, signalUnlessGone } from '../../core/processes/process-identity.js';
 import { waitForExit } from '../../installation/daemon-process.js';
 import { createTemporaryFolder } from '../../home/temporary-folder.js';

@@ -2,7 +2,7 @@
 import { describeAwsFailures } from '../../installation/aws-refusals.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { printClosingLine } from '../../installation/closing-line.js';
-import { readInnerRefusals } from '../../nested-runs/inner-refusals.js';
+import { readInnerRefusals } from '../../installation/nested-runs/inner-refusals.js';
 import { EXIT, note } from '../../terminal/output.js';
 import { adviseOnCalls } from './call-advice.js';
 import { toExitStatus } from './exit-status.js';

@@ -2,9 +2,9 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import { readSubject, writeCertificate } from '../../core/x509.js';
-import { XksFailure } from '../../xks-api/failure.js';
-import { HttpsConnection, type ConnectionSettings } from '../../xks-api/https-connection.js';
-import type { XksOperation } from '../../xks-api/operations.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
+import { HttpsConnection, type ConnectionSettings } from '../../protocol/xks/https-connection.js';
+import type { XksOperation } from '../../protocol/xks/operations.js';
 import type { Clause } from './clause.js';
 import type { Deviation } from './deviation.js';
 import { ALL_ROUTES, buildRequest, checkRoutes, KEY_ROUTES } from './kms-calls.js';

@@ -1,12 +1,12 @@
 // What must work before anything else can be tested: each operation, as KMS usually calls it.
 import { randomUUID } from 'node:crypto';
-import { HttpsConnection } from '../../xks-api/https-connection.js';
+import { HttpsConnection } from '../../protocol/xks/https-connection.js';
 import {
   buildHealth,
   buildKeyMetadata,
   requireAvailable,
   requireUsable,
-} from '../../xks-api/kms-requests.js';
+} from '../../protocol/xks/kms-requests.js';
 import type { Clause } from './clause.js';
 import {
   buildRequest,

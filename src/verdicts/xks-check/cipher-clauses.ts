@@ -1,7 +1,7 @@
 // What can be seen of AES-GCM without the key: it hides the data, and notices every change.
 import { asBuffer, formatBase64 } from '../../core/bytes.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import type { XksErrorName } from '../../xks-api/errors.js';
+import type { XksErrorName } from '../../protocol/xks/errors.js';
 import type { Clause } from './clause.js';
 import {
   createBinary,

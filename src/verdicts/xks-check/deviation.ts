@@ -1,7 +1,7 @@
 import { asBuffer, formatBase64 } from '../../core/bytes.js';
-import { count } from '../../run-analysis/record-text.js';
-import type { HttpRequest, HttpsConnection } from '../../xks-api/https-connection.js';
-import type { ProxyAccess } from '../../xks-api/signed-request.js';
+import { count } from '../analysis/record-text.js';
+import type { HttpRequest, HttpsConnection } from '../../protocol/xks/https-connection.js';
+import type { ProxyAccess } from '../../protocol/xks/signed-request.js';
 
 /** How a test request deviates from those that KMS sends. */
 export interface Deviation {

@@ -1,8 +1,8 @@
 // Chooses what to say of a violation. A clause's own advice applies only if the proxy did what the
 // clause looks for: a crash during `altered-tag` does not show that the proxy ignores the tag.
-import { shortenErrorName, XKS_ERRORS } from '../../xks-api/errors.js';
-import { CONNECTION_FIXES, findAnswerFix, FIXES } from '../../xks-api/fixes.js';
-import type { XksOperation } from '../../xks-api/operations.js';
+import { shortenErrorName, XKS_ERRORS } from '../../protocol/xks/errors.js';
+import { CONNECTION_FIXES, findAnswerFix, FIXES } from '../../protocol/xks/fixes.js';
+import type { XksOperation } from '../../protocol/xks/operations.js';
 import { CAUSES, CLAUSE_ADVICE, ERROR_ADVICE, OPERATION_NEEDS } from './advice/causes.js';
 import { INVALID_REQUESTS } from './advice/invalid-requests.js';
 import { VALID_REQUESTS } from './advice/valid-requests.js';

@@ -1,9 +1,9 @@
 // From the specification's sections "API operations" and "Error codes".
 import { randomBytes } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
-import type { XksErrorName } from '../../xks-api/errors.js';
-import { buildKeyMetadata } from '../../xks-api/kms-requests.js';
-import type { XksOperation } from '../../xks-api/operations.js';
+import type { XksErrorName } from '../../protocol/xks/errors.js';
+import { buildKeyMetadata } from '../../protocol/xks/kms-requests.js';
+import type { XksOperation } from '../../protocol/xks/operations.js';
 import type { Clause } from './clause.js';
 import {
   ALL_ROUTES,

@@ -13,7 +13,7 @@ import type { ProxyPlan } from './plan.js';
 import { Probe, type Sample } from './probe.js';
 import { REQUEST_CLAUSES } from './request-clauses.js';
 import { fingerprint } from './saved-run.js';
-import { hideSecrets } from '../../xks-api/secrets.js';
+import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 export interface ProxyReport {
   readonly version: 1;

@@ -1,9 +1,9 @@
 // One request to a proxy with its response: as it happened, and as a report may show it.
 import { asBuffer } from '../../core/bytes.js';
-import type { HttpRequest, HttpResponse } from '../../xks-api/https-connection.js';
-import type { XksOperation } from '../../xks-api/operations.js';
+import type { HttpRequest, HttpResponse } from '../../protocol/xks/https-connection.js';
+import type { XksOperation } from '../../protocol/xks/operations.js';
 import type { ProxyPlan } from './plan.js';
-import { hideSecrets } from '../../xks-api/secrets.js';
+import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 /** An exchange contains a signature, so reports get only a `ReportedExchange`. */
 export interface Exchange {

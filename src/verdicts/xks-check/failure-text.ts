@@ -1,5 +1,5 @@
 // The details of the clauses that failed.
-import { count } from '../../run-analysis/record-text.js';
+import { count } from '../analysis/record-text.js';
 import { formatFinding } from '../finding-text.js';
 import type { ReportedExchange } from './exchange.js';
 import type { Failure } from './judge.js';

@@ -1,12 +1,12 @@
 // Runs a clause, and turns its outcome into what a report says of it.
-import { XksFailure } from '../../xks-api/failure.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
 import { CAUSES } from './advice/causes.js';
 import type { Clause } from './clause.js';
 import { diagnose } from './diagnosis.js';
 import { describeExchange, summarizeExchange, type ReportedExchange } from './exchange.js';
 import { Untested, Violation, type Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
-import { hideSecrets } from '../../xks-api/secrets.js';
+import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 interface Pass extends Pick<Clause, 'id' | 'rule'> {
   readonly passed: true;

@@ -2,7 +2,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { findAwsPartition } from '../../core/arn.js';
 import { equalConstantTime, formatBase64 } from '../../core/bytes.js';
-import { integrityValue } from '../../xks-api/integrity.js';
+import { integrityValue } from '../../protocol/xks/integrity.js';
 import {
   buildDecrypt,
   buildEncrypt,
@@ -12,10 +12,10 @@ import {
   requireIntegrity,
   requireSameLength,
   type RequestMetadata,
-} from '../../xks-api/kms-requests.js';
-import type { XksOperation } from '../../xks-api/operations.js';
-import type { XksRequests } from '../../xks-api/requests.js';
-import type { XksResponses } from '../../xks-api/responses.js';
+} from '../../protocol/xks/kms-requests.js';
+import type { XksOperation } from '../../protocol/xks/operations.js';
+import type { XksRequests } from '../../protocol/xks/requests.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 import { CAUSES } from './advice/causes.js';
 import type { Deviation } from './deviation.js';
 import { checkEach, requireAsKms, requireThat, Untested } from './outcomes.js';

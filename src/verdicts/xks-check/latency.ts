@@ -3,17 +3,17 @@ import { deadlineIn, pause } from '../../core/deadline.js';
 import { equalConstantTime } from '../../core/bytes.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import { LIMITS } from '../../core/limits.js';
-import { count } from '../../run-analysis/record-text.js';
-import { writeXksBody } from '../../xks-api/body.js';
-import { XksFailure } from '../../xks-api/failure.js';
-import { writeXksPath } from '../../xks-api/operations.js';
-import { ProxyClient, type Exchange as ClientExchange } from '../../xks-api/proxy-client.js';
+import { count } from '../analysis/record-text.js';
+import { writeXksBody } from '../../protocol/xks/body.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
+import { writeXksPath } from '../../protocol/xks/operations.js';
+import { ProxyClient, type Exchange as ClientExchange } from '../../protocol/xks/proxy-client.js';
 import { CAUSES } from './advice/causes.js';
 import { describeExchange, type Exchange, type ReportedExchange } from './exchange.js';
 import { ALL_ROUTES, createData, findSample, toDecrypt, toEncrypt } from './kms-calls.js';
 import type { Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
-import { hideSecrets } from '../../xks-api/secrets.js';
+import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 export interface Load {
   /** requests per second */

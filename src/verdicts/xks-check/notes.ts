@@ -3,9 +3,9 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { checkServerIdentity, rootCertificates, type DetailedPeerCertificate } from 'node:tls';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { count } from '../../run-analysis/record-text.js';
-import { writeXksPath } from '../../xks-api/operations.js';
-import type { XksResponses } from '../../xks-api/responses.js';
+import { count } from '../analysis/record-text.js';
+import { writeXksPath } from '../../protocol/xks/operations.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 import type { Probe } from './probe.js';
 
 const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 // The ways in which a clause can end without passing.
-import type { ErrorFault } from '../../xks-api/errors.js';
-import { XksFailure, type FailureDetail } from '../../xks-api/failure.js';
+import type { ErrorFault } from '../../protocol/xks/errors.js';
+import { XksFailure, type FailureDetail } from '../../protocol/xks/failure.js';
 import type { Exchange } from './exchange.js';
 
 export interface Advice {

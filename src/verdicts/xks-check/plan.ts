@@ -1,5 +1,5 @@
-import type { ConnectionSettings } from '../../xks-api/https-connection.js';
-import type { ProxyAccess } from '../../xks-api/signed-request.js';
+import type { ConnectionSettings } from '../../protocol/xks/https-connection.js';
+import type { ProxyAccess } from '../../protocol/xks/signed-request.js';
 import type { SavedRun } from './saved-run.js';
 
 /** What `xks check` knows about a proxy. Each optional part lets it test one more clause. */

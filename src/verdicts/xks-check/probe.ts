@@ -2,25 +2,25 @@ import { createHash } from 'node:crypto';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
-import { writeXksBody } from '../../xks-api/body.js';
+import { writeXksBody } from '../../protocol/xks/body.js';
 import {
   findErrorFault,
   shortenErrorName,
   XKS_ERRORS,
   type XksErrorName,
-} from '../../xks-api/errors.js';
-import { XksFailure } from '../../xks-api/failure.js';
+} from '../../protocol/xks/errors.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
 import {
   HttpsConnection,
   type HttpRequest,
   type HttpResponse,
-} from '../../xks-api/https-connection.js';
-import type { OuterCiphertext } from '../../xks-api/kms-requests.js';
-import { writeXksPath, type XksOperation } from '../../xks-api/operations.js';
-import { parseJson, parseResponse } from '../../xks-api/proxy-client.js';
-import type { XksRequests } from '../../xks-api/requests.js';
-import type { XksResponses } from '../../xks-api/responses.js';
-import { signedRequest } from '../../xks-api/signed-request.js';
+} from '../../protocol/xks/https-connection.js';
+import type { OuterCiphertext } from '../../protocol/xks/kms-requests.js';
+import { writeXksPath, type XksOperation } from '../../protocol/xks/operations.js';
+import { parseJson, parseResponse } from '../../protocol/xks/proxy-client.js';
+import type { XksRequests } from '../../protocol/xks/requests.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
+import { signedRequest } from '../../protocol/xks/signed-request.js';
 import { CAUSES } from './advice/causes.js';
 import { listChanges, type Deviation } from './deviation.js';
 import { summarizeRequest, type Exchange } from './exchange.js';

@@ -1,6 +1,6 @@
 // The report of `xks check`, for the terminal and for CI.
 import { line } from '../../core/text/printable-text.js';
-import { count } from '../../run-analysis/record-text.js';
+import { count } from '../analysis/record-text.js';
 import { EXIT } from '../../terminal/output.js';
 import { explainExitCode } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';

@@ -1,6 +1,6 @@
 // Everything else that KMS may send. Each clause departs from the usual request in one way.
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { AWS_INTERNAL } from '../../xks-api/kms-requests.js';
+import { AWS_INTERNAL } from '../../protocol/xks/kms-requests.js';
 import type { Clause } from './clause.js';
 import {
   ALL_ROUTES,

@@ -15,8 +15,14 @@ import {
   validate,
   type Infer,
 } from '../../protocol/schema.js';
-import { writeXksBody } from '../../xks-api/body.js';
-import { ADDITIONAL_DATA, DATA, METADATA, TAG, VECTOR } from '../../xks-api/ciphertext-parts.js';
+import { writeXksBody } from '../../protocol/xks/body.js';
+import {
+  ADDITIONAL_DATA,
+  DATA,
+  METADATA,
+  TAG,
+  VECTOR,
+} from '../../protocol/xks/ciphertext-parts.js';
 
 const VERSION = 1;
 /** of one run, and of all the runs in a file */

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { SERVED_PERMISSIONS } from '../../../src/recorder/permissions/served-permissions.js';
+import { SERVED_PERMISSIONS } from '../../../src/verdicts/recorder/permissions/served-permissions.js';
 import { NETWORK_ACTIONS } from '../../../src/protocol/aws/dependent-actions.js';
 import { currentPython } from '../../support/programs/current-python.js';
 import { INSTALL_TIMEOUT_MS, installOnce } from '../../support/programs/installed-programs.js';

@@ -1,6 +1,6 @@
 // Sends the same requests to two installations, of which one enforces AWS's rules.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { AwsRuleId } from '../../../src/rule-books/aws-rules.js';
+import type { AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import {
   prepare,

@@ -1,7 +1,7 @@
 // The rows of the KMS guide's "Monitor external key stores" and "Troubleshooting external key
 // stores".
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { XKS_ERRORS, type XksErrorName } from '../../../src/xks-api/errors.js';
+import { XKS_ERRORS, type XksErrorName } from '../../../src/protocol/xks/errors.js';
 import { ExternalKeyScene } from '../../support/xks/external-key-scene.js';
 import { sendJson, XksProxy, type Fault } from '../../support/xks/xks-proxy.js';
 

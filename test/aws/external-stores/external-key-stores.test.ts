@@ -5,7 +5,7 @@ import type {
   ProxyLocation,
 } from '../../../src/core/key-stores/connector.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { AllowedAddresses } from '../../../src/xks-api/allowed-addresses.js';
+import { AllowedAddresses } from '../../../src/protocol/xks/allowed-addresses.js';
 import type { ExternalKeyStores } from '../../../src/aws/external-stores/external-key-stores.js';
 import { connectorTo, keyStoreAt } from '../../support/xks/external-key-stores.js';
 import { SoftwareVault, SoftwareVaults } from '../../support/kms/software-vault.js';

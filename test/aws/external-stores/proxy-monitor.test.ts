@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { ProxyMonitor } from '../../../src/aws/external-stores/proxy-monitor.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { Logger } from '../../../src/core/logs/log.js';
-import { XksFailure, type XksFault } from '../../../src/xks-api/failure.js';
-import type { Exchange } from '../../../src/xks-api/proxy-client.js';
+import { XksFailure, type XksFault } from '../../../src/protocol/xks/failure.js';
+import type { Exchange } from '../../../src/protocol/xks/proxy-client.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const request = { requestMetadata: { kmsRequestId: '1', kmsOperation: 'Encrypt' } };

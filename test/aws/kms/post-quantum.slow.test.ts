@@ -22,7 +22,7 @@ import { useKmsOnHsm } from '../../support/kms/kms-on-hsm.js';
 
 /**
  * ML-DSA and ML-KEM keys of KMS on a real HSM. The HSM uses the same package as this test, which
- * `test/token/cryptography` compares with OpenSSL.
+ * `test/hsm/token/cryptography` compares with OpenSSL.
  */
 const DSA = { ML_DSA_44: ml_dsa44, ML_DSA_65: ml_dsa65, ML_DSA_87: ml_dsa87 };
 const KEM = { ML_KEM_512: ml_kem512, ML_KEM_768: ml_kem768, ML_KEM_1024: ml_kem1024 };

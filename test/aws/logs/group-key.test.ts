@@ -4,7 +4,7 @@ import { LOCAL_ORIGIN, type AwsCaller } from '../../../src/aws/endpoint/service.
 import { logsService } from '../../../src/aws/logs/cloudwatch-logs.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
-import { AWS_RULE_KINDS } from '../../../src/rule-books/aws-rule.js';
+import { AWS_RULE_KINDS } from '../../../src/protocol/rules/aws-rule.js';
 import { ACCOUNT, KmsFixture, OTHER_ROOT, REGION, ROOT } from '../../support/kms/kms-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 

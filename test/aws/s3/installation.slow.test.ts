@@ -1,6 +1,6 @@
 import { S3 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { parseSeed } from '../../../src/seeds/seed-file.js';
+import { parseSeed } from '../../../src/operator/seeds/seed-file.js';
 import { REGION } from '../../support/aws/cloudhsm-account.js';
 import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
 import { KeyStoreScene } from '../../support/kms/key-store-scene.js';

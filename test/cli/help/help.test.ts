@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseSeed } from '../../../src/seeds/seed-file.js';
+import { parseSeed } from '../../../src/operator/seeds/seed-file.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 
 async function piped(line: string): Promise<string> {

@@ -7,7 +7,7 @@ import {
   liveKeysIn,
   type LiveKey,
   type SavedKey,
-} from '../../../src/snapshots/saved-cluster.js';
+} from '../../../src/operator/snapshots/saved-cluster.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';

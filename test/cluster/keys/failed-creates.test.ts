@@ -6,7 +6,7 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { channelLost } from '../../../src/supervision/channel.js';
+import { channelLost } from '../../../src/cluster/supervision/channel.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { refusedWith } from '../../support/refusal.js';
 

@@ -8,7 +8,7 @@ import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import type { HsmLogin, Member } from '../../../src/cluster/records/member.js';
 import { newClusterId, newHsmId, newHsmKeyId } from '../../../src/core/ids.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { channelLost } from '../../../src/supervision/channel.js';
+import { channelLost } from '../../../src/cluster/supervision/channel.js';
 import { refusedWith } from '../../support/refusal.js';
 import { silentLog } from '../../support/silent-log.js';
 

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { newHsmId, type HsmId } from '../../../src/core/ids.js';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
-import type { Channel } from '../../../src/supervision/channel.js';
+import type { Channel } from '../../../src/cluster/supervision/channel.js';
 import type { Member } from '../../../src/cluster/records/member.js';
 import { StoreAge } from '../../../src/cluster/keys/store-age.js';
 import { Term } from '../../../src/machines/leases/term.js';

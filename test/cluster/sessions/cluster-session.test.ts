@@ -11,8 +11,8 @@ import {
 } from '../../../src/core/ids.js';
 import { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { Member } from '../../../src/cluster/records/member.js';
-import type { Channel } from '../../../src/supervision/channel.js';
-import type { Supervisor } from '../../../src/supervision/supervisor.js';
+import type { Channel } from '../../../src/cluster/supervision/channel.js';
+import type { Supervisor } from '../../../src/cluster/supervision/supervisor.js';
 import { expectCode } from '../../support/machines/store-calls.js';
 
 /**

@@ -3,7 +3,7 @@ import { ClusterUsers, describeHsm, mergeUsers } from '../../../src/cluster/user
 import { Member } from '../../../src/cluster/records/member.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { Channel } from '../../../src/supervision/channel.js';
+import { Channel } from '../../../src/cluster/supervision/channel.js';
 import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import type { HsmUser } from '../../../src/protocol/hsm/frames.js';
 import { HsmHost, PASSWORDS, type TestHsm } from '../../support/hsm/hsm-host.js';

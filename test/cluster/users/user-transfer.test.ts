@@ -2,10 +2,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { replicateUser } from '../../../src/cluster/users/user-transfer.js';
-import { LoginSessions } from '../../../src/hsm-users/login-sessions.js';
-import { quorumActions } from '../../../src/hsm-users/quorum-actions.js';
-import { userActions } from '../../../src/hsm-users/user-actions.js';
-import type { UserContext } from '../../../src/hsm-users/user-context.js';
+import { LoginSessions } from '../../../src/cluster/users/actions/login-sessions.js';
+import { quorumActions } from '../../../src/cluster/users/actions/quorum-actions.js';
+import { userActions } from '../../../src/cluster/users/actions/user-actions.js';
+import type { UserContext } from '../../../src/cluster/users/actions/user-context.js';
 import type {
   HsmSessionAction,
   HsmSessionParams,

@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vi
 import { launchChromium } from '../../../scripts/chromium.mjs';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { AWS_RULES } from '../../../src/rule-books/aws-rules.js';
+import { AWS_RULES } from '../../../src/protocol/rules/aws-rules.js';
 import { CLI_PROMPT, isUnchecked } from '../../../src/protocol/review-terms.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';

@@ -22,8 +22,11 @@ import {
   mlDsaExpandedKey,
   mlDsaPublicKey,
   signMlDsa,
-} from '../../../src/token/cryptography/ml-dsa.js';
-import { pkcs8FromSecret, spkiFromSecret } from '../../../src/token/keys/post-quantum-secret.js';
+} from '../../../src/hsm/token/cryptography/ml-dsa.js';
+import {
+  pkcs8FromSecret,
+  spkiFromSecret,
+} from '../../../src/hsm/token/keys/post-quantum-secret.js';
 
 interface MlDsaVector {
   readonly pkcs8: string;

@@ -6,8 +6,8 @@ import { toKmsError } from '../../../src/aws/kms/requests/vault-errors.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { findDetail } from '../../../src/core/errors/released-wording.js';
 import { describeExpiry } from '../../../src/websocket/client-certificate.js';
-import { XKS_ERRORS } from '../../../src/xks-api/errors.js';
-import { XksFailure } from '../../../src/xks-api/failure.js';
+import { XKS_ERRORS } from '../../../src/protocol/xks/errors.js';
+import { XksFailure } from '../../../src/protocol/xks/failure.js';
 
 const arn = 'arn:aws:kms:us-east-1:123456789012:key/k';
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { DataObjectStore } from '../../../src/hsm/state/data-object-store.js';
 import { packDataObject } from '../../../src/hsm/authority/records.js';
 import { encodeCbor } from '../../../src/protocol/hsm/frame-codec.js';
-import { createData } from '../../../src/token/objects.js';
+import { createData } from '../../../src/hsm/token/objects.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { listData } from '../../support/hsm/token-state.js';
 

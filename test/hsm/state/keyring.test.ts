@@ -4,12 +4,16 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { Keyring, type KeyEntry } from '../../../src/hsm/state/keyring.js';
 import { encodeKeyRecord } from '../../../src/hsm/authority/records.js';
-import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.js';
-import { proveKey } from '../../../src/token/cryptography/mac.js';
-import { createMaskingKeys, type MaskingKeys } from '../../../src/token/keys/masking-keys.js';
-import { findObjects } from '../../../src/token/objects.js';
-import type { Handle } from '../../../src/token/token.js';
-import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
+import { gcmDecrypt, gcmEncrypt } from '../../../src/hsm/token/cryptography/cipher.js';
+import { proveKey } from '../../../src/hsm/token/cryptography/mac.js';
+import { createMaskingKeys, type MaskingKeys } from '../../../src/hsm/token/keys/masking-keys.js';
+import { findObjects } from '../../../src/hsm/token/objects.js';
+import type { Handle } from '../../../src/hsm/token/token.js';
+import {
+  generateSessionKey,
+  unwrapToToken,
+  wrapKey,
+} from '../../../src/hsm/token/keys/wrapping.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';

@@ -17,9 +17,9 @@ import {
   splitMasked,
   type KeyRecord,
 } from '../../../src/hsm/authority/records.js';
-import { cmac } from '../../../src/token/cryptography/mac.js';
-import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
-import { generateSessionKey, wrapKey } from '../../../src/token/keys/wrapping.js';
+import { cmac } from '../../../src/hsm/token/cryptography/mac.js';
+import { createMaskingKeys } from '../../../src/hsm/token/keys/masking-keys.js';
+import { generateSessionKey, wrapKey } from '../../../src/hsm/token/keys/wrapping.js';
 import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 

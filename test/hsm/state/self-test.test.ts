@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { selfTest } from '../../../src/hsm/state/self-test.js';
-import type { Cryptoki } from '../../../src/token/cryptoki.js';
-import { findObjects } from '../../../src/token/objects.js';
-import type { Token } from '../../../src/token/token.js';
+import type { Cryptoki } from '../../../src/hsm/token/cryptoki.js';
+import { findObjects } from '../../../src/hsm/token/objects.js';
+import type { Token } from '../../../src/hsm/token/token.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 const failed = (what: string): unknown =>

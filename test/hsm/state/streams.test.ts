@@ -3,7 +3,7 @@ import { KeyspanError } from '../../../src/core/errors.js';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { Streams } from '../../../src/hsm/state/streams.js';
-import type { MultiPartOperation } from '../../../src/token/cryptography/digest.js';
+import type { MultiPartOperation } from '../../../src/hsm/token/cryptography/digest.js';
 import { refused } from '../../support/refusal.js';
 
 /** The operations that were closed without a result. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { formatVariables } from '../../../src/installation/client-variables.js';
 import { parseTokens } from '../../../src/installation/softhsm/token-option.js';
-import { parseSeed } from '../../../src/seeds/seed-file.js';
+import { parseSeed } from '../../../src/operator/seeds/seed-file.js';
 import type { InstallationStatus } from '../../../src/protocol/keyspan/operator.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
 import { keyspan } from '../../support/daemon/command.js';

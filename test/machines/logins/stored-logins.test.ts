@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { LoginSessions } from '../../../src/hsm-users/login-sessions.js';
+import { LoginSessions } from '../../../src/cluster/users/actions/login-sessions.js';
 import { StoredLogins } from '../../../src/machines/logins/stored-logins.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { WatchCache } from '../../../src/store/watch-cache.js';

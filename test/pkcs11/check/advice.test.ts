@@ -10,7 +10,7 @@ import { checkMechanism } from '../../../src/pkcs11/check/mechanism-rules.js';
 import { adviseOnKeyType } from '../../../src/pkcs11/server/cloudhsm/key-advice.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
 import { nameMechanism } from '../../../src/protocol/p11/names.js';
-import { RULES, RuleSet, type Detail } from '../../../src/rule-books/cloudhsm-rules.js';
+import { RULES, RuleSet, type Detail } from '../../../src/protocol/rules/cloudhsm-rules.js';
 
 const rules = new RuleSet({ client: 'pkcs11', isFips: false });
 const check = (mechanism: object, use: string) =>

@@ -6,7 +6,7 @@ import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { adviseOnMechanism, fitAdvice } from '../../../src/pkcs11/check/advice.js';
-import { RULES } from '../../../src/rule-books/cloudhsm-rules.js';
+import { RULES } from '../../../src/protocol/rules/cloudhsm-rules.js';
 import { nameMechanism } from '../../../src/protocol/p11/names.js';
 import { P11Error } from '../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';

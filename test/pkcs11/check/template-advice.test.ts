@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import { checkCreation } from '../../../src/pkcs11/check/template-rules.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
-import { describeBreach, RuleSet } from '../../../src/rule-books/cloudhsm-rules.js';
+import { describeBreach, RuleSet } from '../../../src/protocol/rules/cloudhsm-rules.js';
 
 type Attributes = { readonly [Name in keyof typeof CKA]?: unknown };
 

@@ -9,7 +9,7 @@ import {
   pkcs8FromSecret,
   spkiFromSecret,
   type PostQuantumSecret,
-} from '../../../src/token/keys/post-quantum-secret.js';
+} from '../../../src/hsm/token/keys/post-quantum-secret.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';

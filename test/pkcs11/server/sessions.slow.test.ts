@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import type { ClusterId, HsmId } from '../../../src/core/ids.js';
 import { CKF, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
-import { Channel } from '../../../src/supervision/channel.js';
+import { Channel } from '../../../src/cluster/supervision/channel.js';
 import { getStockMechanisms } from '../../../src/protocol/p11/mechanism.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';

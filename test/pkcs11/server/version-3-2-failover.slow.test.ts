@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKO } from '../../../src/core/pkcs11.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { decapsulate, mlKemExpandedKey } from '../../../src/token/cryptography/ml-kem.js';
+import { decapsulate, mlKemExpandedKey } from '../../../src/hsm/token/cryptography/ml-kem.js';
 import { needsOneMachine } from '../../support/machines/follower.js';
 import { kemClient, READABLE } from '../../support/pkcs11/kem-client.js';
 import { P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';

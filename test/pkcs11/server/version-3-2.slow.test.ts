@@ -13,7 +13,7 @@ import {
   encapsulate,
   mlKemExpandedKey,
   mlKemPublicKey,
-} from '../../../src/token/cryptography/ml-kem.js';
+} from '../../../src/hsm/token/cryptography/ml-kem.js';
 import { kemClient, ML_KEM, READABLE, type Values } from '../../support/pkcs11/kem-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {

@@ -19,7 +19,7 @@ import {
   type HsmId,
 } from '../../../src/core/ids.js';
 import type { Launch, Launched } from '../../../src/protocol/hsm-launch.js';
-import { HsmProcess, type ProcessEvents } from '../../../src/supervision/process.js';
+import { HsmProcess, type ProcessEvents } from '../../../src/cluster/supervision/process.js';
 import { FrameReader } from '../../../src/protocol/hsm/frame-codec.js';
 import type { HsmOperation, HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { FRAME_VERSION, RECORD_VERSION, type Hello } from '../../../src/protocol/hsm/handshake.js';

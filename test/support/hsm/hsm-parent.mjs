@@ -2,7 +2,7 @@
  * A minimal daemon: starts the HSM that its argument describes (a launch line in JSON), prints the
  * HSM's pid once it listens, and waits to be killed.
  */
-import { HsmProcess } from '../../../dist/supervision/process.js';
+import { HsmProcess } from '../../../dist/cluster/supervision/process.js';
 
 const launch = JSON.parse(process.argv[2] ?? '');
 const child = new HsmProcess({

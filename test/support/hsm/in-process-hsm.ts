@@ -14,8 +14,8 @@ import { perform } from '../../../src/hsm/operations.js';
 import type { HsmOperation, HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { RECORD_VERSION } from '../../../src/protocol/hsm/handshake.js';
 import type { KeyRecord } from '../../../src/hsm/authority/records.js';
-import { generateWrappedRsa } from '../../../src/token/keys/key-generation.js';
-import type { Handle } from '../../../src/token/token.js';
+import { generateWrappedRsa } from '../../../src/hsm/token/keys/key-generation.js';
+import type { Handle } from '../../../src/hsm/token/token.js';
 import { TokenFixture } from './token-fixture.js';
 
 export const PASSWORDS = {

@@ -4,7 +4,7 @@ import { CKA } from '../../../src/core/pkcs11.js';
 
 /**
  * Helpers that find and corrupt the object files of SoftHSM tokens. For the format, see
- * src/token/keys/object-file.ts.
+ * src/hsm/token/keys/object-file.ts.
  */
 const WORD = 8;
 /** the offset of an object's class number; CKA_CLASS is the first attribute */

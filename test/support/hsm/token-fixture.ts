@@ -5,8 +5,8 @@ import {
   loadModuleProfile,
   prepareTokenDirectory,
   quarantineTornFiles,
-} from '../../../src/token/softhsm.js';
-import { Token } from '../../../src/token/token.js';
+} from '../../../src/hsm/token/softhsm.js';
+import { Token } from '../../../src/hsm/token/token.js';
 
 /** A real SoftHSM token in its own directory. A process can have only one open at a time. */
 export class TokenFixture implements Disposable {

@@ -1,10 +1,10 @@
-import { sign, verify } from '../../../src/token/cryptography/signature.js';
+import { sign, verify } from '../../../src/hsm/token/cryptography/signature.js';
 import {
   signatureInput,
   type SignatureMechanism,
   type SigningKey,
-} from '../../../src/token/cryptography/signature-mechanism.js';
-import type { Handle, Token } from '../../../src/token/token.js';
+} from '../../../src/hsm/token/cryptography/signature-mechanism.js';
+import type { Handle, Token } from '../../../src/hsm/token/token.js';
 
 /** Helpers that sign and verify in one step. */
 export const signAs = (

@@ -3,8 +3,8 @@ import {
   listAllData,
   type ListedData,
   type ListedKey,
-} from '../../../src/token/objects.js';
-import type { Token } from '../../../src/token/token.js';
+} from '../../../src/hsm/token/objects.js';
+import type { Token } from '../../../src/hsm/token/token.js';
 
 const CKS_RW_USER_FUNCTIONS = 3;
 

@@ -5,19 +5,23 @@
  */
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { newMaskingKeyId } from '../../../dist/core/ids.js';
-import { gcmDecrypt, gcmEncrypt } from '../../../dist/token/cryptography/cipher.js';
-import { proveKey } from '../../../dist/token/cryptography/mac.js';
-import { createMaskingKeys } from '../../../dist/token/keys/masking-keys.js';
+import { gcmDecrypt, gcmEncrypt } from '../../../dist/hsm/token/cryptography/cipher.js';
+import { proveKey } from '../../../dist/hsm/token/cryptography/mac.js';
+import { createMaskingKeys } from '../../../dist/hsm/token/keys/masking-keys.js';
 import {
   copyToSession,
   createData,
   destroyObject,
   iterateKeys,
   listAllData,
-} from '../../../dist/token/objects.js';
-import { loadModuleProfile, prepareTokenDirectory } from '../../../dist/token/softhsm.js';
-import { Token } from '../../../dist/token/token.js';
-import { generateSessionKey, unwrapToToken, wrapKey } from '../../../dist/token/keys/wrapping.js';
+} from '../../../dist/hsm/token/objects.js';
+import { loadModuleProfile, prepareTokenDirectory } from '../../../dist/hsm/token/softhsm.js';
+import { Token } from '../../../dist/hsm/token/token.js';
+import {
+  generateSessionKey,
+  unwrapToToken,
+  wrapKey,
+} from '../../../dist/hsm/token/keys/wrapping.js';
 
 const BATCH = 50;
 const profile = loadModuleProfile();

@@ -4,12 +4,16 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { writeSync } from 'node:fs';
-import { proveKey } from '../../../dist/token/cryptography/mac.js';
-import { findMaskingKeys } from '../../../dist/token/keys/masking-keys.js';
-import { createData } from '../../../dist/token/objects.js';
-import { loadModuleProfile, quarantineTornFiles } from '../../../dist/token/softhsm.js';
-import { Token } from '../../../dist/token/token.js';
-import { generateSessionKey, unwrapToToken, wrapKey } from '../../../dist/token/keys/wrapping.js';
+import { proveKey } from '../../../dist/hsm/token/cryptography/mac.js';
+import { findMaskingKeys } from '../../../dist/hsm/token/keys/masking-keys.js';
+import { createData } from '../../../dist/hsm/token/objects.js';
+import { loadModuleProfile, quarantineTornFiles } from '../../../dist/hsm/token/softhsm.js';
+import { Token } from '../../../dist/hsm/token/token.js';
+import {
+  generateSessionKey,
+  unwrapToToken,
+  wrapKey,
+} from '../../../dist/hsm/token/keys/wrapping.js';
 
 const [directory] = process.argv.slice(2);
 quarantineTornFiles(directory);

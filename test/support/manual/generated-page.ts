@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { AwsRuleId } from '../../../src/rule-books/aws-rules.js';
-import type { RuleId } from '../../../src/rule-books/cloudhsm-rules.js';
-import type { Rule } from '../../../src/rule-books/rule.js';
+import type { AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
+import type { RuleId } from '../../../src/protocol/rules/cloudhsm-rules.js';
+import type { Rule } from '../../../src/protocol/rules/rule.js';
 
 /** Returns a page with new lines between each `<!-- generated: NAME -->` and `<!-- end -->`. */
 export const fillSections = (path: string, format: (name: string) => string[]): string =>

@@ -5,7 +5,7 @@ import type { Home } from '../../../src/core/home-paths.js';
 import type { ClusterId, HsmId } from '../../../src/core/ids.js';
 import { openStore } from '../../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../../src/store/sealed.js';
-import { loadModuleProfile } from '../../../src/token/softhsm.js';
+import { loadModuleProfile } from '../../../src/hsm/token/softhsm.js';
 
 /**
  * Matches an ID line of pkcs11-tool's listing. The ID is either the key record that is stored in

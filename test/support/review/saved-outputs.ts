@@ -1,6 +1,6 @@
 // What AWS's tools print about a sound cluster, and the review of changes to it.
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
-import { reviewCluster } from '../../../src/cluster-review/review.js';
+import { reviewCluster } from '../../../src/verdicts/review/review.js';
 
 export const NOW = Date.parse('2027-03-01T00:00:00Z');
 export const ID = 'cluster-aaaaaaaaaaa';

@@ -1,4 +1,4 @@
-import { RecoveryLog } from '../../../src/recorder/drills/recovery-log.js';
+import { RecoveryLog } from '../../../src/verdicts/recorder/drills/recovery-log.js';
 import type { FAILURES } from './server-designs.js';
 
 interface Failure {

@@ -1,6 +1,6 @@
 import type { KeyStoreId } from '../../../src/core/ids.js';
 import type { KeyStore, ProxyLocation } from '../../../src/core/key-stores/connector.js';
-import { AllowedAddresses } from '../../../src/xks-api/allowed-addresses.js';
+import { AllowedAddresses } from '../../../src/protocol/xks/allowed-addresses.js';
 import {
   ExternalKeyStores,
   type ExternalKeyStoresOptions,

@@ -1,7 +1,7 @@
 import type { Load } from '../../../src/verdicts/xks-check/latency.js';
 import { examine, type ProxyReport } from '../../../src/verdicts/xks-check/examination.js';
 import type { ProxyPlan } from '../../../src/verdicts/xks-check/plan.js';
-import { AllowedAddresses } from '../../../src/xks-api/allowed-addresses.js';
+import { AllowedAddresses } from '../../../src/protocol/xks/allowed-addresses.js';
 import { CREDENTIALS, DENIED_PRINCIPAL } from './proxy-guards.js';
 import { tlsText, type XksProxy } from './xks-proxy.js';
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { judgeRecovery } from '../../../src/verdicts/drill/recovery.js';
 import { findRecovery } from '../../../src/verdicts/drill/verdict.js';
 import { sumCounts } from '../../../src/core/counts.js';
-import { RecoveryLog } from '../../../src/recorder/drills/recovery-log.js';
+import { RecoveryLog } from '../../../src/verdicts/recorder/drills/recovery-log.js';
 
 // The calls are another thread's. One with a ! gets CKR_USER_NOT_LOGGED_IN.
 test.each([

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { LearnedPolicy } from '../../../src/run-analysis/learned-policy.js';
+import type { LearnedPolicy } from '../../../src/verdicts/analysis/learned-policy.js';
 import { type Keyspan, startKeyspan } from '../../../src/testing/testing.js';
 import {
   allow,

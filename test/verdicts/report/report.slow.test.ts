@@ -6,7 +6,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { readRecordFile } from '../../../src/run-analysis/record-file.js';
+import { readRecordFile } from '../../../src/verdicts/analysis/record-file.js';
 import { allow, seedRole } from '../../support/aws/role-project.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture, type FixtureOptions } from '../../support/daemon/daemon-fixture.js';

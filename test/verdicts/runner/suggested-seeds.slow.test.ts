@@ -1,6 +1,6 @@
 // Whatever a report suggests for a seed must load.
 import { expect, test } from 'vitest';
-import { parseSeed } from '../../../src/seeds/seed-file.js';
+import { parseSeed } from '../../../src/operator/seeds/seed-file.js';
 import { encryptWith, runScript } from '../../support/aws/role-project.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { diagnose } from '../../../src/verdicts/xks-check/diagnosis.js';
 import { formatFailure } from '../../../src/verdicts/xks-check/failure-text.js';
-import { explainConnectionError } from '../../../src/xks-api/connection-errors.js';
-import { findErrorFault } from '../../../src/xks-api/errors.js';
-import type { XksFailure } from '../../../src/xks-api/failure.js';
-import { requireSameLength } from '../../../src/xks-api/kms-requests.js';
-import { parseResponse } from '../../../src/xks-api/proxy-client.js';
+import { explainConnectionError } from '../../../src/protocol/xks/connection-errors.js';
+import { findErrorFault } from '../../../src/protocol/xks/errors.js';
+import type { XksFailure } from '../../../src/protocol/xks/failure.js';
+import { requireSameLength } from '../../../src/protocol/xks/kms-requests.js';
+import { parseResponse } from '../../../src/protocol/xks/proxy-client.js';
 
 test.for([
   ['DEPTH_ZERO_SELF_SIGNED_CERT', 'self-signed certificate', '--ca FILE'],

@@ -1,5 +1,5 @@
 import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
-import { createHsm, requestCluster, waitForState } from '../../../cluster-setup/cluster-steps.js';
+import { createHsm, requestCluster, waitForState } from '../../../protocol/setup/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { callCloudHsm, cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
 import { sh } from '../../../core/text/shell-words.js';

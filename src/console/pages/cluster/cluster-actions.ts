@@ -1,4 +1,4 @@
-import { deleteHsm, deleteWithHsms } from '../../../cluster-setup/cluster-steps.js';
+import { deleteHsm, deleteWithHsms } from '../../../protocol/setup/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
 import type { Cluster } from '../state/live.js';

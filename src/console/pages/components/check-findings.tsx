@@ -6,7 +6,7 @@ import { plural } from '../state/format.js';
 import { nameApplication } from '../state/application-name.js';
 import { FindingItem } from './finding-item.js';
 import { Notice, Panel } from './layout.js';
-import { describeProblem } from '../../../rule-books/check-rules.js';
+import { describeProblem } from '../../../protocol/rules/check-rules.js';
 
 const MARKS = {
   refused: { tone: 'bad', kind: 'Refused' },

@@ -1,4 +1,4 @@
-import { CA_OPTIONS } from '../../../cluster-setup/next-step.js';
+import { CA_OPTIONS } from '../../../protocol/setup/next-step.js';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import { defineAction, waitFor, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';

@@ -2,7 +2,7 @@ import {
   createCloudHsmStore,
   describeExternalStore,
   type KeyStoreSteps,
-} from '../../../cluster-setup/key-store-steps.js';
+} from '../../../protocol/setup/key-store-steps.js';
 import { toCliName } from '../../../protocol/aws/cli-names.js';
 import { KMS_USER, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { waitFor, type Action } from '../state/actions.js';

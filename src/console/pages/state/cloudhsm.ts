@@ -1,5 +1,5 @@
 import type { CloudHsmCluster } from '../../../protocol/aws/cloudhsm.js';
-import type { ClusterSteps } from '../../../cluster-setup/cluster-steps.js';
+import type { ClusterSteps } from '../../../protocol/setup/cluster-steps.js';
 import { defineAction, waitFor } from './actions.js';
 import { ApiError, call } from './api.js';
 import { callerAt, type Place } from './callers.js';

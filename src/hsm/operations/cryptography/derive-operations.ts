@@ -3,17 +3,17 @@ import { KeyspanError } from '../../../core/errors.js';
 import { hashNamed } from '../../../core/cryptography/hashes.js';
 import { SHARED_SECRET_BYTES } from '../../../core/cryptography/post-quantum.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import { counterKdf, hkdf, type Prf } from '../../../token/cryptography/kdf.js';
-import { sign } from '../../../token/cryptography/signature.js';
+import { counterKdf, hkdf, type Prf } from '../../token/cryptography/kdf.js';
+import { sign } from '../../token/cryptography/signature.js';
 import {
   isCmac,
   signatureInput,
   signatureKind,
-} from '../../../token/cryptography/signature-mechanism.js';
-import { deriveEcdh } from '../../../token/keys/derivation.js';
-import { importSecret } from '../../../token/keys/key-import.js';
-import { destroyObject } from '../../../token/objects.js';
-import type { Handle } from '../../../token/token.js';
+} from '../../token/cryptography/signature-mechanism.js';
+import { deriveEcdh } from '../../token/keys/derivation.js';
+import { importSecret } from '../../token/keys/key-import.js';
+import { destroyObject } from '../../token/objects.js';
+import type { Handle } from '../../token/token.js';
 import type { Session } from '../../authority/authority.js';
 import { checkOwner } from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';

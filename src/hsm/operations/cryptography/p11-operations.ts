@@ -4,16 +4,16 @@ import { KeyspanError } from '../../../core/errors.js';
 import { CKM } from '../../../core/pkcs11.js';
 import { hashOfMgf, hashNamed } from '../../../core/cryptography/hashes.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import { aesDecrypt, aesEncrypt } from '../../../token/cryptography/aes-cipher.js';
-import { des3Decrypt, des3Encrypt } from '../../../token/cryptography/des3-cipher.js';
+import { aesDecrypt, aesEncrypt } from '../../token/cryptography/aes-cipher.js';
+import { des3Decrypt, des3Encrypt } from '../../token/cryptography/des3-cipher.js';
 import {
   rsaDecryptData,
   rsaEncryptData,
   type RsaPadding,
-} from '../../../token/cryptography/rsa-cipher.js';
-import { beginDigest, computeDigest } from '../../../token/cryptography/digest.js';
-import { beginMac } from '../../../token/cryptography/mac.js';
-import { signatureKind } from '../../../token/cryptography/signature-mechanism.js';
+} from '../../token/cryptography/rsa-cipher.js';
+import { beginDigest, computeDigest } from '../../token/cryptography/digest.js';
+import { beginMac } from '../../token/cryptography/mac.js';
+import { signatureKind } from '../../token/cryptography/signature-mechanism.js';
 import type { Session } from '../../authority/authority.js';
 import {
   checkFips,

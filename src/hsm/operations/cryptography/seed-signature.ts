@@ -8,9 +8,9 @@ import {
   signEd25519Variant,
   verifyEd25519Variant,
   type Ed25519Variant,
-} from '../../../token/cryptography/ed25519-variants.js';
-import { signMlDsa, verifyMlDsa } from '../../../token/cryptography/ml-dsa.js';
-import { expandSecret } from '../../../token/keys/post-quantum-secret.js';
+} from '../../token/cryptography/ed25519-variants.js';
+import { signMlDsa, verifyMlDsa } from '../../token/cryptography/ml-dsa.js';
+import { expandSecret } from '../../token/keys/post-quantum-secret.js';
 import type { KeyObject } from '../../authority/records.js';
 import { openSealed, type HeldKey } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';

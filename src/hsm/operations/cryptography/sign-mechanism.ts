@@ -10,7 +10,7 @@ import {
   signatureKind,
   type SignatureInput,
   type SignatureMechanism,
-} from '../../../token/cryptography/signature-mechanism.js';
+} from '../../token/cryptography/signature-mechanism.js';
 import type { KeyObject } from '../../authority/records.js';
 
 /** Maps CloudHSM's names and PKCS #11's numbers to the token's signature mechanisms. */

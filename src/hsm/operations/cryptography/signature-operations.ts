@@ -4,8 +4,8 @@ import { HASHES, HASH_NAMES } from '../../../core/cryptography/hashes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKM } from '../../../core/pkcs11.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import type { SignatureInput } from '../../../token/cryptography/signature-mechanism.js';
-import { sign, verify } from '../../../token/cryptography/signature.js';
+import type { SignatureInput } from '../../token/cryptography/signature-mechanism.js';
+import { sign, verify } from '../../token/cryptography/signature.js';
 import type { Session } from '../../authority/authority.js';
 import {
   checkHashStrength,

@@ -9,7 +9,7 @@ import {
   wrapPayload,
   type WrapMechanism,
   type WrappingKey,
-} from '../../../token/keys/key-wrap.js';
+} from '../../token/keys/key-wrap.js';
 import type { Session } from '../../authority/authority.js';
 import {
   checkFips,

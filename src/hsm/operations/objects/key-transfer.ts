@@ -1,7 +1,7 @@
 import { equalConstantTime } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import { wrapKey } from '../../../token/keys/wrapping.js';
+import { wrapKey } from '../../token/keys/wrapping.js';
 import { checkOwner, checkTransfer, getKeyObject } from '../../authority/key-authority.js';
 import type { Session } from '../../authority/authority.js';
 import { enforce } from '../../authority/refusal.js';

@@ -22,12 +22,12 @@ import {
   SECRET_LENGTH_MAX,
   type KeyType,
 } from '../../../protocol/hsm/objects.js';
-import { isValidMlKemKey } from '../../../token/cryptography/ml-kem.js';
-import { ed25519Pkcs8, privateKeyKind } from '../../../token/keys/key-import.js';
-import { exportKeyBytes, importKey } from '../../../token/keys/key-transport.js';
-import { extractSecret, pkcs8FromSecret } from '../../../token/keys/post-quantum-secret.js';
-import type { Handle } from '../../../token/token.js';
-import { wrapKey } from '../../../token/keys/wrapping.js';
+import { isValidMlKemKey } from '../../token/cryptography/ml-kem.js';
+import { ed25519Pkcs8, privateKeyKind } from '../../token/keys/key-import.js';
+import { exportKeyBytes, importKey } from '../../token/keys/key-transport.js';
+import { extractSecret, pkcs8FromSecret } from '../../token/keys/post-quantum-secret.js';
+import type { Handle } from '../../token/token.js';
+import { wrapKey } from '../../token/keys/wrapping.js';
 import { openSealed, workingHandle, type HeldKey } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import { sealSecret } from '../../state/masking.js';

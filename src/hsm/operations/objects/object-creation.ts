@@ -15,14 +15,14 @@ import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import type { NewKeyAttributes, CreatedKey } from '../../../protocol/hsm/key-frames.js';
 import type { ObjectClass, ObjectType } from '../../../protocol/hsm/objects.js';
 import { AES_LENGTHS, DES3_BYTES, RSA_BITS } from '../../../protocol/hsm/objects.js';
-import { ed25519FromSeed, importDes3 } from '../../../token/keys/key-import.js';
-import { spkiFromSecret, type PostQuantumSecret } from '../../../token/keys/post-quantum-secret.js';
-import { generateAes, generateEc } from '../../../token/keys/key-generation.js';
-import { destroyObject } from '../../../token/objects.js';
-import { checkValue, proveHandle } from '../../../token/keys/key-proof.js';
-import type { KeyKind } from '../../../token/key-kind.js';
-import type { Handle } from '../../../token/token.js';
-import { unwrapToSession, wrapKey } from '../../../token/keys/wrapping.js';
+import { ed25519FromSeed, importDes3 } from '../../token/keys/key-import.js';
+import { spkiFromSecret, type PostQuantumSecret } from '../../token/keys/post-quantum-secret.js';
+import { generateAes, generateEc } from '../../token/keys/key-generation.js';
+import { destroyObject } from '../../token/objects.js';
+import { checkValue, proveHandle } from '../../token/keys/key-proof.js';
+import type { KeyKind } from '../../token/key-kind.js';
+import type { Handle } from '../../token/token.js';
+import { unwrapToSession, wrapKey } from '../../token/keys/wrapping.js';
 import type { Session } from '../../authority/authority.js';
 import {
   checkKeyQuorum,

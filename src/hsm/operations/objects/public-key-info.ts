@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { asBuffer } from '../../../core/bytes.js';
-import { extractSecret, spkiFromSecret } from '../../../token/keys/post-quantum-secret.js';
+import { extractSecret, spkiFromSecret } from '../../token/keys/post-quantum-secret.js';
 
 const readPublicKey = (spki: Uint8Array) =>
   createPublicKey({ key: asBuffer(spki), format: 'der', type: 'spki' });

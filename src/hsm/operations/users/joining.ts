@@ -13,14 +13,14 @@ import {
   createMaskingKeys,
   wrapForJoiner,
   type MaskingKeys,
-} from '../../../token/keys/masking-keys.js';
-import { destroyObject } from '../../../token/objects.js';
+} from '../../token/keys/masking-keys.js';
+import { destroyObject } from '../../token/objects.js';
 import {
   findIdentity,
   hasWorkingIdentity,
   createIdentity,
   signAsIdentity,
-} from '../../../token/cryptography/identity.js';
+} from '../../token/cryptography/identity.js';
 import type { Session } from '../../authority/authority.js';
 import { newUser } from './user-operations.js';
 import type { Hsm } from '../../state/hsm.js';

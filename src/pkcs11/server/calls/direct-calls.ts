@@ -1,5 +1,5 @@
 import { CKM } from '../../../core/pkcs11.js';
-import type { RuleSet } from '../../../rule-books/cloudhsm-rules.js';
+import type { RuleSet } from '../../../protocol/rules/cloudhsm-rules.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import { P11_CALLS, SINGLE_PART_CALLS } from '../../../protocol/p11/calls.js';
 import { dataMaxIn, type MechanismInfo } from '../../../protocol/p11/mechanism-table.js';

@@ -1,8 +1,8 @@
 // Finds what a cluster in FIPS mode refuses in an operation. Pure.
 import { CKM } from '../../../core/pkcs11.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';
-import type { Detail, Detectors } from '../../../rule-books/cloudhsm-rules.js';
-import { describeWeakHash } from '../../../rule-books/fips.js';
+import type { Detail, Detectors } from '../../../protocol/rules/cloudhsm-rules.js';
+import { describeWeakHash } from '../../../protocol/rules/fips.js';
 import type { MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../../protocol/p11/mechanism-uses.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';

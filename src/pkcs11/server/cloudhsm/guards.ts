@@ -1,6 +1,6 @@
 // Puts CloudHSM's rules in front of the handlers that all applications share.
 import { CKR } from '../../../core/pkcs11.js';
-import type { RuleSet } from '../../../rule-books/cloudhsm-rules.js';
+import type { RuleSet } from '../../../protocol/rules/cloudhsm-rules.js';
 import { hasFlag } from '../../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../../protocol/p11/attributes.js';
 import type { P11CallName } from '../../../protocol/p11/calls.js';

@@ -3,8 +3,8 @@ import { CKK } from '../../../core/pkcs11.js';
 import { isKeyClass, type ObjectClass } from '../../../protocol/hsm/objects.js';
 import type { P11CallName } from '../../../protocol/p11/calls.js';
 import { nameKeyType } from '../../../protocol/p11/names.js';
-import type { Detail } from '../../../rule-books/cloudhsm-rules.js';
-import { citeMechanism } from '../../../rule-books/vendor-mechanisms.js';
+import type { Detail } from '../../../protocol/rules/cloudhsm-rules.js';
+import { citeMechanism } from '../../../protocol/rules/vendor-mechanisms.js';
 import type { KeyCategory } from './attribute-tables.js';
 
 export function adviseOnKeySize(kind: KeyCategory | undefined): Detail {

@@ -1,8 +1,8 @@
 // How AWS's library describes its mechanisms, and what it refuses of those that it lists. Pure.
 import { CKM } from '../../../core/pkcs11.js';
 import { hashNamed, hashOfMgf } from '../../../core/cryptography/hashes.js';
-import type { Detectors } from '../../../rule-books/cloudhsm-rules.js';
-import { citeMechanism, type VendorMechanism } from '../../../rule-books/vendor-mechanisms.js';
+import type { Detectors } from '../../../protocol/rules/cloudhsm-rules.js';
+import { citeMechanism, type VendorMechanism } from '../../../protocol/rules/vendor-mechanisms.js';
 import { CKF_MECHANISM, type MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import type { P11Mechanism, P11Parameter } from '../../../protocol/p11/mechanism.js';
 import type { MechanismUse } from '../../../protocol/p11/mechanism-uses.js';

@@ -1,6 +1,6 @@
 import { CKR } from '../../../core/pkcs11.js';
-import type { Client } from '../../../rule-books/rule.js';
-import { describeBreach, RuleSet, type Breach } from '../../../rule-books/cloudhsm-rules.js';
+import type { Client } from '../../../protocol/rules/rule.js';
+import { describeBreach, RuleSet, type Breach } from '../../../protocol/rules/cloudhsm-rules.js';
 import type { CloudHsmSettings } from '../../../protocol/keyspan/cloudhsm-client.js';
 import type { Profile } from '../../../protocol/p11/mechanism-table.js';
 import { RuleFailure } from '../../failure.js';

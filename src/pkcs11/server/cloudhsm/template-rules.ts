@@ -1,7 +1,7 @@
 // Finds what CloudHSM refuses in the template of a new object. Pure.
 import { CKA } from '../../../core/pkcs11.js';
-import type { Detail, Detectors } from '../../../rule-books/cloudhsm-rules.js';
-import { SECRET_MIN_BYTES } from '../../../rule-books/fips.js';
+import type { Detail, Detectors } from '../../../protocol/rules/cloudhsm-rules.js';
+import { SECRET_MIN_BYTES } from '../../../protocol/rules/fips.js';
 import { isKeyClass, LABEL_MAX_CHARS } from '../../../protocol/hsm/objects.js';
 import { nameAttribute, nameCurve, nameKeyType } from '../../../protocol/p11/names.js';
 import { countModulusBits } from '../key-material.js';

@@ -1,7 +1,7 @@
 import { HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKM } from '../../../core/pkcs11.js';
-import type { RuleSet } from '../../../rule-books/cloudhsm-rules.js';
+import type { RuleSet } from '../../../protocol/rules/cloudhsm-rules.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import {
   CKF_MECHANISM,

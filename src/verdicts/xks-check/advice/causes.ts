@@ -1,6 +1,6 @@
 // What to say of the faults that do not depend on the kind of request.
-import { CONNECTION_FIXES, FIXES } from '../../../xks-api/fixes.js';
-import type { XksOperation } from '../../../xks-api/operations.js';
+import { CONNECTION_FIXES, FIXES } from '../../../protocol/xks/fixes.js';
+import type { XksOperation } from '../../../protocol/xks/operations.js';
 import type { Advice } from '../outcomes.js';
 
 export const OPERATION_NEEDS: Readonly<Record<XksOperation, string>> = {

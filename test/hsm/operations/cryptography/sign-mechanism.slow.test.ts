@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { HASH_NAMES, HASHES, type HashName } from '../../../../src/core/cryptography/hashes.js';
-import { ed25519FromSeed, importSeed } from '../../../../src/token/keys/key-import.js';
+import { ed25519FromSeed, importSeed } from '../../../../src/hsm/token/keys/key-import.js';
 import {
   generateEc,
   generateRsa,
   type KeyPair,
-} from '../../../../src/token/keys/key-generation.js';
+} from '../../../../src/hsm/token/keys/key-generation.js';
 import { OpenSsl, ecdsaDer } from '../../../support/programs/openssl.js';
 import { TokenFixture } from '../../../support/hsm/token-fixture.js';
-import { sign, verify } from '../../../../src/token/cryptography/signature.js';
+import { sign, verify } from '../../../../src/hsm/token/cryptography/signature.js';
 import {
   checkKey,
   isTokenMechanism,

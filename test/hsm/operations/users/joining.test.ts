@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../../../src/core/ids.js';
 import { CKA } from '../../../../src/core/pkcs11.js';
-import { createMaskingKeys } from '../../../../src/token/keys/masking-keys.js';
-import { findObjects } from '../../../../src/token/objects.js';
+import { createMaskingKeys } from '../../../../src/hsm/token/keys/masking-keys.js';
+import { findObjects } from '../../../../src/hsm/token/objects.js';
 import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { refused } from '../../../support/refusal.js';
 import { listData, isLoggedIn } from '../../../support/hsm/token-state.js';

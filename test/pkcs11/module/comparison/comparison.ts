@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { callOperator } from '../../../../src/installation/operator-client.js';
 import { pause } from '../../../../src/core/deadline.js';
 import { CKR, ckrName } from '../../../../src/core/pkcs11.js';
-import { loadModuleProfile } from '../../../../src/token/softhsm.js';
+import { loadModuleProfile } from '../../../../src/hsm/token/softhsm.js';
 import { DaemonFixture, eventually, signal } from '../../../support/daemon/daemon-fixture.js';
 import { ModulePrograms } from '../../../support/pkcs11/p11-module.js';
 import { Interpreter } from './interpreter.js';

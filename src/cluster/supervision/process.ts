@@ -1,0 +1,267 @@
+import type { ChildProcess } from 'node:child_process';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import type { Readable } from 'node:stream';
+import { monotonic } from '../../core/clock.js';
+import { pause, type Deadline, hasPassed } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { isRunning } from '../../core/processes/process-identity.js';
+import { HSM_PID_FILE } from '../../core/home-paths.js';
+import { accept } from '../../protocol/schema.js';
+import {
+  HEARTBEAT_FD,
+  failed,
+  listening,
+  type Launch,
+  type Launched,
+  type Reopening,
+} from '../../protocol/hsm-launch.js';
+import { takeProcess } from './process-pool.js';
+import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
+import { checkRegularly } from './regular-checks.js';
+import { isStarved } from './hang-detection.js';
+import {
+  readCpuMs,
+  readProcessState,
+  ProcessObserver,
+} from '../../core/processes/process-state.js';
+import { describeProcess, findHomeOfHsm, findHsmProcess } from '../../home/home-processes.js';
+
+export interface ProcessEvents {
+  /** the process is listening, or reported why it cannot start */
+  readonly launched: (line: Launched) => void;
+  /** @param how describes an unexpected exit; undefined after a normal one */
+  readonly exited: (how?: string) => void;
+  /** the process hangs, and other HSMs can take over */
+  readonly silent: () => void;
+  /** the process has hung too long and no other HSM can take over, so it must be restarted */
+  readonly lost: () => void;
+  /** a heartbeat arrived after a silence */
+  readonly heard: () => void;
+}
+
+const KILL_TRIES_MAX = 500;
+/** the heartbeat bytes that an HSM sends */
+const BEATS: Readonly<Record<string, Beat>> = { a: 'turned', b: 'busy', c: 'beginning' };
+
+const running = new Set<HsmProcess>();
+
+/** Has every HSM of this daemon open its socket again, in this directory. */
+export function reopenHsmSockets(directory: string): void {
+  for (const each of running) each.reopenSocket(directory);
+}
+
+/** The daemon's view of an HSM's operating-system process. */
+export class HsmProcess {
+  readonly #child: ChildProcess;
+  readonly #events: ProcessEvents;
+  readonly #environment: Environment;
+  readonly #exit: Promise<void>;
+  #launch: Launch;
+  #endWatch: (() => void) | undefined;
+  #heartbeats = new HeartbeatMonitor(monotonic());
+
+  /** @param options.hasOther whether another HSM is in service and sending heartbeats */
+  constructor(options: { launch: Launch; events: ProcessEvents; hasOther: () => boolean }) {
+    const { launch, events, hasOther } = options;
+    const observer = new ProcessObserver();
+    this.#environment = {
+      get hasOther() {
+        return hasOther();
+      },
+      processState: () => (this.pid === undefined ? undefined : observer.sample(this.pid)),
+    };
+    this.#launch = launch;
+    this.#events = events;
+    mkdirSync(launch.directory, { recursive: true, mode: 0o700 });
+    this.#child = takeProcess();
+    try {
+      this.#writePidFile();
+    } catch (error) {
+      // without the pid file, the next daemon could not find a leftover process
+      this.#child.once('error', () => undefined).kill('SIGKILL');
+      throw error;
+    }
+    this.#exit = new Promise((resolve) => this.#child.once('exit', () => resolve()));
+    this.#child.once('error', ({ message }) => this.#ended(message));
+    this.#child.once('exit', (code, signal) => this.#ended(describeExit(code, signal)));
+    this.#listen();
+    this.#child.stdin?.on('error', () => undefined);
+    this.#send(launch);
+    running.add(this);
+  }
+
+  /** The launch line, with the socket's current path. */
+  get launch(): Launch {
+    return this.#launch;
+  }
+
+  reopenSocket(directory: string): void {
+    const socket = join(directory, basename(this.#launch.socket));
+    this.#launch = { ...this.#launch, socket };
+    this.#send({ socket });
+  }
+
+  #send(line: Launch | Reopening): void {
+    this.#child.stdin?.write(`${JSON.stringify(line)}\n`);
+  }
+
+  get pid(): number | undefined {
+    return this.#child.exitCode === null && this.#child.signalCode === null
+      ? this.#child.pid
+      : undefined;
+  }
+
+  signal(name: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT'): void {
+    if (this.pid !== undefined) this.#child.kill(name);
+  }
+
+  /**
+   * Sends SIGTERM, then SIGKILL after the deadline. A process that is waiting for a CPU gets more
+   * time, because a clean stop makes its next start faster.
+   */
+  async stop(deadline: Deadline): Promise<void> {
+    this.signal('SIGTERM');
+    const last = deadline + LIMITS.hsm_stop_busy_max_ms - LIMITS.hsm_stop_timeout_ms;
+    const isBusy = (): boolean =>
+      !hasPassed(last) && this.pid !== undefined && readProcessState(this.pid) === 'waiting';
+    while (this.pid !== undefined && (!hasPassed(deadline) || isBusy())) {
+      await Promise.race([this.#exit, pause(20)]);
+    }
+    this.signal('SIGKILL');
+    if (this.pid !== undefined) await this.#exit;
+  }
+
+  /** Whether the process sends heartbeats and could take over from another HSM. */
+  get isHealthy(): boolean {
+    return this.pid !== undefined && this.#heartbeats.isHealthy(monotonic());
+  }
+
+  /** Whether the process missed heartbeats, for any reason. Other HSMs are then preferred. */
+  get isLate(): boolean {
+    return this.#heartbeats.isLate;
+  }
+
+  /** Milliseconds since its last heartbeat. */
+  get silentMs(): number {
+    return this.#heartbeats.silentMs(monotonic());
+  }
+
+  /** Whether the process is slow to start because the machine is busy. */
+  get isStarved(): boolean {
+    const { pid } = this;
+    return (
+      pid !== undefined && isStarved({ processState: readProcessState(pid), cpuMs: readCpuMs(pid) })
+    );
+  }
+
+  /** Starts monitoring heartbeats. */
+  watchHeartbeat(): void {
+    if (this.pid === undefined) return;
+    this.#heartbeats = new HeartbeatMonitor(monotonic());
+    this.#endWatch ??= checkRegularly(() => this.#checkHeartbeat());
+  }
+
+  #writePidFile(): void {
+    const { pid } = this.#child;
+    if (pid === undefined) return;
+    const line = JSON.stringify(describeProcess(findHomeOfHsm(this.#launch.directory), pid));
+    writeFileSync(join(this.#launch.directory, HSM_PID_FILE), line, { mode: 0o600 });
+  }
+
+  /** Whether the process ended on its own, as opposed to being stopped or killed. */
+  get hasCrashed(): boolean {
+    const { exitCode, signalCode } = this.#child;
+    return signalCode === null ? exitCode !== null && exitCode > 1 : CRASHES.has(signalCode);
+  }
+
+  #ended(how?: string): void {
+    running.delete(this);
+    this.#endWatch?.();
+    try {
+      rmSync(join(this.#launch.directory, HSM_PID_FILE), { force: true });
+    } catch {
+      // the directory may be read-only; a stale pid file is recognized by its start time
+    }
+    this.#events.exited(how);
+  }
+
+  #listen(): void {
+    let text = '';
+    const stdout = this.#child.stdout as Readable;
+    stdout.setEncoding('utf8').on('data', (chunk: string) => {
+      text += chunk;
+      if (!text.includes('\n')) return;
+      const line = parseLine(text.slice(0, text.indexOf('\n')));
+      text = '';
+      if (line) this.#events.launched(line);
+    });
+    const beats = this.#child.stdio[HEARTBEAT_FD] as Readable;
+    beats.on('data', (marks: Buffer) => this.#beat(marks));
+    beats.on('error', () => undefined);
+  }
+
+  #beat(marks: Buffer): void {
+    const mark = String.fromCharCode(marks.at(-1) ?? 0);
+    if (this.#heartbeats.beat(monotonic(), BEATS[mark] ?? 'turned')) this.#events.heard();
+  }
+
+  #checkHeartbeat(): void {
+    const verdict = this.#heartbeats.check(monotonic(), this.#environment);
+    if (verdict === 'hung') this.#events.silent();
+    if (verdict === 'lost') this.#events.lost();
+  }
+}
+
+/** Describes an unexpected exit. */
+function describeExit(code: number | null, signal: string | null): string | undefined {
+  if (signal !== null) return `its process was killed by ${signal}`;
+  return code === 0 ? undefined : `its process exited with code ${code}`;
+}
+
+const CRASHES: ReadonlySet<string> = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE', 'SIGILL']);
+
+function parseLine(text: string): Launched | undefined {
+  try {
+    const line: unknown = JSON.parse(text);
+    return accept(listening, line) ?? accept(failed, line);
+  } catch {
+    return undefined;
+  }
+}
+
+async function killUntilEnded(pid: number, alive: () => boolean): Promise<void> {
+  for (let tries = 0; alive(); tries += 1) {
+    if (tries === KILL_TRIES_MAX) {
+      throw new KeyspanError(
+        'HsmDeviceError',
+        `process ${pid} uses the token and cannot be killed`,
+      );
+    }
+    killQuietly(pid);
+    await pause(10);
+  }
+}
+
+function killQuietly(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // it has already exited
+  }
+}
+
+/**
+ * Kills any process that an earlier daemon left running on the token in `directory`, even a stopped
+ * one, because only one process may use a token.
+ * @returns whether there was such a process
+ * @throws KeyspanError HsmDeviceError if it cannot be killed
+ */
+export async function killLeftover(directory: string): Promise<boolean> {
+  const left = findHsmProcess(directory);
+  const found = left !== undefined && left.pid > 1;
+  if (found) await killUntilEnded(left.pid, () => isRunning(left));
+  rmSync(join(directory, HSM_PID_FILE), { force: true });
+  return found;
+}

@@ -1,0 +1,75 @@
+import { asBuffer, wipe } from '../../../core/bytes.js';
+import { KeyspanError } from '../../../core/errors.js';
+import {
+  hashPublicKey,
+  muHashFromTr,
+  type MlDsaSet,
+} from '../../../core/cryptography/post-quantum.js';
+import { extractTr } from './ml-dsa-public-key.js';
+import { mlDsaModule } from './noble-post-quantum.js';
+
+const MU_BYTES = 64;
+
+/** What is signed: a message, or with `digested` its representative μ. */
+export interface MlDsaInput {
+  readonly data: Uint8Array;
+  readonly digested: boolean;
+}
+
+/**
+ * ML-DSA.Sign_internal and Verify_internal with a precomputed μ (FIPS 204). The package's type
+ * declarations lack them.
+ */
+interface MuSigner {
+  keygen(seed: Uint8Array): { readonly publicKey: Uint8Array; readonly secretKey: Uint8Array };
+  /** Wipes μ. */
+  sign(secretKey: Uint8Array, mu: Uint8Array, random: Uint8Array, isMu: true): Uint8Array;
+  verify(publicKey: Uint8Array, mu: Uint8Array, signature: Uint8Array, isMu: true): boolean;
+}
+
+const SIGNERS = { ML_DSA_44: 'ml_dsa44', ML_DSA_65: 'ml_dsa65', ML_DSA_87: 'ml_dsa87' } as const;
+
+const getSigner = (set: MlDsaSet): MuSigner => mlDsaModule()[SIGNERS[set]].internal;
+
+/** @throws KeyspanError HsmDataInvalid */
+function computeMu(tr: Uint8Array, { data, digested }: MlDsaInput): Buffer {
+  if (!digested) return muHashFromTr(tr).update(data).digest();
+  if (data.length === MU_BYTES) return Buffer.from(data);
+  throw new KeyspanError('HsmDataInvalid', `the data is not a μ of ${MU_BYTES} bytes`);
+}
+
+/** The encoded public key of a seed. */
+export function mlDsaPublicKey(set: MlDsaSet, seed: Uint8Array): Buffer {
+  const { publicKey, secretKey } = getSigner(set).keygen(seed);
+  wipe(secretKey);
+  return asBuffer(publicKey);
+}
+
+/** The expanded private key of a seed. The caller wipes it. */
+export const mlDsaExpandedKey = (set: MlDsaSet, seed: Uint8Array): Buffer =>
+  asBuffer(getSigner(set).keygen(seed).secretKey);
+
+/**
+ * Signs in JavaScript. The code does not run in constant time, and numbers derived from the key
+ * stay in memory until they are garbage collected.
+ * @param key the caller wipes `expanded`
+ * @param random 32 bytes, for a hedged signature
+ * @throws KeyspanError HsmDataInvalid for a μ that is not 64 bytes long
+ */
+export function signMlDsa(
+  { set, expanded }: { readonly set: MlDsaSet; readonly expanded: Uint8Array },
+  input: MlDsaInput,
+  random: Uint8Array,
+): Buffer {
+  const mu = computeMu(extractTr(expanded), input);
+  return asBuffer(getSigner(set).sign(expanded, mu, random, true));
+}
+
+/** @throws KeyspanError HsmDataInvalid for a μ that is not 64 bytes long */
+export function verifyMlDsa(
+  { set, publicKey }: { readonly set: MlDsaSet; readonly publicKey: Uint8Array },
+  input: MlDsaInput & { readonly signature: Uint8Array },
+): boolean {
+  const mu = computeMu(hashPublicKey(publicKey), input);
+  return getSigner(set).verify(publicKey, mu, input.signature, true);
+}

@@ -1,0 +1,140 @@
+import type { Events } from '../../audit/events.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
+import type { Partition } from '../../cluster/partitions/partition.js';
+import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
+import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import type { Logger } from '../../core/logs/log.js';
+import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
+import { createToken } from '../token-actions.js';
+import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/operator.js';
+import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+
+interface TokenParts {
+  readonly config: { readonly pkcs11Profile: string };
+  readonly ending: AbortController;
+  readonly events: Events;
+  readonly log: Logger;
+}
+
+interface NamedToken {
+  readonly serial: string;
+  readonly pin: string;
+  /** the version of the token file with which the PIN was last tried, and whether it was right */
+  tried?: { readonly file: string | undefined; readonly isRight: boolean };
+}
+
+/**
+ * Creates the tokens that seeds and `--token` request, and remembers one of them for `keyspan env`.
+ */
+export class SeededTokens {
+  readonly #context: TokenParts;
+  readonly #clusters: ClusterSet;
+  /** prevents concurrent requests from creating two tokens with the same label */
+  readonly #lock = new ReadWriteLock();
+  /** the first token of the most recent request; its PIN is kept only in memory */
+  #named: NamedToken | undefined;
+
+  constructor(context: TokenParts, clusters: ClusterSet) {
+    this.#context = context;
+    this.#clusters = clusters;
+  }
+
+  /**
+   * Creates the tokens whose labels do not exist yet, and leaves existing tokens unchanged. A token
+   * that no HSM can serve is only reported, because the remedies need a running daemon.
+   * @throws KeyspanError KeyspanUsage unless the profile is `softhsm`
+   */
+  async apply(specs: readonly TokenSpec[]): Promise<TokenSeedResult> {
+    const { config, ending } = this.#context;
+    if (config.pkcs11Profile !== 'softhsm') {
+      const message =
+        `Tokens need the softhsm profile, but the installation is running with the ` +
+        `${config.pkcs11Profile} profile. To change that, run ` +
+        '`keyspan restart --pkcs11-profile softhsm`.';
+      throw new KeyspanError('KeyspanUsage', message);
+    }
+    return await this.#lock.exclusive(async () => {
+      const result = { made: 0, present: 0, withOtherPin: [] as string[] };
+      const unavailable: string[] = [];
+      for (const spec of specs) {
+        if (ending.signal.aborted) break;
+        const existing = this.#list().find(({ info }) => info?.label === spec.label);
+        if (!existing && findTokenCluster(this.#clusters.all)?.members.length === 0) {
+          unavailable.push(spec.label);
+          continue;
+        }
+        const { serial } = existing ?? (await this.#create(spec));
+        const hasPin = !existing || (await this.#hasPin(existing, spec.pin));
+        result[existing ? 'present' : 'made'] += 1;
+        if (hasPin === undefined) unavailable.push(spec.label);
+        if (hasPin === false) result.withOtherPin.push(spec.label);
+        if (spec === specs[0]) this.#remember(serial, spec.pin, hasPin);
+      }
+      return { ...result, ...(unavailable.length > 0 && { unavailable }) };
+    });
+  }
+
+  /**
+   * Returns the first token of the most recent request, or else the oldest token, or else the free
+   * slot.
+   */
+  async findDefault(): Promise<DefaultToken> {
+    const tokens = this.#list();
+    const named = tokens.find(({ serial }) => serial === this.#named?.serial);
+    const { info, slot = 0 } = named ?? tokens[0] ?? {};
+    // some applications pad labels with NUL, which no environment variable can hold
+    const [label = ''] = (info?.label ?? '').split('\0');
+    return {
+      label,
+      slot,
+      pin: named && this.#named ? await this.#confirmPin(named, this.#named) : '',
+    };
+  }
+
+  /** Keeps `keyspan env` current after the operator has changed a PIN. */
+  notePin(serial: string, pin: string): void {
+    if (this.#named?.serial === serial) this.#named = { serial, pin };
+  }
+
+  #remember(serial: string, pin: string, isRight: boolean | undefined): void {
+    const file = this.#list().find((token) => token.serial === serial)?.tokenFileId;
+    this.#named = { serial, pin, tried: { file, isRight: isRight ?? false } };
+  }
+
+  /**
+   * An application or a restored snapshot may have changed the PIN.
+   * @returns an empty string if the remembered PIN is no longer right
+   */
+  async #confirmPin(token: Partition, named: NamedToken): Promise<string> {
+    const file = token.tokenFileId;
+    if (named.tried?.file !== file) {
+      const isRight = await this.#hasPin(token, named.pin);
+      if (isRight === undefined) return '';
+      named.tried = { file, isRight };
+    }
+    return named.tried?.isRight ? named.pin : '';
+  }
+
+  #list(): Partition[] {
+    return findTokenCluster(this.#clusters.all)?.partitions.list() ?? [];
+  }
+
+  async #create({ label, pin, soPin = pin }: TokenSpec): Promise<{ serial: string }> {
+    const options = { clusters: () => this.#clusters.all, events: this.#context.events };
+    return await createToken(options, { label, pin, soPin });
+  }
+
+  /** @returns undefined if no HSM can serve the token */
+  async #hasPin(token: Partition, pin: string): Promise<boolean | undefined> {
+    const { isUserPin } = await import('../../pkcs11/softhsm/inspection.js');
+    try {
+      if (await isUserPin(token, Buffer.from(pin))) return true;
+    } catch (error) {
+      if (!isKeyspanError(error, 'VaultUnavailable')) throw error;
+      this.#context.log.warn({ err: error, serial: token.serial }, 'a seeded token is unavailable');
+      return undefined;
+    }
+    this.#context.log.warn({ serial: token.serial }, 'a seeded token exists with another PIN');
+    return false;
+  }
+}

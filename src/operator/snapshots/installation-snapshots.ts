@@ -1,0 +1,242 @@
+import { randomBytes } from 'node:crypto';
+import type { Events } from '../../audit/events.js';
+import { isActivated } from '../../cluster/records/cluster-states.js';
+import { USERS } from '../../cluster/records/new-cluster.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { waitForAnyHsm } from '../../cluster/sessions/wait-for-hsm.js';
+import { KeyRestore } from '../../cluster/control-plane/key-restore.js';
+import { inlineSh } from '../../core/text/shell-words.js';
+import type { Sealer } from '../../store/sealed.js';
+import { listRevivedKeys } from './revived-keys.js';
+import { copyKeys, liveKeysIn, type SavedCluster } from './saved-cluster.js';
+import type { CommitPart } from '../../core/commit.js';
+import { deadlineIn } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { ClusterId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { TaskQueue } from '../../core/tasks/queue.js';
+import { OLD_STORE_ADVICE } from '../../core/recovery/recovery-advice.js';
+import type { KmsMemory } from '../../aws/kms/kms.js';
+import type { SnapshotStatus, RestoredSnapshot } from '../../protocol/keyspan/operator.js';
+import type { S3 } from '../../aws/s3/s3.js';
+import { KEYSPACE } from '../../store/keyspace.js';
+import {
+  NETWORK_PREFIXES,
+  RESTORED_PREFIXES,
+  StateMirror,
+  type StateImage,
+} from '../../store/state-image.js';
+import type { Store } from '../../store/store.js';
+import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
+import { findChanges, restoreRecords } from './restore-records.js';
+
+const LAST_COPIES = 'A snapshot may hold the last copy of a deleted key.';
+
+export interface InstallationSnapshotsOptions {
+  readonly store: Store;
+  readonly sealer: Sealer;
+  readonly clusters: () => readonly RunningCluster[];
+  readonly kms: KmsMemory;
+  readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'sweep'>> };
+  readonly events: Pick<Events, 'operatorEvent'>;
+}
+
+interface TakenSnapshot extends SnapshotStatus {
+  readonly image: StateImage;
+  readonly clusters: readonly SavedCluster[];
+  /** lets the HSMs and S3 delete the keys and files that they keep for this snapshot */
+  readonly release: () => void;
+}
+
+/**
+ * Snapshots of what users changed, and restores between tests. They are in this daemon's memory:
+ * copies of the store's records, and masked users and keys of the HSMs. A restore writes the
+ * differences back as a new commit, so everything that follows the store follows it.
+ */
+export class InstallationSnapshots implements AsyncDisposable {
+  readonly #options: InstallationSnapshotsOptions;
+  readonly #taken = new Map<string, TakenSnapshot>();
+  readonly #turns = new TaskQueue({ concurrent: 1, waiting: 64, refusal: 'KeyspanRefused' });
+  #mirror: Promise<StateMirror> | undefined;
+
+  constructor(options: InstallationSnapshotsOptions) {
+    this.#options = options;
+  }
+
+  list(): SnapshotStatus[] {
+    return [...this.#taken.values()].map(({ id, created }) => ({ id, created }));
+  }
+
+  /** @throws KeyspanError KeyspanUsage */
+  delete(id: string): void {
+    const { release } = this.#find(id);
+    this.#taken.delete(id);
+    release();
+  }
+
+  #find(id: string): TakenSnapshot {
+    const found = this.#taken.get(id);
+    if (found) return found;
+    const message = `There is no snapshot ${id}. Snapshots are lost when the daemon stops.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+
+  /**
+   * @throws KeyspanError KeyspanRefused if the name is taken, there are too many snapshots, or a
+   * cluster has no active HSM
+   */
+  take(name?: string): Promise<SnapshotStatus> {
+    return this.#turns.run(async () => {
+      if (name !== undefined && this.#taken.has(name)) {
+        const remove = inlineSh`keyspan snapshot delete ${name}`;
+        const advice = `Choose another name, or run ${remove} first. ${LAST_COPIES}`;
+        const message = `${name} exists. ${advice}`;
+        throw new KeyspanError('KeyspanRefused', message);
+      }
+      if (this.#taken.size >= LIMITS.snapshots_max) {
+        const message = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
+        const advice = 'Delete one that you no longer need: keyspan snapshot delete ID';
+        throw new KeyspanError('KeyspanRefused', `${message} ${LAST_COPIES} ${advice}`);
+      }
+      const clusters = await this.#servingClusters();
+      await this.#options.kms.write();
+      const users = await Promise.all(clusters.map((cluster) => cluster.users.save()));
+      const s3 = await this.#options.s3.load();
+      const { image, keys, releaseFiles } = await s3.retainFiles(() => this.#copy(clusters));
+      const id = name ?? `snapshot-${randomBytes(4).toString('hex')}`;
+      const created = new Date().toISOString();
+      const saved = clusters.map((cluster, at) => ({
+        id: cluster.id,
+        users: users[at] as Uint8Array,
+        keys: keys[at] as SavedCluster['keys'],
+      }));
+      const releases = clusters.map((cluster, at) => cluster.withhold(keys[at] ?? new Map()));
+      const release = (): void => [...releases, releaseFiles].forEach((end) => end());
+      this.#taken.set(id, { id, created, image, clusters: saved, release });
+      this.#options.events.operatorEvent({ action: 'snapshot take', target: id });
+      return { id, created };
+    });
+  }
+
+  /**
+   * Lists the clusters that may hold users' keys, or held them in a snapshot.
+   * @throws KeyspanError KeyspanRefused if one of them has no active HSM
+   */
+  async #servingClusters(earlier: readonly SavedCluster[] = []): Promise<RunningCluster[]> {
+    const known = new Set(earlier.map(({ id }) => id));
+    const active = this.#options
+      .clusters()
+      .filter(
+        ({ id, record, members }) => known.has(id) || (isActivated(record) && members.length > 0),
+      );
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    for (const cluster of active) {
+      if (!(await waitForAnyHsm(() => cluster.members, deadline))) {
+        const { id } = cluster;
+        const message = `No HSM of ${id} is active, but snapshots include its users and keys.`;
+        throw new KeyspanError('KeyspanRefused', message);
+      }
+      if (cluster.isStoreBehind) throw new KeyspanError('KeyspanRefused', OLD_STORE_ADVICE);
+    }
+    return active;
+  }
+
+  /** Reads the records and keys repeatedly until they are consistent with each other. */
+  async #copy(
+    clusters: readonly RunningCluster[],
+  ): Promise<{ image: StateImage; keys: SavedCluster['keys'][] }> {
+    const last = [...this.#taken.values()].at(-1)?.clusters ?? [];
+    let keys = clusters.map(
+      ({ id }): SavedCluster['keys'] => last.find((one) => one.id === id)?.keys ?? new Map(),
+    );
+    for (let attempt = 0; attempt < LIMITS.restore_attempts_max; attempt += 1) {
+      const image = await this.#read();
+      const copies = await Promise.all(
+        clusters.map((cluster, at) =>
+          copyKeys(cluster, liveKeysIn(image, cluster.id), keys[at] ?? new Map()),
+        ),
+      );
+      keys = copies.map((copy) => copy.keys);
+      if (!copies.some(({ isNew }) => isNew)) return { image, keys };
+    }
+    const message = 'Requests keep creating keys. Take the snapshot again once they have finished.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+
+  async #read(): Promise<StateImage> {
+    this.#mirror ??= StateMirror.open(this.#options.store);
+    const ledgers = this.#options.clusters().map(({ id }) => KEYSPACE.ledger(id));
+    const prefixes = [
+      ...RESTORED_PREFIXES,
+      ...NETWORK_PREFIXES,
+      KEYSPACE.allKmsKeyStores,
+      ...ledgers,
+    ];
+    return await (await this.#mirror).read(prefixes);
+  }
+
+  /**
+   * Restores what the snapshot contains and removes anything newer.
+   * @throws KeyspanError KeyspanUsage for an unknown id; KeyspanRefused, VaultNotDurable
+   */
+  restore(id: string): Promise<RestoredSnapshot> {
+    return this.#turns.run(async () => {
+      const { created, image, clusters } = this.#find(id);
+      const serving = await this.#servingClusters(clusters);
+      const present = new Map(serving.map((one) => [one.id, one]));
+      const saved = clusters.flatMap((one) => {
+        const cluster = present.get(one.id);
+        return cluster ? [{ ...one, cluster }] : [];
+      });
+      const now = await this.#read();
+      requireKeyStores(image, now);
+      const revived = listRevivedKeys({ earlier: image, present: now }, this.#options.sealer);
+      this.#options.kms.forget();
+      await this.#takeBack(image, saved, clustersOfKeyStores(now));
+      // the files of newer objects
+      (await this.#options.s3.load()).sweep();
+      this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
+      return { id, created, ...(revived.length > 0 && { revivedAccessKeys: revived }) };
+    });
+  }
+
+  /** @param connected the clusters of key stores */
+  async #takeBack(
+    earlier: StateImage,
+    saved: readonly (SavedCluster & { readonly cluster: RunningCluster })[],
+    connected: ReadonlySet<string>,
+  ): Promise<void> {
+    const keys = new Map<ClusterId, KeyRestore>(
+      saved.map((one) => [one.id, new KeyRestore(one.cluster, one.keys)]),
+    );
+    const leaves: (() => void)[] = [];
+    try {
+      for (const { cluster } of saved) leaves.push(cluster.gate.enter());
+      const { store, kms } = this.#options;
+      const records = { store, earlier, keys, read: () => this.#read() };
+      // copying keys takes time, and user changes are blocked during the commit
+      await findChanges(records);
+      /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */
+      const commit = (parts: readonly CommitPart[]): Promise<void> => {
+        const next = saved[parts.length];
+        if (!next) return restoreRecords(records, parts);
+        // leave kmsuser alone, because KMS changes its password when it connects
+        const unchanged = connected.has(next.id) ? [USERS.kms] : [];
+        return next.cluster.users.restoreUsers(next.users, unchanged, (own) =>
+          commit([...parts, own]),
+        );
+      };
+      await commit([]);
+      const present = await this.#read();
+      kms.settle();
+      for (const [id, restore] of keys) await restore.revertRecords(liveKeysIn(present, id));
+    } finally {
+      for (const restore of keys.values()) restore[Symbol.dispose]();
+      for (const leave of leaves) leave();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await (await this.#mirror)?.[Symbol.asyncDispose]();
+  }
+}

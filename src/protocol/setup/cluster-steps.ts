@@ -1,0 +1,95 @@
+// Sequences of CloudHSM calls that the command line shares with the console's pages.
+import type { CloudHsmCluster, CloudHsmHsm } from '../aws/cloudhsm.js';
+import { findOnlyRevival } from './next-step.js';
+import type { BackupStatus } from '../keyspan/backup-actions.js';
+import type { HsmStatus } from '../keyspan/operator.js';
+
+/** How to reach the CloudHSM API, as the root of a cluster's account and in its region. */
+export interface ClusterSteps {
+  cloudHsm<Result>(action: string, params: Readonly<Record<string, unknown>>): Promise<Result>;
+  /** @returns undefined once the cluster has been deleted */
+  describeCluster(id: string): Promise<CloudHsmCluster | undefined>;
+  /** @returns the HSMs of the cluster's status, which may lag behind the API */
+  listHsms(id: string): Promise<readonly HsmStatus[]>;
+  /**
+   * Polls until `find` returns something.
+   * @param what completes "waiting for"
+   */
+  waitFor<T>(what: string, find: () => Promise<T | undefined | false>): Promise<T>;
+  refusal(message: string): Error;
+}
+
+export interface NewCluster {
+  readonly backup?: BackupStatus | undefined;
+  /** by default the backup's, or else FIPS */
+  readonly mode?: 'FIPS' | 'NON_FIPS' | undefined;
+  readonly subnets?: readonly string[] | undefined;
+}
+
+/** Two zones, as a key store needs. Each new id would reserve a block of addresses for good. */
+const SUBNETS = ['subnet-0000000000000000a', 'subnet-0000000000000000b'];
+
+export async function requestCluster(
+  steps: ClusterSteps,
+  { backup, mode, subnets = SUBNETS }: NewCluster,
+): Promise<{ id: string; zones: string[] }> {
+  const { Cluster } = await steps.cloudHsm<{ Cluster: CloudHsmCluster }>('CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: mode ?? (backup ? backup.mode : 'FIPS'),
+    SourceBackupId: backup?.id,
+    SubnetIds: subnets,
+  });
+  return { id: Cluster.ClusterId ?? '', zones: Object.keys(Cluster.SubnetMapping ?? {}).sort() };
+}
+
+export async function waitForState(steps: ClusterSteps, id: string, state: string): Promise<void> {
+  const hasState = async (): Promise<boolean> => (await steps.describeCluster(id))?.State === state;
+  await steps.waitFor(`${id} to be ${state}`, hasState);
+}
+
+/** Creates an HSM, and waits until it is active. */
+export async function createHsm(
+  steps: ClusterSteps,
+  id: string,
+  zone: string | undefined,
+): Promise<void> {
+  const params = { ClusterId: id, AvailabilityZone: zone };
+  const { HsmId } = (await steps.cloudHsm<{ Hsm: CloudHsmHsm }>('CreateHsm', params)).Hsm;
+  await steps.waitFor(`${HsmId} to be ACTIVE`, async () => {
+    const hsm = (await steps.describeCluster(id))?.Hsms?.find((one) => one.HsmId === HsmId);
+    if (!hsm) throw steps.refusal(`${HsmId} was deleted meanwhile.`);
+    // the API does not tell an HSM that failed from one that is still being created
+    const { state, reason } = (await steps.listHsms(id)).find((one) => one.id === HsmId) ?? {};
+    if (state !== 'FAILED') return state === 'ACTIVE' && hsm.State === 'ACTIVE';
+    throw steps.refusal(`${HsmId} is FAILED: ${reason ?? 'see keyspan logs'}`);
+  });
+}
+
+/** Deletes a cluster's HSMs and then the cluster, and waits until it is gone. */
+export async function deleteWithHsms(steps: ClusterSteps, id: string): Promise<void> {
+  const { Hsms = [], State } = (await steps.describeCluster(id)) ?? {};
+  // the last HSM makes the final backup, so it must be one that is in service
+  const needsBackup = Hsms.length > 0 && !State?.includes('INITIALIZE');
+  const revival = needsBackup && findOnlyRevival(await steps.listHsms(id))?.command;
+  if (revival) {
+    throw steps.refusal(`${id} needs an active HSM for its final backup. First run: ${revival}`);
+  }
+  const rank = (hsm: CloudHsmHsm): number => Number(hsm.State === 'ACTIVE');
+  for (const hsm of Hsms.toSorted((a, b) => rank(a) - rank(b))) await deleteHsm(steps, id, hsm);
+  if (State !== 'DELETE_IN_PROGRESS') await steps.cloudHsm('DeleteCluster', { ClusterId: id });
+  await steps.waitFor(`${id} to be deleted`, async () => !(await steps.describeCluster(id)));
+}
+
+/** @throws the steps' refusal if the HSM stays, because keys would be lost with it */
+export async function deleteHsm(
+  steps: ClusterSteps,
+  id: string,
+  { HsmId, State }: Pick<CloudHsmHsm, 'HsmId' | 'State'>,
+): Promise<void> {
+  if (State !== 'DELETE_IN_PROGRESS') await steps.cloudHsm('DeleteHsm', { ClusterId: id, HsmId });
+  await steps.waitFor(`${HsmId} to be deleted`, async () => {
+    const hsm = (await steps.describeCluster(id))?.Hsms?.find((one) => one.HsmId === HsmId);
+    if (!hsm || hsm.State === 'DELETE_IN_PROGRESS') return !hsm;
+    throw steps.refusal(`${id} still has ${HsmId}. ${hsm.StateMessage ?? ''}`);
+  });
+}

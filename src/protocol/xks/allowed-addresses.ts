@@ -1,0 +1,53 @@
+import { lookup as resolveName, type LookupAddress } from 'node:dns';
+import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { LOOPBACK } from '../../core/text/address-range.js';
+import { XksFailure } from './failure.js';
+
+/** The addresses at which KMS may connect to proxies. Only loopback is allowed by default. */
+export class AllowedAddresses {
+  readonly #list = new BlockList();
+
+  /** @param ranges addresses and CIDR blocks, as `isAddressRange` accepts them */
+  constructor(ranges: readonly string[] = LOOPBACK) {
+    for (const range of ranges) {
+      const [address = '', prefix = getFamily(address) === 'ipv6' ? 128 : 32] = range.split('/');
+      this.#list.addSubnet(address, Number(prefix), getFamily(address));
+    }
+  }
+
+  has(address: string): boolean {
+    return isIP(address) !== 0 && this.#list.check(address, getFamily(address));
+  }
+
+  /**
+   * Checks an IP address that appears literally in a URL, since no name lookup happens for it.
+   * @throws XksFailure
+   */
+  requireHost(host: string): void {
+    if (isIP(host) !== 0 && !this.has(host)) throw refused(host, [host]);
+  }
+
+  /**
+   * Resolves a name for one connection, keeping only allowed addresses. What the name resolves to
+   * at any other time is irrelevant.
+   */
+  readonly lookup: LookupFunction = (host, options, callback) => {
+    resolveName(host, { ...options, all: true }, (error, found) => {
+      if (error) return callback(error, []);
+      const allowed = found.filter(({ address }) => this.has(address));
+      const [first] = allowed;
+      if (!first) return callback(refused(host, found.map(getAddress)), []);
+      if (options.all) return callback(null, allowed);
+      return callback(null, first.address, first.family);
+    });
+  };
+}
+
+const getAddress = ({ address }: LookupAddress): string => address;
+const getFamily = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
+
+const refused = (host: string, addresses: readonly string[]): XksFailure =>
+  new XksFailure(
+    'AddressRefused',
+    `${host} resolves to ${addresses.join(', ')}, which is not allowed`,
+  );

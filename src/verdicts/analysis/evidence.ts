@@ -1,0 +1,86 @@
+// What shows that a verdict has seen the program under test. Pure.
+import { sum, sumCounts } from '../../core/counts.js';
+import { OWN_PROGRAM, UNKNOWN_CALLER, type RunRecord } from '../../protocol/keyspan/record.js';
+import { isAboutSeed, type RequestReport } from '../../protocol/keyspan/request-check.js';
+
+const SET_UP_PROGRAMS: readonly string[] = ['softhsm2-util', OWN_PROGRAM];
+
+/** Seeds, hooks, `softhsm2-util` and Keyspan's set-up commands are not the program. */
+interface Evidence {
+  /** whether it has made PKCS #11 calls */
+  readonly hasCalls: boolean;
+  /** whether it has sent AWS requests */
+  readonly hasRequests: boolean;
+  /** whether a request had valid credentials and a known action */
+  readonly hasReachedAction: boolean;
+  /** whether a request has succeeded. One that fails can break no rule */
+  readonly hasAnswers: boolean;
+}
+
+export function findEvidence(record: RunRecord): Evidence {
+  const { callCount, calls, drill, selection } = record;
+  const { requests, setUpRequests, failures = [] } = record.requests;
+  const programs = calls ? Object.keys(calls.programs) : drill?.programs;
+  const isTested = (name: string): boolean => !!selection || !SET_UP_PROGRAMS.includes(name);
+  const counted = failures.filter(({ caller }) => caller !== UNKNOWN_CALLER);
+  const unknownActions = counted.filter(({ action }) => action.endsWith(':Unknown'));
+  return {
+    hasCalls: programs?.some(isTested) ?? callCount > 0,
+    hasRequests: requests > setUpRequests || failures.length > 0,
+    hasReachedAction: requests > setUpRequests + sum(unknownActions.map(({ count }) => count)),
+    hasAnswers: requests > setUpRequests + sum(counted.map(({ count }) => count)),
+  };
+}
+
+export interface Expectations {
+  /** whether AWS requests alone are not enough */
+  readonly expectsCalls?: boolean | undefined;
+  /** whether PKCS #11 calls alone are not enough */
+  readonly expectsRequests?: boolean | undefined;
+  /** `--expect-errors`: requests that have failed are enough */
+  readonly expectErrors?: boolean | undefined;
+}
+
+const NO_TOKEN =
+  'The program found no token, so its PKCS #11 calls were not checked. ' +
+  'With --no-cluster, the command must first create and activate a cluster.';
+const ALL_FAILED = 'Every AWS request failed, so nothing was checked.';
+
+/** Says why no verdict on this record can be a pass, although it may have no findings. */
+export function explainMissingEvidence(
+  record: RunRecord,
+  { expectsCalls, expectsRequests, expectErrors }: Expectations,
+): string | undefined {
+  const { hasCalls, hasRequests, hasReachedAction, hasAnswers } = findEvidence(record);
+  if (!hasCalls && !hasRequests && isEmpty(record)) return explainEmptyRecord(record);
+  const lacksToken = hasCalls && Boolean(record.calls?.foundNoToken);
+  if (expectsCalls && !hasCalls) return 'PKCS #11 calls were expected, but the program made none.';
+  // a TLS library may load a watched module by itself, but Keyspan's is loaded on purpose
+  const needsToken = expectsCalls === true || record.library === undefined;
+  if (lacksToken && needsToken && !expectsRequests) return NO_TOKEN;
+
+  if (hasAnswers) return undefined;
+  if (hasReachedAction && expectErrors) return undefined;
+  if (hasCalls && !expectsRequests) return lacksToken ? NO_TOKEN : undefined;
+
+  if (hasReachedAction) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
+  if (hasRequests) return `${ALL_FAILED} Each had invalid credentials or an unknown action.`;
+  return 'Only set-up commands were seen, so the program was not checked.';
+}
+
+const isEmpty = ({ calls, callCount, requests }: RunRecord): boolean =>
+  (calls?.calls ?? callCount) + requests.requests === 0;
+
+function explainEmptyRecord({ requests: { findings, notes } }: RunRecord): string {
+  return [...findings, ...notes].every(isAboutSeed)
+    ? 'No call reached Keyspan, so nothing was checked.'
+    : "HSM users' commands were judged, but a pass needs a PKCS #11 call or an AWS request.";
+}
+
+/** Lists the program's failed requests by action and error, the most frequent first. */
+export function formatFailures({ failures = [] }: Pick<RequestReport, 'failures'>): string[] {
+  const counts = sumCounts(failures.map((one) => ({ [`${one.action} ${one.error}`]: one.count })));
+  const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a);
+  const list = sorted.map(([name, times]) => `${name} (${times})`).join(', ');
+  return list ? [`Failed requests: ${list}`] : [];
+}

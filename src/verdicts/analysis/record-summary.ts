@@ -1,0 +1,30 @@
+// What `keyspan report` and its `--policy` say about a record, for the console. Pure.
+import type { OwnRecord, RecordSummary } from '../../protocol/keyspan/record.js';
+import { listCoverage } from './coverage.js';
+import { explainMissingEvidence, findEvidence, formatFailures } from './evidence.js';
+import { describeFatalGaps, describeGap, joinWaits } from './record-text.js';
+import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from './used-policies.js';
+
+function describePolicies(permissions: OwnRecord['permissions']): RecordSummary['policies'] {
+  if (permissions.isTruncated) return [];
+  return listUsedPolicies(permissions.uses).map((used) => ({
+    holder: used.holder,
+    text: JSON.stringify(used.policy, null, 2),
+    remarks: [NOT_PROVED, ...listPolicyRemarks(used, permissions)],
+  }));
+}
+
+export function summarize({ record, permissions }: OwnRecord): RecordSummary {
+  const { calls, requests, running } = record;
+  const { hasCalls, hasRequests } = findEvidence(record);
+  return {
+    record,
+    gaps: joinWaits(record.gaps).map(describeGap),
+    failures: formatFailures(requests),
+    hasSeen: hasCalls || hasRequests,
+    obstacle: describeFatalGaps(record) ?? explainMissingEvidence(record, {}),
+    coverage: calls ? listCoverage({ ...calls, ...requests, running }) : [],
+    isTruncated: permissions.isTruncated,
+    policies: describePolicies(permissions),
+  };
+}

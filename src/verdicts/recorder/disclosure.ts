@@ -1,0 +1,54 @@
+// What a record says about users' requests and policies. Records go to files that anyone may read,
+// and to CI summaries. So they have names: of callers, resources, actions, statements and condition
+// keys, and what a policy needs in order to name a key. They have none of the values that a request
+// or a condition holds, such as an external id or those of an encryption context.
+import type { ApiCallEvent } from '../../audit/api-call.js';
+import type { ObservedAuthorization } from '../../auth/policies/permission-observer.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
+import type { Permission, Use } from './permissions/permission-set.js';
+
+/** What has allowed a permission. */
+export type Source = Pick<Permission, 'source' | 'condition' | 'unmetCondition'>;
+
+/** A request that is refused early may have a name of any length. */
+export const shortenName = (name: string | undefined): string | undefined =>
+  name?.slice(0, LIMITS.record_text_max_chars);
+
+export const discloseReason = ({ reason, reasonWithoutValues }: DenialExplanation): string =>
+  reasonWithoutValues ?? reason;
+
+/** Without an explanation, it has what the caller was told. */
+export function discloseDenial({ denial, message = '', resource }: ApiCallEvent) {
+  const reason = denial ? discloseReason(denial as DenialExplanation) : message;
+  return { resource: shortenName(resource), reason: shortenName(reason) ?? '' };
+}
+
+export function discloseUse(
+  asked: ObservedAuthorization,
+  { source, condition, unmetCondition }: Source,
+  { holder, isNewKey }: { readonly holder: string; readonly isNewKey: boolean },
+): Use {
+  const { request, resourcePattern, keyTags, requestTags, isOptional, isUncertain } = asked;
+  const context = request.context();
+  const permission = {
+    holder,
+    action: request.action,
+    resource: resourcePattern ?? request.resource,
+    isPattern: resourcePattern !== undefined,
+    isOptional,
+    isUncertain: isUncertain || undefined,
+    key: keyTags && {
+      aliases: context.get('kms:resourcealiases') ?? [],
+      requestAlias: context.get('kms:requestalias')?.[0],
+      tags: keyTags,
+      isNew: isNewKey,
+    },
+    requestTags,
+    viaService: context.get('kms:viaservice')?.[0],
+    source,
+    condition,
+    unmetCondition,
+  };
+  return { permission, contextKeys: context.get('kms:encryptioncontextkeys') };
+}

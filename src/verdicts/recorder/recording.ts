@@ -1,0 +1,235 @@
+import { join } from 'node:path';
+import type { Events } from '../../audit/events.js';
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { createExclusively } from '../../core/files/exclusive-file.js';
+import type { Home } from '../../core/home-paths.js';
+import type { CallFaults } from '../../operator/faults/call-faults.js';
+import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
+import type { FinishedCall, Tracer } from '../../pkcs11/trace/tracer.js';
+import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
+import { findEvidence } from '../analysis/evidence.js';
+import type { RunningTests } from './running-tests.js';
+import type { DrillRun } from './drills/drill-run.js';
+import type { HsmTrouble } from './drills/hsm-trouble.js';
+import { ProgramFilter } from './program-filter.js';
+import { RequestLog } from './request-log.js';
+import { RoleRun } from './permissions/role-run.js';
+import type { Roles } from './permissions/roles.js';
+import { openSocketLookup } from './socket-inode.js';
+import type { WasteList } from './waste/waste-list.js';
+import { getTimeScale } from '../../core/tasks/required-waits.js';
+
+export interface RecordingParts {
+  readonly config: {
+    readonly home: Home;
+    readonly ephemeral: boolean;
+    readonly softhsm: boolean;
+    readonly timeScale: number;
+    readonly requireWaits?: boolean;
+    readonly module?: string | undefined;
+  };
+  readonly events: Events;
+  readonly tests: RunningTests;
+  readonly tracer: Tracer;
+  readonly isFips: () => boolean;
+  /** whether someone else may be using the installation, so that no drill or role may disturb it */
+  readonly isShared?: boolean;
+  /** absent if a drill cannot inject its failures here */
+  readonly injection: { readonly faults: CallFaults; readonly hsms: HsmTrouble } | undefined;
+}
+
+/** Every daemon keeps a record, but few need this. */
+const loadOptionalCode = async () => ({
+  ...(await import('../../pkcs11/check/cloudhsm-check.js')),
+  ...(await import('./drills/drill-run.js')),
+  ...(await import('./key-journal.js')),
+  ...(await import('./waste/call-waste.js')),
+  ...(await import('./waste/request-waste.js')),
+  ...(await import('./waste/waste-list.js')),
+});
+type OptionalCode = Awaited<ReturnType<typeof loadOptionalCode>>;
+
+/** One record while it is being written. */
+export class Recording {
+  readonly #plan: RecordPlan;
+  readonly #parts: RecordingParts;
+  readonly #programs: ProgramFilter | undefined;
+  readonly #requests: RequestLog;
+  readonly #check: CloudHsmCheck | undefined;
+  readonly #waste: WasteList | undefined;
+  readonly #drill: DrillRun | undefined;
+  readonly #before: Pick<Tracer, 'total' | 'unseen' | 'unanswered'>;
+  /** what stops each part */
+  readonly #stops: (() => unknown)[];
+  /** until there is a role, and for good after `keyspan up`, every request bypasses it */
+  readonly #noRole = new RoleRun({ arn: '', caller: undefined, permissions: undefined });
+  #role: RoleRun | undefined;
+
+  private constructor(plan: RecordPlan, parts: RecordingParts, code: OptionalCode | undefined) {
+    const { events, tests, tracer } = parts;
+    this.#plan = plan;
+    this.#parts = parts;
+    this.#before = { total: tracer.total, unseen: tracer.unseen, unanswered: tracer.unanswered };
+    this.#programs = plan.programs && new ProgramFilter(plan.programs);
+    this.#requests = new RequestLog(tests, this.#programs, plan.check);
+    this.#stops = [events.watchCalls(this.#requests)];
+    for (const listener of events.onRecordStart) listener();
+    if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
+    for (const event of [...events.seedBreaches.values()].flat()) this.#requests.noteBreach(event);
+    this.#check = code && this.#startCheck(code);
+    this.#waste = code && this.#startWaste(code);
+    this.#drill = code && this.#startDrill(code);
+  }
+
+  static async start(plan: RecordPlan, parts: RecordingParts): Promise<Recording> {
+    const code = plan.check || plan.drill ? await loadOptionalCode() : undefined;
+    if (plan.programs || plan.drill) await openSocketLookup();
+    // otherwise the record would get earlier calls
+    await parts.tracer.settle();
+    return new Recording(plan, parts, code);
+  }
+
+  /** grows whenever the record gains more than a count */
+  get size(): number {
+    return this.#requests.size + (this.#check?.size ?? 0) + (this.#waste?.size ?? 0);
+  }
+
+  /** the ARN of its role or user, after `startRole` */
+  get role(): string | undefined {
+    return this.#role?.arn;
+  }
+
+  /** @throws the errors of `Roles.start` */
+  async startRole(roles: Roles | undefined): Promise<string> {
+    const { role: request } = this.#plan;
+    if (!roles || !request) throw new KeyspanError('KeyspanRefused', 'The record has no role.');
+    if (this.#parts.isShared)
+      throw new KeyspanError('KeyspanRefused', 'This needs a temporary installation.');
+    const run = (this.#role ??= await roles.start(request));
+    this.#stops.push(() => roles.end(run));
+    return run.arn;
+  }
+
+  async read(): Promise<RunRecord> {
+    await this.#parts.tracer.settle();
+    await this.#check?.settle();
+    return this.content;
+  }
+
+  /** Unlike `read`, it does not wait for the calls that programs have sent. */
+  get content(): RunRecord {
+    const { tracer, config } = this.#parts;
+    const record: RunRecord = {
+      version: 1,
+      library: config.module ?? (config.softhsm ? 'SoftHSM2' : undefined),
+      callCount: tracer.total - this.#before.total,
+      calls: this.#check?.report,
+      waste: this.#waste?.report,
+      requests: this.#requests.report,
+      callersOfFindings: this.#requests.callersOfFindings,
+      denials: this.#requests.denials,
+      gaps: [],
+      running: (tracer.source?.listPrograms() ?? []).map(({ program }) => program),
+      hasLastingChange: this.#requests.hasLastingChange,
+      hasCreatedHsm: this.#requests.slowSteps.has('cloudhsm:CreateHsm') || undefined,
+      selection: this.#programs?.selection,
+      role: this.#role?.observation,
+      drill: this.#drill?.observation,
+    };
+    return { ...record, gaps: this.#listGaps(record).filter(({ count }) => count > 0) };
+  }
+
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) await stop();
+  }
+
+  #startCheck(code: OptionalCode): CloudHsmCheck | undefined {
+    const { check: target, folder } = this.#plan;
+    if (!target) return undefined;
+    const { tests, isFips } = this.#parts;
+    const journal = folder === undefined ? undefined : new code.KeyJournal(join(folder, 'keys'));
+    const check = new code.CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests, journal);
+    this.#listen((call) => check.check(call));
+    return check;
+  }
+
+  #startWaste(code: OptionalCode): WasteList | undefined {
+    if (!this.#plan.check) return undefined;
+    const { events, tests } = this.#parts;
+    const list = new code.WasteList();
+    const calls = new code.CallWaste(list, tests);
+    this.#listen((call) => calls.noteCall(call));
+    const { isIgnored } = this.#requests;
+    this.#stops.push(events.watchCalls(new code.RequestWaste({ list, tests, isIgnored })));
+    return list;
+  }
+
+  /** Passes on the PKCS #11 calls that `--program` selects. */
+  #listen(listener: (call: FinishedCall) => void): void {
+    const stop = this.#parts.tracer.listen((call) => {
+      const { program } = call.application;
+      if (this.#programs?.admits(program?.program, program?.otherNames) ?? true) listener(call);
+    });
+    this.#stops.push(stop);
+  }
+
+  #startDrill(code: OptionalCode): DrillRun | undefined {
+    const { events, injection, isShared } = this.#parts;
+    const { drill: request, folder } = this.#plan;
+    if (!request || isShared || !injection || injection.faults.drill) return undefined;
+    const { faults, hsms } = injection;
+    // all installations of a run wait for the same call, and the first one to get it fails it
+    const claim = (): boolean =>
+      folder === undefined ||
+      tryOr(() => createExclusively(join(folder, 'struck'), '', { flush: false }), false);
+    const drill = new code.DrillRun(request.failure, {
+      hsms,
+      events,
+      claim,
+      programs: this.#programs,
+    });
+    faults.drill = drill;
+    this.#stops.push(() => {
+      faults.drill = undefined;
+      drill[Symbol.dispose]();
+      return hsms.recover();
+    });
+    return drill;
+  }
+
+  #listGaps(record: RunRecord): Gap[] {
+    const { tracer, config } = this.#parts;
+    const { hasCalls, hasRequests } = findEvidence(record);
+    const isUnreached = this.#plan.drill !== undefined && !this.#drill && (hasCalls || hasRequests);
+    const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
+    const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
+    const notes = this.#requests.omittedNotes + (this.#check?.omittedNotes ?? 0);
+    return [
+      { kind: 'lost-calls', subject: '', count: lost + (this.#drill?.lostCalls ?? 0) },
+      { kind: 'missed-failures', subject: '', count: missed },
+      { kind: 'unreached-installation', subject: config.home.root, count: Number(isUnreached) },
+      { kind: 'unlisted-notes', subject: '', count: notes },
+      ...listBypasses((this.#role ?? this.#noRole).others.counts),
+      ...this.#requests.gaps,
+      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, getTimeScale(config)) : []),
+    ];
+  }
+}
+
+/** Keyspan does not guess whether a script has waited: only steps that take time show that. */
+function listRunbookGaps(steps: ReadonlyMap<string, number>, timeScale: number): Gap[] {
+  const waits = timeScale > 0 ? [] : [...steps];
+  const count = steps.get('cloudhsm:InitializeCluster') ?? 0;
+  return [
+    ...waits.map(([subject, times]): Gap => ({ kind: 'unscaled-wait', subject, count: times })),
+    { kind: 'unreviewed-cluster', subject: '', count },
+  ];
+}
+
+const listBypasses = (callers: CallerCounts): Gap[] =>
+  Object.entries(callers).flatMap(([caller, counts]) =>
+    Object.entries(counts).map(([subject, count]): Gap => {
+      return { kind: 'bypassed-role', subject, caller, count };
+    }),
+  );

@@ -1,0 +1,26 @@
+// The uncertain rules that a request's parameters decide.
+import { isEnabledRegion, isKnownRegion } from '../../protocol/aws/regions.js';
+import type { ApiCallEvent } from '../../audit/api-call.js';
+import { findAwsPartition, getAwsPartition } from '../../core/arn.js';
+import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
+
+const canReplicate = ({ from, to }: { from: string; to: string }): boolean =>
+  isEnabledRegion(to) && findAwsPartition(from) === findAwsPartition(to);
+
+export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Iterable<AwsBreach> {
+  const { region } = caller;
+  const { ReplicaRegion: replica, KeyStorePassword: password } = params;
+  if (!isKnownRegion(region)) {
+    yield { rule: 'unknown-region', subject: `a request to the unknown region ${region}` };
+  }
+  if (findAwsPartition(region) !== getAwsPartition()) {
+    const subject = `a request to ${region}, which is not in the partition ${getAwsPartition()}`;
+    yield { rule: 'region-partition', subject };
+  }
+  if (typeof replica === 'string' && !canReplicate({ from: region, to: replica })) {
+    yield { rule: 'replica-region', subject: `replicating a key from ${region} to ${replica}` };
+  }
+  if (typeof password === 'string' && /[^A-Za-z0-9]/.test(password)) {
+    yield { rule: 'kmsuser-password', subject: 'a kmsuser password with punctuation' };
+  }
+}

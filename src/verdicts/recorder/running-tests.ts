@@ -1,0 +1,248 @@
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import type { ClientSocket } from '../../core/faults/application-faults.js';
+import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
+import { hasEnded, identify, type ProcessIdentity } from '../../core/processes/process-identity.js';
+import type { OperatorResults } from '../../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from '../../operator/server.js';
+import {
+  readWorkerTag,
+  type TestRefusal,
+  type Worker,
+} from '../../protocol/keyspan/test-actions.js';
+import { findSocketOwner } from './socket-owner.js';
+
+interface NewTest extends Worker {
+  readonly name: string;
+  readonly isGroup: boolean;
+  readonly isConcurrent?: boolean | undefined;
+}
+
+interface RunningTest extends NewTest {
+  readonly owner: ProcessIdentity;
+  claim?: 'waiting' | 'granted';
+  readonly accounts: Set<string>;
+  readonly records: TestRefusal[];
+  omitted: number;
+  readonly otherPids: Set<number>;
+  /** whether another thread or a concurrent test has run in its process meanwhile */
+  sharesProcess: boolean;
+}
+
+/** What shows which test has sent an AWS request. */
+export interface SentRequest {
+  readonly requestId: string;
+  readonly account?: string | undefined;
+  readonly userAgent?: string | undefined;
+}
+
+const isSameWorker = (test: Worker, other: Worker): boolean =>
+  test.pid === other.pid && test.thread === other.thread;
+
+const areOneWorker = (tests: readonly Worker[]): boolean =>
+  tests.every((test) => isSameWorker(test, tests[0] ?? test));
+
+/** Other tests of one worker are nested, and the newest of them is the one that runs. */
+const areAmbiguous = (tests: readonly RunningTest[]): boolean =>
+  !areOneWorker(tests) || tests.filter(({ isConcurrent }) => isConcurrent).length > 1;
+
+const nameNewest = (tests: readonly RunningTest[]): string | undefined =>
+  areAmbiguous(tests) ? undefined : tests.at(-1)?.name;
+
+/**
+ * The tests that are running, so that reports can name them and each gets its own refusals.
+ *
+ * It also keeps parallel workers apart: a test that disturbs the whole installation first claims
+ * it, and waits until the tests of all other workers have ended or wait for a claim too. The tests
+ * of one worker never wait for each other, because a runner may suspend one of them until another
+ * has ended.
+ */
+export class RunningTests {
+  readonly #tests = new Map<number, RunningTest>();
+  /** the connections of recent requests. Only a failure or a finding looks up their process */
+  readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
+  /** the accounts of running tests that have sent no request so far */
+  readonly #idleAccounts = new Set<string>();
+  /** the last test whose worker died while it had the installation to itself */
+  #abandoned: string | undefined;
+  #lastId = 0;
+
+  /** The test that a process or one of its threads is running, or else the only running test. */
+  findName(pid?: number, thread?: number): string | undefined {
+    const running = this.#listRunning();
+    return nameNewest(areOneWorker(running) ? running : selectOwn(running, { pid, thread }));
+  }
+
+  /** The test that has sent a request, if that is certain. */
+  findSender(request: SentRequest): string | undefined {
+    return this.#findOwner(request)?.name ?? nameNewest(this.#listSenders(request));
+  }
+
+  noteArrival(requestId: string, socket: ClientSocket): void {
+    if (this.#tests.size > 1) this.#sockets.set(requestId, socket);
+  }
+
+  noteAccount(account: string): void {
+    if (this.#idleAccounts.size > 0) this.#idleAccounts.delete(account);
+  }
+
+  /** @param record the audit record of a failed request, as JSON */
+  noteRefusal(record: string): void {
+    if (this.#tests.size === 0) return;
+    const senders = this.#listSenders(readRequest(record));
+    const isShared = areAmbiguous(senders);
+    for (const test of senders) {
+      if (test.records.push({ record, isShared }) <= LIMITS.test_refusals_max) continue;
+      test.records.shift();
+      test.omitted += 1;
+    }
+  }
+
+  handlers() {
+    return {
+      TestBegin: async ({ owner, ...test }) => this.#begin(test, owner),
+      TestClaim: async ({ id }) => this.#claim(this.#require(id)),
+      TestAccount: async ({ id, account }) => {
+        const { accounts } = this.#require(id);
+        if (accounts.size >= LIMITS.test_accounts_max) return {};
+        accounts.add(account);
+        this.#idleAccounts.add(account);
+        return {};
+      },
+      TestRefusals: async ({ id }) => {
+        const { records, omitted, otherPids, sharesProcess, accounts } = this.#require(id);
+        return {
+          records,
+          omitted,
+          otherPids: [...otherPids],
+          sharesProcess,
+          idleAccounts: [...accounts].filter((account) => this.#idleAccounts.has(account)),
+          abandoned: this.#abandoned,
+        };
+      },
+      TestEnd: async ({ id }) => {
+        this.#forget(id);
+        return {};
+      },
+    } satisfies Partial<OperatorHandlers>;
+  }
+
+  /** The tests that may have sent a request, oldest first. */
+  #listSenders(request: SentRequest): RunningTest[] {
+    const { requestId, userAgent } = request;
+    const running = this.#listRunning();
+    const owner = this.#findOwner(request);
+    if (owner?.isConcurrent) return [owner];
+    // a subtest may use its parent's account
+    if (owner) return running.filter((test) => isSameWorker(test, owner));
+    if (areOneWorker(running)) return running;
+    const own = selectOwn(running, readWorkerTag(userAgent) ?? { pid: this.#findPid(requestId) });
+    // any test may have started the program that has sent it
+    return own.length > 0 ? own : running;
+  }
+
+  #findOwner({ account = '' }: SentRequest): RunningTest | undefined {
+    return this.#listRunning().find(({ accounts }) => accounts.has(account));
+  }
+
+  #findPid(requestId: string): number | undefined {
+    const socket = this.#sockets.get(requestId);
+    return socket && findSocketOwner(socket)?.program;
+  }
+
+  #begin(given: NewTest, owner: number): OperatorResults['TestBegin'] {
+    const others = this.#listOthers(given);
+    const claimant = others.find(({ claim }) => claim !== undefined);
+    if (claimant && others.length === this.#all().length) return { waitsFor: claimant.name };
+    if (this.#tests.size >= LIMITS.tests_running_max) {
+      throw new KeyspanError('KeyspanRefused', 'Too many tests have begun and not ended.');
+    }
+    const test: RunningTest = {
+      ...given,
+      owner: identify(owner),
+      accounts: new Set(),
+      records: [],
+      omitted: 0,
+      otherPids: new Set(),
+      sharesProcess: false,
+    };
+    for (const other of this.#all()) noteOverlap(test, other);
+    this.#lastId += 1;
+    this.#tests.set(this.#lastId, test);
+    return { id: this.#lastId };
+  }
+
+  #claim(test: RunningTest): OperatorResults['TestClaim'] {
+    test.claim ??= 'waiting';
+    const others = this.#listOthers(test);
+    const waiting = others.filter(({ claim }) => claim === 'waiting');
+    const obstacle = others.find(
+      (other) => other.claim === 'granted' || !waiting.some((idle) => isSameWorker(idle, other)),
+    );
+    if (obstacle) return { waitsFor: obstacle.name };
+    test.claim = 'granted';
+    return { othersWait: others.length > 0 };
+  }
+
+  /** The tests of other workers. It forgets those whose owner was killed. */
+  #listOthers(worker: Worker): RunningTest[] {
+    for (const [id, test] of this.#tests) {
+      // an owner in another container cannot be seen from here
+      const isVisible = test.owner.startedAt !== '';
+      if (isSameWorker(test, worker) || !isVisible || !hasEnded(test.owner)) continue;
+      if (test.claim === 'granted') this.#abandoned = test.name;
+      this.#forget(id);
+    }
+    return this.#all().filter((test) => !isSameWorker(test, worker));
+  }
+
+  #forget(id: number): void {
+    for (const account of this.#tests.get(id)?.accounts ?? []) this.#idleAccounts.delete(account);
+    this.#tests.delete(id);
+  }
+
+  #listRunning(): RunningTest[] {
+    return this.#all().filter(({ claim }) => claim !== 'waiting');
+  }
+
+  #all(): RunningTest[] {
+    return [...this.#tests.values()].filter(({ isGroup, claim }) => !isGroup || claim);
+  }
+
+  #require(id: number): RunningTest {
+    const test = this.#tests.get(id);
+    if (test) return test;
+    throw new KeyspanError('KeyspanUsage', 'The test has ended.');
+  }
+}
+
+/** Without a thread, this selects all tests of the process. */
+const selectOwn = (
+  tests: readonly RunningTest[],
+  { pid, thread }: { pid: number | undefined; thread?: number | undefined },
+): RunningTest[] =>
+  tests.filter((test) => test.pid === pid && (thread === undefined || test.thread === thread));
+
+/** A PKCS #11 call names only its process, so each test must know who else has run meanwhile. */
+function noteOverlap(test: RunningTest, other: RunningTest): void {
+  if (test.pid !== other.pid) {
+    test.otherPids.add(other.pid);
+    other.otherPids.add(test.pid);
+  } else if (areAmbiguous([test, other])) {
+    test.sharesProcess = true;
+    other.sharesProcess = true;
+  }
+}
+
+interface AuditRecord {
+  readonly requestID?: string;
+  readonly userAgent?: string;
+  readonly userIdentity?: { readonly accountId?: string };
+}
+
+function readRequest(record: string): SentRequest {
+  const fields: AuditRecord = tryOr(() => JSON.parse(record) as AuditRecord, {});
+  const { requestID: requestId = '', userAgent, userIdentity } = fields;
+  return { requestId, userAgent, account: userIdentity?.accountId };
+}

@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest';
+import {
+  allow,
+  ENCRYPT,
+  encryptWith,
+  runScript,
+  seedRole,
+} from '../../support/aws/role-project.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { curlKms } from '../../support/faults/curl-kms.js';
+
+const SEED = seedRole(allow('kms:Encrypt'));
+const FAILING = `${encryptWith('alias/missing')} || true`;
+const LISTED = 'Failed requests: kms:Encrypt NotFoundException (1)';
+
+test.each(['check', 'drill --only kms-internal-error', 'permissions'])(
+  '%s passes on failed requests alone only with --expect-errors',
+  async (command) => {
+    const { code, stdout, stderr } = await runScript(command, SEED, FAILING);
+    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining(LISTED)]);
+    expect((await runScript(`${command} --expect-errors`, SEED, FAILING)).code).toBe(0);
+  },
+);
+
+test('so does a report, for each caller', async () => {
+  const script = `${ENCRYPT}; (eval "$(keyspan env --as role/app)"; ${FAILING})
+    for options in '' '--as role/app' '--as role/app --expect-errors'; do
+      keyspan report $options >&2 && echo passed || echo failed
+    done`;
+  const { stdout, stderr } = await runScript('run', SEED, script);
+  expect(stdout.match(/passed|failed/g), stderr).toEqual(['passed', 'failed', 'passed']);
+  expect(stderr.split(LISTED)).toHaveLength(4);
+});
+
+test.each([
+  ['check', 'keyspan encrypt seed.json -o out --key app; keyspan pkcs11 show'],
+  ['drill', 'keyspan encrypt seed.json --key app -o $RANDOM'],
+  ['check --token a:1234', `softhsm2-util --show-slots; ${ENCRYPT}`],
+  ['check --cloudhsm', `keyspan cluster create --hsms 1; ${ENCRYPT}`],
+  ['drill --softhsm', `${ENCRYPT} || ${ENCRYPT}`],
+])('%s does not pass on "%s"', async (command, script) => {
+  const { code, stdout, stderr } = await runScript(command, SEED, script);
+  expect(stdout + stderr).toMatch(/Only set-up commands|calls were expected/);
+  expect(code).toBe(1);
+});
+
+test.each(['check', 'check --expect-errors'])(
+  'a request with a wrong secret is listed, and is no evidence for %s',
+  async (command) => {
+    const { code, stderr } = await runScript(command, SEED, `AWS_SECRET_ACCESS_KEY=x; ${FAILING}`);
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/Every AWS request failed[^]*kms:Encrypt InvalidSignatureException/);
+  },
+);
+
+test('a request for an unknown action is no expected error', async () => {
+  const { code, stderr } = await runScript(
+    'check --expect-errors',
+    SEED,
+    `! ${curlKms('Nonsense', '{}')}`,
+  );
+  expect([code, stderr]).toEqual([1, expect.stringContaining('an unknown action')]);
+});
+
+test.each([
+  { option: '--no-cluster', exitCode: 1 },
+  { option: '--hsms=1', exitCode: 0 },
+])(
+  'PKCS #11 calls are evidence only if there is a token: $option',
+  async ({ option, exitCode }) => {
+    const script =
+      'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots; ' + curlKms('ListKeys', '{}');
+    const { code, stderr } = await keyspan(['check', option, '--', 'sh', '-c', script]);
+    expect(code).toBe(exitCode);
+    expect(stderr.includes('found no token')).toBe(exitCode === 1);
+  },
+);

@@ -1,0 +1,65 @@
+// The runbook's functions, with stand-ins for an AWS and a client that never finish.
+import { expect, test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+function runFunctions(script: string, timeouts: NodeJS.ProcessEnv = {}): Promise<string> {
+  return outputIn(temporaryDirectory(), ['bash', '-c', `source "$RUNBOOK"\n${script}`], {
+    RUNBOOK: packageFile('docs/runbook.sh'),
+    AWS_REGION: 'us-east-1',
+    CLUSTER: 'cluster-1',
+    POLL: '0.05',
+    ...timeouts,
+  });
+}
+
+const awsAnswers = (answer: string): string => `aws() {
+  if [ "$2" = create-hsm ]; then echo hsm-1; else echo ${answer}; fi
+}`;
+
+test.each([
+  ['add_hsm a', 'CREATE_IN_PROGRESS', 'hsm-1'],
+  ['delete_hsm hsm-1', '1', 'the deletion of hsm-1'],
+  ['await_backup_after backup-1', 'False', 'a new backup of cluster-1'],
+  ['copy_backup backup-1', 'None', 'the copy of backup-1'],
+])('%s gives up at the deadline', async (command, answer, subject) => {
+  const result = runFunctions(`${awsAnswers(answer)}\n${command}`, { WAIT_TIMEOUT: '1' });
+  await expect(result).rejects.toThrow(`Gave up waiting for ${subject} after 1 seconds.`);
+  await expect(result).rejects.toThrow(`but got ${answer}.`);
+});
+
+test.each([
+  ['add_hsm a', 'DEGRADED', 'hsm-1'],
+  ['copy_backup backup-1', 'DELETED', 'the copy of backup-1'],
+])('%s stops at once when the state is %s', async (command, state, subject) => {
+  await expect(runFunctions(`${awsAnswers(state)}\n${command}`)).rejects.toThrow(
+    `Stopped waiting for ${subject}, because it is ${state}.`,
+  );
+});
+
+test('a wait stops at once when its request fails', async () => {
+  await expect(runFunctions('aws() { false; }; await_backup_after backup-1')).rejects.toThrow(
+    'Stopped waiting for a new backup of cluster-1, because the request failed.',
+  );
+});
+
+test.each(['WAIT_TIMEOUT', 'SESSION_TIMEOUT'])('%s with a unit is refused', async (name) => {
+  await expect(runFunctions('true', { [name]: '5m' })).rejects.toThrow(`${name} must be a whole`);
+});
+
+const LOGIN = '"login --username carol --role admin"';
+const answerAndHang = (code: number): string =>
+  `printf '{\\n"error_code": ${code}\\n}\\n'; exec sleep 600`;
+
+// A client that was left running would keep the script's output open, and time these tests out.
+test.each([
+  ['is silent', 'exec sleep 600', `did not answer ${LOGIN} within 2 seconds.`],
+  ['never ends its answer', 'while echo retrying; do sleep 0.1; done', `did not answer ${LOGIN}`],
+  ['exits', 'exit 1', `exited without answering ${LOGIN}.`],
+  ['reports an error', answerAndHang(1), `refused ${LOGIN}.`],
+  ['does not quit', answerAndHang(0), 'did not quit within 2 seconds.'],
+])('a session ends with a message if cloudhsm-cli %s', async (_, client, message) => {
+  const script = `cloudhsm-cli() { ${client}; }; log_in carol; log_out`;
+  await expect(runFunctions(script, { SESSION_TIMEOUT: '2' })).rejects.toThrow(message);
+});
