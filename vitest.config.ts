@@ -16,8 +16,8 @@ resetEnvironment(process.env);
 
 /** The tests of the AWS services, key stores, HSM users and PKCS #11. */
 const FOLLOWER_TESTS = new RegExp(
-  '^test/(?:aws/|cli/pkcs11|clients?/|cloudhsm-client/|console/pages/operations|hsm-users/|' +
-    'cluster/(?:control-plane|key-stores|partitions|recovery|trust)/|' +
+  '^test/(?:aws/|cli/pkcs11|clients?/|cloudhsm-client/|console/pages/operations|' +
+    'cluster/(?:control-plane|key-stores|partitions|recovery|trust|users/actions)/|' +
     'daemon/(?:aws|clusters|kms|xks)|' +
     'native-files/home-module|pkcs11/|websocket/)',
 );

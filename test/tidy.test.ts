@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { listImports, withoutComments } from '../scripts/imports.mjs';
 import { packageFile } from '../src/core/package-file.js';
 import { ERRORS } from '../src/core/errors.js';
+import { PROCESSES, rule } from './support/import-rules.js';
 import { listTextMatches } from './support/text-matches.js';
 import {
   barrels,
@@ -22,8 +23,6 @@ import {
   wideLines,
   wordViolations,
   type SourceFile,
-  type ImportRule,
-  type ImportRulesByProcess,
 } from './support/tidy.js';
 
 const root = packageFile('.').replace(/\/$/, '');
@@ -54,132 +53,6 @@ const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'package.json'].m
 
 const markdown = [...everything, ...pages].filter(({ path }) => path.endsWith('.md'));
 
-const splitWords = (text: string): string[] => text.split(' ').filter((word) => word !== '');
-
-/** Messages name rules, so a folder that may import `protocol` may import the rule books too. */
-function rule(ours: string, packages = ''): ImportRule {
-  const folders = splitWords(ours);
-  if (folders.includes('protocol')) folders.push('rule-books');
-  return { ours: folders, packages: splitWords(packages) };
-}
-
-const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/iam aws/logs';
-const INSTALLATION = 'installation home native-files';
-const NESTED_RUNS = 'nested-runs run-state';
-const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
-
-/**
- * Which process loads each folder, and what the folder may import (src/ARCHITECTURE.md, "Folders").
- * A rule may name only shared folders, and those of its own process.
- */
-const PROCESSES: ImportRulesByProcess = {
-  shared: {
-    core: rule('', 'yaml pino jsonc-parser'),
-    'rule-books': rule('core'),
-    protocol: rule('core rule-books', '@peculiar/x509 reflect-metadata'),
-    settings: rule('core protocol'),
-    'run-state': rule('core protocol'),
-    home: rule('core protocol run-state'),
-    'native-files': rule('core protocol home'),
-    'cluster-setup': rule('core protocol'),
-    'xks-api': rule('core protocol'),
-    'run-analysis': rule('core protocol'),
-    'cluster-review': rule('core protocol run-analysis'),
-  },
-  hsm: {
-    token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
-    hsm: rule('core protocol token'),
-  },
-  daemon: {
-    store: rule('core', '@grpc/grpc-js @grpc/proto-loader'),
-    auth: rule('core protocol store'),
-    audit: rule('core', 'prom-client'),
-    supervision: rule('core protocol home'),
-    cluster: rule('core protocol store supervision audit'),
-    'aws/codecs': rule('core protocol'),
-    'aws/endpoint': rule('core protocol aws/codecs auth audit'),
-    'aws/kms': rule('core protocol aws/codecs store auth audit'),
-    'aws/s3': rule('core protocol aws/codecs store auth audit', 'hash-wasm saxes'),
-    'aws/s3/endpoint': rule('core protocol aws/codecs auth audit aws/endpoint aws/s3'),
-    'aws/cloudhsm': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
-    'aws/ec2': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
-    'aws/iam': rule('core protocol aws/codecs auth audit aws/endpoint'),
-    'aws/logs': rule('core protocol aws/codecs store auth audit cluster aws/endpoint'),
-    'aws/external-stores': rule('core protocol xks-api store'),
-    'aws/xks-proxy/tenants': rule('core protocol xks-api store auth'),
-    'aws/xks-proxy': rule(
-      'core protocol xks-api auth audit cluster aws/endpoint aws/xks-proxy/tenants',
-    ),
-    pkcs11: rule('core protocol'),
-    'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
-    'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
-    'pkcs11/trace': rule(`core protocol audit ${PKCS11_SERVER}`),
-    'pkcs11/watch': rule(`core protocol audit cluster ${PKCS11_SERVER} pkcs11/trace`),
-    'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
-    'hsm-users': rule('core protocol auth audit cluster'),
-    operator: rule(
-      'core protocol store auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks-proxy/tenants',
-    ),
-    faults: rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
-    recorder: rule(
-      'core protocol home run-state run-analysis auth audit cluster operator faults ' +
-        `pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
-      'koffi',
-    ),
-    websocket: rule(
-      'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults',
-      'ws',
-    ),
-    'console/server': rule('core protocol cluster-review audit cluster operator'),
-    console: rule(
-      'core protocol settings native-files auth audit cluster aws/endpoint aws/kms aws/s3 ' +
-        'hsm-users operator pkcs11/server pkcs11/trace pkcs11/check console/server',
-    ),
-    seeds: rule('core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator'),
-    snapshots: rule('core protocol store auth audit cluster aws/kms aws/s3 operator'),
-    machines: rule('core protocol store supervision cluster'),
-    'machines/forwarding': rule(
-      'core protocol store audit cluster aws/endpoint aws/kms aws/logs hsm-users operator ' +
-        'websocket console console/server seeds machines',
-    ),
-    'nested-runs/daemon': rule('core home store'),
-    daemon: rule(
-      'core protocol settings home native-files cluster-setup xks-api cluster-review ' +
-        'store auth audit supervision cluster nested-runs/daemon ' +
-        `aws/endpoint ${AWS_SERVICES} aws/external-stores aws/xks-proxy/tenants aws/xks-proxy ` +
-        `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch hsm-users operator faults ` +
-        'recorder websocket console console/server seeds snapshots machines machines/forwarding',
-    ),
-  },
-  commands: {
-    'pkcs11/module': rule('core protocol native-files'),
-    client: rule('core protocol home', 'ws'),
-    terminal: rule('core protocol client', 'commander'),
-    installation: rule('core protocol settings home native-files run-state client terminal'),
-    'nested-runs': rule(`core protocol settings client terminal ${INSTALLATION} run-state`),
-    'cloudhsm-client': rule(
-      `core protocol client terminal ${INSTALLATION} pkcs11/module`,
-      'commander',
-    ),
-    'verdicts/runner': rule(
-      `core protocol run-analysis terminal ${INSTALLATION} ${NESTED_RUNS} cloudhsm-client`,
-    ),
-    verdicts: rule(`core protocol run-analysis xks-api terminal ${INSTALLATION} verdicts/runner`),
-    testing: rule(
-      `core protocol settings client terminal ${INSTALLATION} ${NESTED_RUNS} cloudhsm-client`,
-      'vitest vitest/node',
-    ),
-    cli: rule(
-      'core protocol settings cluster-setup xks-api cluster-review client terminal ' +
-        `${INSTALLATION} ${NESTED_RUNS} cloudhsm-client verdicts verdicts/runner testing`,
-      'commander',
-    ),
-  },
-  browser: {
-    'console/pages': rule('core protocol cluster-setup', 'preact @preact/signals'),
-  },
-};
-
 /** The files that may match on a message, and why. Elsewhere, give the error a `detail`. */
 const TEXT_MATCHES = {
   'core/errors/released-wording.ts': 'text from an older release, or without a detail',
@@ -191,8 +64,8 @@ const TEXT_MATCHES = {
   'cloudhsm-client/cli/program.ts': "commander's messages",
   'native-files/artifacts.ts': "the compiler's messages",
   'native-files/lookup.ts': "Node.js's messages",
-  'token/ckr.ts': "pkcs11js's messages",
-  'xks-api/connection-errors.ts': "OpenSSL's messages",
+  'hsm/token/ckr.ts': "pkcs11js's messages",
+  'protocol/xks/connection-errors.ts': "OpenSSL's messages",
 };
 
 /** A comment about a whole file is written with `//`, at its top. */

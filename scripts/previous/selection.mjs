@@ -3,21 +3,30 @@
 
 /** Where the tests of earlier releases are today. */
 const MOVES = [
-  ['test/installation/nest', 'test/nested-runs/nest'],
-  ['test/record/', 'test/run-analysis/'],
-  ['test/review/', 'test/cluster-review/'],
+  ['test/cluster-review/', 'test/verdicts/review/'],
+  ['test/faults/application-', 'test/operator/faults/application-'],
+  ['test/hsm-users/', 'test/cluster/users/actions/'],
+  [/^test\/installation\/(?=nest[^/]*$)/, 'test/installation/nested-runs/'],
+  ['test/nested-runs/', 'test/installation/nested-runs/'],
+  ['test/record/', 'test/verdicts/analysis/'],
+  ['test/recorder/', 'test/verdicts/recorder/'],
+  ['test/review/', 'test/verdicts/review/'],
+  ['test/run-analysis/', 'test/verdicts/analysis/'],
+  ['test/seeds/', 'test/operator/seeds/'],
+  ['test/snapshots/', 'test/operator/snapshots/'],
   ['test/verdicts/xks/', 'test/verdicts/xks-check/'],
 ];
 
 function findCurrentPath(test) {
-  const move = MOVES.find(([from]) => test.startsWith(from));
-  return move ? test.replace(...move) : test;
+  return MOVES.reduce((path, [from, to]) => path.replace(from, to), test);
 }
 
 /** A name is the start of today's path below `test`. */
 const matches = (test, name) => findCurrentPath(test).startsWith(`test/${name}`);
 
-const isAmong = (test, names) => names.some((name) => matches(test, name));
+/** The length of the longest name that matches, or 0. */
+const measureMatch = (test, names) =>
+  Math.max(0, ...names.filter((name) => matches(test, name)).map((name) => name.length));
 
 /** Of these, the slow tier's files run. The default tier tests modules, and not interfaces. */
 const SLOW_TESTS = [
@@ -27,21 +36,17 @@ const SLOW_TESTS = [
   'client/',
   'clients/',
   'cloudhsm-client/',
-  'cluster-review/',
+  'cluster/users/actions/',
   'examples/',
-  'faults/application-actions',
-  'hsm-users/',
   'installation/',
   'jce/',
   'kits/',
-  'nested-runs/',
   'operator/',
+  'operator/faults/application-actions',
   'pkcs11/check/',
   'pkcs11/module/cloudhsm',
   'pkcs11/module/module',
   'pkcs11/module/softhsm',
-  'recorder/disclosure',
-  'run-analysis/',
   'scripts/ceremony',
   'scripts/ci-jobs',
   'scripts/container',
@@ -50,12 +55,11 @@ const SLOW_TESTS = [
   'scripts/operators',
   'scripts/readme',
   'scripts/transcripts',
-  'seeds/',
   'settings/',
-  'snapshots/',
   'terminal/',
   'testing/',
   'verdicts/',
+  'verdicts/recorder/disclosure',
   'websocket/',
 ];
 
@@ -66,9 +70,9 @@ const QUICK_TESTS = [
   'client/client',
   'client/declarations',
   'client/envelope-',
-  'cluster-review/review',
   'tour/',
   'verdicts/report-targets',
+  'verdicts/review/review',
 ];
 
 const LEFT_OUT = [
@@ -80,25 +84,30 @@ const LEFT_OUT = [
   'aws/logs/paging.',
   'aws/s3/records/versions.',
   'cloudhsm-client/programs.',
-  'cluster-review/unknown-values.',
   'verdicts/drill/generated-recoveries.',
+  'verdicts/review/unknown-values.',
   'verdicts/xks-check/examination',
   'verdicts/xks-check/planted-faults',
   // these take long, and other tests use the same interfaces
   'auth/rules/dependent-actions',
   'cli/softhsm/any-program',
-  'cluster-review/remedies-',
+  'installation/nested-runs/nested-up',
   'jce/provider-tools',
-  'nested-runs/nested-up',
   'pkcs11/check/agreement',
   'verdicts/drill/generated-servers',
   'verdicts/permissions/real-policies',
+  'verdicts/review/remedies-',
   'verdicts/runner/generated-scripts',
+  // these depend on the daemon's internals
+  'operator/faults/',
+  'verdicts/recorder/',
 ];
 
+/** If a test is both named and left out, the longer name decides. */
 export function isChosen(test) {
-  if (isAmong(test, LEFT_OUT) || test.endsWith('.containers.test.ts')) return false;
-  return isAmong(test, test.endsWith('.slow.test.ts') ? SLOW_TESTS : QUICK_TESTS);
+  if (test.endsWith('.containers.test.ts')) return false;
+  const named = test.endsWith('.slow.test.ts') ? SLOW_TESTS : QUICK_TESTS;
+  return measureMatch(test, named) > measureMatch(test, LEFT_OUT);
 }
 
 /** Tests that have moved would otherwise be left out without a word. */

@@ -52,7 +52,7 @@ const DESTRUCTIVE: readonly Row[] = [
   ['operator/diagnosis/remedies.ts', 'Look for a backup', 'If you have none, delete the key'],
   ['operator/diagnosis/store-comparison.ts', 'import that one', 'Otherwise, delete these keys'],
   ['operator/diagnosis/store-comparison.ts', 'they can stay', 'destroy one for good'],
-  ['snapshots/installation-snapshots.ts', 'Choose another name', 'LAST_COPIES'],
+  ['operator/snapshots/installation-snapshots.ts', 'Choose another name', 'LAST_COPIES'],
 ];
 
 /** These destroy nothing, or only what they have created themselves. */
@@ -92,7 +92,7 @@ const MENTIONS: Readonly<Record<string, string>> = {
   'daemon/home/authorities.ts': 'down --delete',
   'operator/diagnosis/remedies.ts': 'key delete, call Delete',
   'operator/diagnosis/store-comparison.ts': 'key delete, cloudhsm-cli key delete',
-  'snapshots/installation-snapshots.ts': 'snapshot delete',
+  'operator/snapshots/installation-snapshots.ts': 'snapshot delete',
   // the text is in the command's help, or beside the button
   'cli/kms/key.ts': 'clock advance',
   'cli/simulation/clock.ts': 'clock advance',

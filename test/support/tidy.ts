@@ -144,8 +144,8 @@ function graph(files: readonly SourceFile[]): Map<string, string[]> {
 
 const columns = (line: string): number => Array.from(line).length;
 
-/** The formatter keeps a test's title on one line, where a search can find it. */
-const TEST_TITLE = /^\s*(?:test|describe)\(['"`]/;
+/** The formatter keeps a test's title on one line, and also an import of one name. */
+const UNWRAPPED = /^\s*(?:test|describe)\(['"`]|^import (?:type )?\{ \w+ \} from/;
 
 /** Files and lines that are too long. */
 export function sizeViolations(
@@ -155,7 +155,7 @@ export function sizeViolations(
   return files.flatMap(({ path, text }) => {
     const lines = text.replace(/\n$/, '').split('\n');
     const long = lines.flatMap((line, at) =>
-      columns(line) > bounds.columns && !TEST_TITLE.test(line)
+      columns(line) > bounds.columns && !UNWRAPPED.test(line)
         ? [`${path}:${at + 1}: ${columns(line)} columns`]
         : [],
     );

@@ -1,4 +1,5 @@
-// An inner run or `up` starts with a copy of the outer installation (src/installation/nested-runs/DESIGN.md).
+// An inner run or `up` starts with a copy of the outer installation
+// (src/installation/nested-runs/DESIGN.md).
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
