@@ -10,6 +10,7 @@ import type { ClusterCheck } from '../protocol/keyspan/repair-actions.js';
 import type { HsmState } from '../protocol/keyspan/operator.js';
 import { RestoreSource, type OpenedBackup } from './backups/restoring.js';
 import { makeClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';
+import type { ClusterState } from './keys/cluster-state.js';
 import { CopyDiscarder } from './keys/copy-discarder.js';
 import { Replicator } from './keys/replicator.js';
 import { StoreAge } from './keys/store-age.js';
@@ -88,7 +89,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   readonly unknown: UnknownCopies;
   readonly keys: UserKeys;
   readonly users: UserTable;
-  readonly mtls: Mtls = new Mtls(this.state.members, () => this.users);
+  readonly mtls: Mtls;
   readonly logins: Logins;
   readonly objects: LeaderObjects;
   readonly partitions: LeaderPartitions;
@@ -105,53 +106,104 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   /** intents that an earlier daemon left in the store */
   #leftIntents: HsmKeyId[] = [];
 
+  /**
+   * Builds each part after those that it depends on. Where parts form a cycle, the earlier one gets
+   * a function that reaches the later one, and must not call it in its constructor.
+   */
   private constructor(options: RunningClusterOptions, stored: StoredCluster) {
     super(options, stored);
-    const { store, home, host = new LocalHost(home), joinQueue = new KeyedQueue() } = options;
-    const { id, ledger, members } = this.state;
+    const { id, store, members, missingCopies, log } = this.state;
     this.#options = options;
-    this.#host = host;
+    this.#host = options.host ?? new LocalHost(options.home);
     this.clusterRecords = new ClusterRecords(store, id);
-    const faults = options.faults ? new FaultInjector(members) : undefined;
-    this.faults = faults;
-    const step = faults && ((name: StepName): Promise<void> => faults.step(name));
-    this.#discarder = new CopyDiscarder({ ledger, members, step });
-    // each part picks what it needs from these
-    const common = {
-      ...options,
-      ...this.state,
-      clusterRecords: this.clusterRecords,
-      discarder: this.#discarder,
-      age: this.#age,
-      gate: this.gate,
-      progress: this.#progress,
-      step,
-      epoch: () => this.record.epoch,
-      requireWritable: () => this.requireWritable(),
-      repair: (member: Member, reason: string) => this.#upkeep.report(member, reason),
-      crash: (member: Member) => this.supervisors.get(member)?.crash(),
-    };
-    this.replicator = new Replicator(common);
-    this.users = new UserTable({ ...common, mtls: this.mtls });
-    const repairing = { ...common, replicator: this.replicator, users: this.users };
-    const tokens = new TokenRepair({ ...repairing, isLoggedIn: (name) => this.logins.has(name) });
-    const changed = (now: ClusterRecord): void => void (this.stored = now);
+    this.faults = options.faults ? new FaultInjector(members) : undefined;
+    const state = this.#buildState();
+    const { repair, step } = state;
+    this.#discarder = state.discarder;
+    const progress = this.#progress;
+    const requireWritable = (): void => this.requireWritable();
     const source = new RestoreSource(() => this.record.restoreFrom, options.openBackup);
     const backup = (): Promise<OpenedBackup | undefined> => source.open();
-    this.copier = new KeyCopier({ ...repairing, backup });
-    const shared = { ...repairing, tokens, copier: this.copier };
-    this.#startup = new MemberStartup({ ...shared, changed, backup });
-    this.records = new RecordChanges({ ...shared, settled: (id) => this.objects.settled([id]) });
-    this.objects = new LeaderObjects({ ...shared, records: this.records });
-    this.keys = new UserKeys({ ...shared, objects: this.objects });
-    this.partitions = new LeaderPartitions(shared);
-    this.unknown = new UnknownCopies(shared);
-    this.#upkeep = new Upkeep({ ...shared, records: this.records, lease: new Lease(store, id) });
-    const applyChange = this.apply.bind(this);
-    this.membership = new Membership({ ...shared, joinQueue, applyChange, host });
-    this.logins = new Logins(shared);
-    this.vault = new ClusterVault({ ...shared, session: this.openKmsSession(stored) });
+
+    // a cycle: the policy is stored in the user table, whose changes refresh the policy
+    this.mtls = new Mtls(members, () => this.users);
+    const users = new UserTable({ ...state, mtls: this.mtls, requireWritable });
+    this.users = users;
+    this.logins = new Logins({ members, missingCopies, log, repair, users });
+
+    const replicator = new Replicator(state);
+    this.replicator = replicator;
+    const copier = new KeyCopier({ ...state, replicator, backup, repaired: options.repaired });
+    this.copier = copier;
+    // a cycle: objects are changed through their records, which report when a change has settled
+    const settled = (key: HsmKeyId): void => this.objects.settled([key]);
+    const records = new RecordChanges({ ...state, replicator, copier, settled });
+    this.records = records;
+    this.objects = new LeaderObjects({ ...state, replicator, records, requireWritable });
+    this.keys = new UserKeys({ ...this.state, replicator, objects: this.objects });
+    this.partitions = new LeaderPartitions({ ...this.state, replicator, repair, step });
+
+    const isLoggedIn = (username: string): boolean => this.logins.has(username);
+    const tokens = new TokenRepair({ ...state, users, isLoggedIn, progress });
+    this.unknown = new UnknownCopies({ ...state, copier });
+    const lease = new Lease(store, id);
+    this.#upkeep = new Upkeep({ ...state, copier, tokens, records, lease, syncMs: options.syncMs });
+    this.#startup = new MemberStartup({
+      ...state,
+      users,
+      copier,
+      tokens,
+      progress,
+      backup,
+      changed: (record) => void (this.stored = record),
+    });
+    this.membership = new Membership({
+      ...state,
+      users,
+      replicator,
+      copier,
+      tokens,
+      progress,
+      host: this.#host,
+      joinQueue: options.joinQueue ?? new KeyedQueue(),
+      freeEni: options.freeEni,
+      membersChanged: options.membersChanged,
+      applyChange: (change) => this.apply(change),
+    });
+
+    this.vault = this.#openVault(replicator, stored);
     for (const hsm of stored.hsms) this.add(hsm);
+  }
+
+  #buildState(): ClusterState {
+    const { ledger, members } = this.state;
+    const { faults } = this;
+    const step = faults && ((name: StepName): Promise<void> => faults.step(name));
+    return {
+      ...this.state,
+      clusterRecords: this.clusterRecords,
+      discarder: new CopyDiscarder({ ledger, members, step }),
+      age: this.#age,
+      gate: this.gate,
+      epoch: () => this.record.epoch,
+      // a cycle: the parts report faulty copies to the upkeep, which uses the parts to repair them
+      repair: (member, reason) => this.#upkeep.report(member, reason),
+      crash: (member) => this.supervisors.get(member)?.crash(),
+      step,
+    };
+  }
+
+  #openVault(replicator: Replicator, stored: StoredCluster): ClusterVault {
+    const { id, ledger, members, missingCopies, watermarkAt } = this.state;
+    return new ClusterVault({
+      id,
+      ledger,
+      members,
+      missingCopies,
+      watermarkAt,
+      replicator,
+      session: this.openKmsSession(stored),
+    });
   }
 
   static async open(options: RunningClusterOptions, id: ClusterId): Promise<RunningCluster> {
