@@ -1,7 +1,6 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { inlineSh } from '../../core/text/shell-words.js';
-import type { KmsAction } from '../../protocol/aws/kms.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
 import { readParams } from '../files/call-params.js';
@@ -15,7 +14,7 @@ import {
   findCiphertextRegion,
   type RegionOptions,
 } from './key-region.js';
-import { callKms } from './key-verbs.js';
+import { forwardToKms } from './key-verbs.js';
 import { connectToKms } from './kms-connection.js';
 import { findClientFolderPath } from '../../core/home-paths.js';
 
@@ -96,7 +95,7 @@ async function send(
   const { action, cluster, home } = options;
   const needsHsm = cluster !== undefined || findClientFolderPath(home) !== undefined;
   if (options.region !== undefined && !needsHsm) {
-    return await callKms({ ...options, isDirect: true }, action as KmsAction, params);
+    return await forwardToKms({ ...options, isDirect: true }, action, params);
   }
   const connection = await connectToKms({ ...options, region }, JSON_PROTOCOL);
   try {

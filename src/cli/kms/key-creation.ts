@@ -5,6 +5,7 @@ import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { createNamedKey, type KeyCreator } from '../../protocol/aws/key-creation.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';
+import type { KmsJsonParams } from '../../protocol/aws/kms-json.js';
 import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import { ENVIRONMENT } from '../../installation/caller.js';
 import { readPolicyFile } from '../files/policy-file.js';
@@ -52,7 +53,10 @@ export function printKey(options: PlaceOptions, outcome: string, key: KeyDetails
 }
 
 /** The parameters of CreateKey, except those for key stores. */
-export async function buildKeyParams(options: CreateOptions, origin?: 'EXTERNAL'): Promise<object> {
+export async function buildKeyParams(
+  options: CreateOptions,
+  origin?: 'EXTERNAL',
+): Promise<KmsJsonParams<'CreateKey'>> {
   const tags = Object.entries(options.tag ?? {}).map(([TagKey, TagValue]) => ({
     TagKey,
     TagValue,
@@ -106,18 +110,20 @@ async function locateKeyStore({
   return { region: store.region, ...(as === undefined && { account: store.account }) };
 }
 
-async function findKeyStore(options: CreateOptions): Promise<object> {
+async function findKeyStore(
+  options: CreateOptions,
+): Promise<Pick<KmsJsonParams<'CreateKey'>, 'CustomKeyStoreId' | 'Origin'>> {
   const { keyStore } = options;
   if (keyStore === undefined) return {};
   const field = isKeyStoreId(keyStore) ? 'CustomKeyStoreId' : 'CustomKeyStoreName';
   const found = await callKms(options, 'DescribeCustomKeyStores', { [field]: keyStore });
-  const [store] = found['CustomKeyStores'] as Record<string, string>[];
-  const Origin = store?.['CustomKeyStoreType'];
+  const [store] = found.CustomKeyStores;
+  const Origin = store?.CustomKeyStoreType;
   if (Origin === 'EXTERNAL_KEY_STORE' && options.xksKey === undefined) {
     const message = line`${keyStore} is an external key store. Name its key with --xks-key ID.`;
     throw new KeyspanError('KeyspanUsage', message);
   }
-  return { CustomKeyStoreId: store?.['CustomKeyStoreId'], Origin };
+  return { CustomKeyStoreId: store?.CustomKeyStoreId, Origin };
 }
 
 export function describeCreator(options: CreateOptions): KeyCreator {

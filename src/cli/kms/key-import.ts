@@ -15,7 +15,7 @@ import { line } from '../../core/text/printable-text.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { requireFreeAliases, withdrawKey } from '../../protocol/aws/key-creation.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';
-import type { KmsAction } from '../../protocol/aws/kms.js';
+import type { CallKms } from '../../protocol/aws/kms-json.js';
 import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import { withHint } from '../../terminal/error-text.js';
 import { DeferredInterrupt } from '../../terminal/interrupt.js';
@@ -44,8 +44,6 @@ interface ImportOptions extends CreateOptions {
 interface Material extends Reading {
   readonly spec: KeySpec;
 }
-
-type CallKms = (action: KmsAction, params: object) => ReturnType<typeof callKms>;
 
 const HIDDEN_KEY_POLL_MS = 200;
 
@@ -135,7 +133,7 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
   await requireUnusedAliases(options, aliases);
   using interrupt = new DeferredInterrupt();
   const created = await callKms(options, 'CreateKey', params);
-  const { Arn: arn } = created['KeyMetadata'] as { Arn: string };
+  const arn = created.KeyMetadata.Arn;
   interrupt.leftover = `${arn} was created. ${adviseToFinish(options, arn)}`;
   const send = callOnNewKey({ ...options, key: arn });
   // a request that was sent may still succeed, so an interrupt stops only the next one
@@ -228,7 +226,7 @@ async function importMaterial(call: CallKms, arn: string, material: Material): P
     WrappingKeySpec: 'RSA_2048',
   });
   const wrap = isPair ? wrapWithRsaAndAes : wrapWithRsa;
-  const wrapped = wrap(material.bytes, Buffer.from(PublicKey as string, 'base64'));
+  const wrapped = wrap(material.bytes, Buffer.from(PublicKey, 'base64'));
   await call('ImportKeyMaterial', {
     KeyId: arn,
     ImportToken,

@@ -3,6 +3,7 @@ import type { Home } from '../../core/home-paths.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
+import type { KmsJsonParams, KmsJsonResult } from '../../protocol/aws/kms-json.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
 import { diagnoseProxy } from '../../protocol/keyspan/key-stores.js';
@@ -66,9 +67,16 @@ async function addProxyTrouble(home: Home, key: KeyDetails): Promise<KeyDetails>
 }
 
 /** Calls KMS as the caller of `--as`, or else as the root of `account`. */
-export function callKms(
+export const callKms = <A extends KmsAction>(
+  options: PlaceOptions,
+  action: A,
+  params: KmsJsonParams<A>,
+): Promise<KmsJsonResult<A>> => forwardToKms(options, action, params) as Promise<KmsJsonResult<A>>;
+
+/** Like `callKms`, for a request that is known only at run time, such as one that a user typed. */
+export function forwardToKms(
   options: PlaceOptions & { readonly isDirect?: boolean },
-  action: KmsAction,
+  action: string,
   params: object,
 ): Promise<Readonly<Record<string, unknown>>> {
   const { region, account, isDirect, as = account && rootArn(account) } = options;
@@ -81,13 +89,13 @@ export function callKms(
  * KMS accept no alias, so the key is looked up first.
  * @param outcome completes a sentence that begins with the key's name
  */
-export async function changeKey(
+export async function changeKey<A extends KmsAction>(
   options: KeyOptions,
-  [action, params]: readonly [KmsAction, object?],
+  [action, params]: readonly [A, Omit<KmsJsonParams<A>, 'KeyId'>?],
   outcome: (key: KeyDetails) => string,
 ): Promise<number> {
   const { arn, region, account } = await findKey(options);
-  await callKms({ ...options, region, account }, action, { KeyId: arn, ...params });
+  await forwardToKms({ ...options, region, account }, action, { KeyId: arn, ...params });
   const key = await findKey({ ...options, key: arn });
   return printResult(options, key, line`${nameKey(key)} ${outcome(key)}.`);
 }

@@ -7,11 +7,10 @@ import { findClientFolderPath } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { connectToCluster, type ConnectionKind } from '../../installation/cluster-client.js';
 import { callOperator } from '../../installation/operator-client.js';
-import type { KmsAction } from '../../protocol/aws/kms.js';
 import { openInput } from '../../terminal/file-stream.js';
 import { withProgress } from '../../terminal/progress.js';
 import { chooseRegion, type RegionOptions } from './key-region.js';
-import { callKms } from './key-verbs.js';
+import { forwardToKms } from './key-verbs.js';
 
 interface KmsConnection {
   call(action: string, params: object): Promise<Answer>;
@@ -43,7 +42,7 @@ function useOperatorSocket(options: RegionOptions, { isSetUp }: ConnectionKind):
   const caller = { ...options, isDirect: !isSetUp };
   return {
     call: async (action, params) => ({
-      result: await callKms(caller, action as KmsAction, encodeBlobs(params)),
+      result: await forwardToKms(caller, action, encodeBlobs(params)),
     }),
     close: async () => {},
   };

@@ -33,8 +33,8 @@ export async function exportPublicKey(options: PublicKeyOptions): Promise<number
     const hint = '`keyspan key create --usage sign` creates a key pair.';
     throw withHint(new KeyspanError('UnsupportedOperationException', message), hint);
   }
-  const result = await callKms({ ...options, region, account }, 'GetPublicKey', { KeyId: arn });
-  const base64 = result['PublicKey'] as string;
+  const caller = { ...options, region, account };
+  const { PublicKey: base64 } = await callKms(caller, 'GetPublicKey', { KeyId: arn });
   const publicKey = format === 'pem' ? toPem(base64) : base64;
   const content = Buffer.from(publicKey, format === 'pem' ? 'ascii' : 'base64');
   if (toFile) writeOutputFile(output, content);

@@ -1,5 +1,6 @@
 // How `keyspan key create` and the console create a key together with its aliases.
 import { KeyspanError } from '../../core/errors.js';
+import type { CallKms, KmsJsonParams } from './kms-json.js';
 
 export const ALIAS_RULE = 'up to 250 letters, digits, /, _ and -, and must not begin with aws/';
 
@@ -11,26 +12,22 @@ export function toAliasName(text: string): string | undefined {
 
 /** Both act in the account and region of the new key. */
 export interface KeyCreator {
-  readonly callKms: (
-    action: 'CreateKey' | 'CreateAlias' | 'DeleteAlias' | 'ScheduleKeyDeletion',
-    params: object,
-  ) => Promise<object>;
+  readonly callKms: CallKms;
   /** rejects with the code NotFoundException if the alias is free */
   readonly findKey: (alias: string) => Promise<{ readonly arn: string } | undefined>;
 }
 
 /**
  * Checks the aliases first, because KMS cannot delete a key at once if its alias fails.
- * @param params those of CreateKey
  * @returns the key's ARN
  */
 export async function createNamedKey(
   { callKms, findKey }: KeyCreator,
-  params: object,
+  params: KmsJsonParams<'CreateKey'>,
   aliases: readonly string[],
 ): Promise<string> {
   await requireFreeAliases(findKey, aliases);
-  const created = (await callKms('CreateKey', params)) as { KeyMetadata: { Arn: string } };
+  const created = await callKms('CreateKey', params);
   const arn = created.KeyMetadata.Arn;
   for (const [at, alias] of aliases.entries()) {
     await callKms('CreateAlias', { AliasName: alias, TargetKeyId: arn }).catch(
@@ -64,7 +61,7 @@ export async function requireFreeAliases(
 
 /** Undoes a creation as far as KMS can. Returns false if the caller may not. */
 export async function withdrawKey(
-  callKms: KeyCreator['callKms'],
+  callKms: CallKms,
   arn: string,
   aliases: readonly string[],
 ): Promise<boolean> {

@@ -155,17 +155,21 @@ export type ParamsOf<M> = { readonly [K in RequiredName<M>]: ValueOf<M[K]> } & {
   readonly [K in Exclude<keyof M, RequiredName<M>>]?: ValueOf<M[K]>;
 };
 
-/** The type of a value as clients write and read it: maps are plain objects. */
-export type ResultOf<S> =
+/** The type of a value for clients: maps are plain objects, and blobs are `Bytes`. */
+export type ResultOf<S, Bytes = Uint8Array> =
   S extends ListShape<infer Of>
-    ? readonly ResultOf<Of>[]
+    ? readonly ResultOf<Of, Bytes>[]
     : S extends MapShape<infer Of>
-      ? Readonly<Record<string, ResultOf<Of>>>
+      ? { readonly [key: string]: ResultOf<Of, Bytes> }
       : S extends StructureShape<infer M>
-        ? ResultFields<M>
-        : ValueOf<S>;
+        ? ResultFields<M, Bytes>
+        : S extends BlobShape
+          ? Bytes
+          : ValueOf<S>;
 
 /** The type of a structure for clients. */
-export type ResultFields<M> = { readonly [K in RequiredName<M>]: ResultOf<M[K]> } & {
-  readonly [K in Exclude<keyof M, RequiredName<M>>]?: ResultOf<M[K]> | undefined;
+export type ResultFields<M, Bytes = Uint8Array> = {
+  readonly [K in RequiredName<M>]: ResultOf<M[K], Bytes>;
+} & {
+  readonly [K in Exclude<keyof M, RequiredName<M>>]?: ResultOf<M[K], Bytes> | undefined;
 };

@@ -4,6 +4,8 @@ import {
   toAliasName,
   type KeyCreator,
 } from '../../../protocol/aws/key-creation.js';
+import type { KeySpec } from '../../../protocol/aws/kms-fields.js';
+import type { CallKms, KmsJsonParams } from '../../../protocol/aws/kms-json.js';
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
@@ -40,8 +42,8 @@ interface Wanted {
 /** Returns the ARN of the new key. */
 function createKey({ usage, spec, alias, description, store, xksKey }: Wanted): Action<string> {
   const caller = store ? callerAt(store) : {};
-  const params = {
-    KeySpec: spec,
+  const params: KmsJsonParams<'CreateKey'> = {
+    KeySpec: spec as KeySpec,
     KeyUsage: USAGES[usage][0],
     Description: description,
     CustomKeyStoreId: store?.id,
@@ -49,7 +51,8 @@ function createKey({ usage, spec, alias, description, store, xksKey }: Wanted): 
     XksKeyId: xksKey || undefined,
   };
   const creator: KeyCreator = {
-    callKms: (action, fields) => call('KmsCall', { action, params: fields, ...caller }),
+    callKms: ((action, fields) =>
+      call('KmsCall', { action, params: fields, ...caller })) as CallKms,
     findKey: (key) => call('KeyShow', { key, account: store?.account, region: store?.region }),
   };
   const command = store
