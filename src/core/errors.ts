@@ -222,6 +222,17 @@ export function isKeyspanError(value: unknown, code?: ErrorCode): value is Keysp
 }
 
 /**
+ * Changes the message of an error in place, so that it keeps its class, code and detail. A value
+ * that is not an Error stays as it is.
+ * @returns `error`
+ * @internal
+ */
+export function rewordError<T>(error: T, reword: (message: string) => string): T {
+  if (error instanceof Error) error.message = reword(error.message);
+  return error;
+}
+
+/**
  * Whether an error says no more than its code does.
  * @internal
  */

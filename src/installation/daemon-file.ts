@@ -1,5 +1,6 @@
 import { accessSync, constants, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { rewordError } from '../core/errors.js';
 import { expandTilde } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import { readInputFile, withFile } from '../core/text/input-file.js';
@@ -50,10 +51,8 @@ export class DaemonFile implements Disposable {
     try {
       return await work;
     } catch (error) {
-      if (error instanceof Error && this.#folder !== undefined) {
-        error.message = error.message.replaceAll(this.path, () => this.#given);
-      }
-      throw error;
+      if (this.#folder === undefined) throw error;
+      throw rewordError(error, (message) => message.replaceAll(this.path, () => this.#given));
     }
   }
 

@@ -1,7 +1,7 @@
 // The settings that a project checks in, for `run`, `check`, `drill` and the kits.
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { isKeyspanError, KeyspanError, rewordError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { newHome, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
@@ -118,7 +118,7 @@ export async function readProjectFile(path: string): Promise<Record<string, unkn
     const isPlaced = ({ message, detail }: KeyspanError): boolean =>
       message.startsWith(path) || detail?.kind === 'invalid-variable';
     if (isKeyspanError(error) && !isPlaced(error)) {
-      error.message = line`${path}: ${error.message}`;
+      rewordError(error, (message) => line`${path}: ${message}`);
     }
     throw error;
   });

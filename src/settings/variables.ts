@@ -4,7 +4,7 @@ import { statSync, type Stats } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { isAccount, isRegion } from '../core/arn.js';
-import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { isKeyspanError, KeyspanError, rewordError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/processes/environment.js';
@@ -138,7 +138,7 @@ export function readSettingVariable({ variable = '', type }: Setting): unknown {
     return type.schema(isMap ? tryOr(() => JSON.parse(text) as unknown, text) : text);
   } catch (error) {
     if (isKeyspanError(error))
-      error.message = `The variable ${variable} is invalid. ${error.message}`;
+      rewordError(error, (message) => `The variable ${variable} is invalid. ${message}`);
     if (!(error instanceof SchemaError)) throw error;
     const problem = error.within(variable).message.replace(/(?<!\?)$/, '.');
     throw new KeyspanError('KeyspanConfig', `The variable ${problem}`);

@@ -1,4 +1,4 @@
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, rewordError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { inlineSh, sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
@@ -60,7 +60,7 @@ export async function buildCluster(
       if (at === 0 && options.initialize) await initialize(steps, id, password);
     }
   } catch (error) {
-    if (error instanceof Error) error.message = `${id} was created, but then: ${error.message}`;
+    rewordError(error, (message) => `${id} was created, but then: ${message}`);
     throw withHint(error, hint);
   }
   return { steps, cluster: await fetchCluster(home, id) };

@@ -1,5 +1,6 @@
 import { Option, type Command } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
+import { rewordError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
@@ -16,7 +17,7 @@ export async function explainDefaultCluster(error: unknown, command: Command): P
   if (!(error instanceof ServiceError) || !usesDefaultCluster(command)) return error;
   const { home } = command.optsWithGlobals<ClusterOptions>();
   const hint = await suggestOtherClusters(findHome(home), '--cluster');
-  if (hint) error.message = `${error.message.replace(/(?<![.?])$/, '.')} ${hint}`;
+  if (hint) rewordError(error, (message) => `${message.replace(/(?<![.?])$/, '.')} ${hint}`);
   return error;
 }
 

@@ -1,5 +1,5 @@
 import { existsSync, writeFileSync } from 'node:fs';
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, rewordError } from '../../core/errors.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { isHome } from '../../home/home-contents.js';
 import type { Home } from '../../core/home-paths.js';
@@ -176,8 +176,7 @@ async function checkStart(home: Home, options: UpOptions): Promise<void> {
     const { ready } = startDaemon(home, options, { detached: false, args: ['--check'] });
     await startWithin(ready, startTimeoutMs(options));
   } catch (error) {
-    if (error instanceof Error) error.message += ' The installation was left running.';
-    throw error;
+    throw rewordError(error, (message) => `${message} The installation was left running.`);
   }
 }
 

@@ -7,7 +7,7 @@ import { wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
 import { importedMaterialId } from '../../core/cryptography/material-ids.js';
 import { importPublicKey } from '../../core/cryptography/spki.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, rewordError } from '../../core/errors.js';
 import type { KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
@@ -159,7 +159,7 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
     // the signal ends the process before the error is printed
     if (interrupt.isPending)
       note(isWithdrawn ? outcome : `${outcome} ${adviseToFinish(options, arn)}`);
-    if (error instanceof Error) error.message = `${outcome} ${error.message}`.trimEnd();
+    rewordError(error, (message) => `${outcome} ${message}`.trimEnd());
     throw isWithdrawn ? error : withHint(error, adviseToFinish(options, arn));
   }
 }

@@ -1,4 +1,4 @@
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, rewordError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { summarizePlan, type AdviceContext } from '../../core/recovery/recovery-advice.js';
 import type { RecoveryPlan } from '../../core/recovery/recovery-rule.js';
@@ -18,8 +18,7 @@ export function refuseWithPlan(
 
 /** Adds to an error what a recovery had changed before it. */
 export function mentionChanges(error: unknown, changes: readonly string[]): unknown {
-  if (error instanceof Error && changes.length > 0) {
-    error.message += `\nThe recovery had already made these changes: ${changes.join(' ')}`;
-  }
-  return error;
+  if (changes.length === 0) return error;
+  const mention = `The recovery had already made these changes: ${changes.join(' ')}`;
+  return rewordError(error, (message) => `${message}\n${mention}`);
 }

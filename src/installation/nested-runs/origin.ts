@@ -1,4 +1,5 @@
 // What an inner installation takes over from the outer installation.
+import { rewordError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import type { Inheritance } from '../ephemeral-installation.js';
 import type { OuterCommand } from '../../home/run-state/run-folder.js';
@@ -58,8 +59,7 @@ export async function inheritFromOrigin(
   } catch (error) {
     const context =
       "The surrounding keyspan command's seed or role does not fit this installation.";
-    if (error instanceof Error) error.message = `${context} ${error.message}`;
-    throw error;
+    throw rewordError(error, (message) => `${context} ${message}`);
   }
 }
 

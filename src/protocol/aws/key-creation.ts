@@ -1,5 +1,5 @@
 // How `keyspan key create` and the console create a key together with its aliases.
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, rewordError } from '../../core/errors.js';
 import type { CallKms, KmsJsonParams } from './kms-json.js';
 
 export const ALIAS_RULE = 'up to 250 letters, digits, /, _ and -, and must not begin with aws/';
@@ -37,8 +37,8 @@ export async function createNamedKey(
           const message = `${alias} is taken, so the new key ${arn} is scheduled for deletion.`;
           throw new KeyspanError('AlreadyExistsException', message);
         }
-        error.message = `${arn} was created, but without ${alias}: ${error.message}`;
-        throw error;
+        const outcome = `${arn} was created, but without ${alias}`;
+        throw rewordError(error, (message) => `${outcome}: ${message}`);
       },
     );
   }

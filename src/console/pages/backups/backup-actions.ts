@@ -2,6 +2,7 @@ import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
 import { createHsm, requestCluster, waitForState } from '../../../protocol/setup/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { callCloudHsm, cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
+import { rewordError } from '../../../core/errors.js';
 import { sh } from '../../../core/text/shell-words.js';
 
 export const createBackup = (cluster: string): Action =>
@@ -28,8 +29,7 @@ export const createFromBackup = (backup: BackupStatus, hsms: number): Action<str
       await waitForState(steps, id, 'ACTIVE');
       for (let at = 0; at < hsms; at += 1) await createHsm(steps, id, zones[at % zones.length]);
     } catch (error) {
-      if (error instanceof Error) error.message = `${id} was created, but then: ${error.message}`;
-      throw error;
+      throw rewordError(error, (message) => `${id} was created, but then: ${message}`);
     }
     return id;
   },
