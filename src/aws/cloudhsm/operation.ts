@@ -2,13 +2,13 @@ import type { BackupRequests } from '../../cluster/control-plane/backup-requests
 import type { ControlPlane } from '../../cluster/control-plane/control-plane.js';
 import type { ClusterView } from '../../cluster/records/api-description.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
-import type { Call } from '../../core/call.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
 import { readToken } from '../codecs/pagination.js';
 import type { AccessParts } from '../../auth/policies/account-access.js';
 import type { SimulatedTime } from '../../core/clock.js';
+import type { AwsAction } from '../endpoint/action.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { RequiredWaits } from '../../core/tasks/required-waits.js';
 
@@ -24,22 +24,24 @@ export interface CloudHsmParts extends AccessParts, SimulatedTime {
 }
 
 /** An action of the CloudHSM API, with its fields from AWS's model. */
-export interface CloudHsmAction<P = never, R = object> {
-  readonly request: Fields;
+export interface CloudHsmAction<P = never, R = object> extends AwsAction<
+  CloudHsmParts,
+  P,
+  ActionAccess,
+  Promise<R>
+> {
   readonly response: Fields;
-  readonly access: ActionAccess;
   /** explains an error in the audit record */
   readonly reason?: (error: KeyspanError, params: P) => string | undefined;
-  readonly run: (parts: CloudHsmParts, params: P, caller: AwsCaller, call: Call) => Promise<R>;
 }
 export type CloudHsmActions = Readonly<Record<string, CloudHsmAction>>;
 
 /** Defines an action whose parameters and result are typed from its fields. */
 export const action = <Request extends Fields, Response extends Fields>(
-  parts: { readonly request: Request; readonly response: Response } & NoInfer<
+  declared: { readonly request: Request; readonly response: Response } & NoInfer<
     CloudHsmAction<ParamsOf<Request>, ResultFields<Response>>
   >,
-): CloudHsmAction => parts;
+): CloudHsmAction => declared;
 
 /** Whether a cluster or a backup belongs to the caller's account and the region of the request. */
 export const isOwn = (

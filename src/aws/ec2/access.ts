@@ -23,7 +23,8 @@ export function listSubjects({ name, action, params }: AccessRequest, network: N
   const ids = Object.entries(params).flatMap(([field, value]) =>
     field.endsWith('Id') ? value : [],
   );
-  const subjects = action.subjects?.(params as never, network) ?? (isReadOnly(name) ? [] : ids);
+  const subjects =
+    action.access.subjects?.(params as never, network) ?? (isReadOnly(name) ? [] : ids);
   return subjects.filter(
     (id): id is string => typeof id === 'string' && findKind(id) !== undefined,
   );
@@ -32,6 +33,7 @@ export function listSubjects({ name, action, params }: AccessRequest, network: N
 /** The permissions that a request needs, as in the Service Authorization Reference for EC2. */
 export function listPermissions(request: AccessRequest, network: Network): Permission[] {
   const { name, action, tags } = request;
+  const { creates } = action.access;
   const permit = (resource: string, more: Conditions = []): Permission => ({
     action: `ec2:${name}`,
     resource,
@@ -42,8 +44,8 @@ export function listPermissions(request: AccessRequest, network: Network): Permi
     permit(formatArn(network, id), getResourceConditions(network, id)),
   );
   // a new rule counts as a resource of its own only if it is tagged
-  if (action.creates && (action.creates !== 'security-group-rule' || tags.length > 0)) {
-    const created = formatArn(network, '*', action.creates);
+  if (creates && (creates !== 'security-group-rule' || tags.length > 0)) {
+    const created = formatArn(network, '*', creates);
     needed.push(permit(created));
     const tagging = permit(created, [['ec2:createaction', [name]]]);
     if (tags.length > 0) needed.push({ ...tagging, action: 'ec2:CreateTags' });

@@ -98,8 +98,9 @@ function replaceEntry(
 }
 
 export const ACL_ENTRY_ACTIONS: Ec2Actions = {
-  CreateNetworkAclEntry: action(ENTRY, {
-    run: (params, { network }) => {
+  CreateNetworkAclEntry: action({
+    request: ENTRY,
+    run: ({ network }, params) => {
       const { acl, others, exists } = locate(network, params);
       if (exists) {
         const message = `The network acl entry identified by ${params.RuleNumber} already exists.`;
@@ -111,10 +112,12 @@ export const ACL_ENTRY_ACTIONS: Ec2Actions = {
       network.put({ ...acl, entries: [...others, readEntry(params)] });
     },
   }),
-  ReplaceNetworkAclEntry: action(ENTRY, {
-    run: (params, { network }) => replaceEntry(network, params, [readEntry(params)]),
+  ReplaceNetworkAclEntry: action({
+    request: ENTRY,
+    run: ({ network }, params) => replaceEntry(network, params, [readEntry(params)]),
   }),
-  DeleteNetworkAclEntry: action(POSITION, {
-    run: (params, { network }) => replaceEntry(network, params, []),
+  DeleteNetworkAclEntry: action({
+    request: POSITION,
+    run: ({ network }, params) => replaceEntry(network, params, []),
   }),
 };

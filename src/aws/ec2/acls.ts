@@ -39,38 +39,34 @@ const describeAcl = (acl: Acl, network: Network): Ec2Result => ({
 });
 
 export const ACL_ACTIONS: Ec2Actions = {
-  CreateNetworkAcl: action(
-    { VpcId: ID, ClientToken: CLIENT_TOKEN },
-    {
-      creates: 'network-acl',
-      run: (params, context) => {
-        const { network } = context;
-        const { id: vpcId } = network.require('vpc', params.VpcId);
-        const acl = createOnce('network-acl', params, context, () => {
-          const quota = { code: 'NetworkAclLimitExceeded', what: 'network ACLs' } as const;
-          requireRoom(network.where('network-acl', 'vpcId', vpcId), LIMITS.vpc_acls_max, quota);
-          return { id: newId('acl'), vpcId, tags: [], entries: [] };
-        });
-        return { networkAcl: describeAcl(acl, network), clientToken: params.ClientToken };
-      },
+  CreateNetworkAcl: action({
+    request: { VpcId: ID, ClientToken: CLIENT_TOKEN },
+    access: { creates: 'network-acl' },
+    run: (context, params) => {
+      const { network } = context;
+      const { id: vpcId } = network.require('vpc', params.VpcId);
+      const acl = createOnce('network-acl', params, context, () => {
+        const quota = { code: 'NetworkAclLimitExceeded', what: 'network ACLs' } as const;
+        requireRoom(network.where('network-acl', 'vpcId', vpcId), LIMITS.vpc_acls_max, quota);
+        return { id: newId('acl'), vpcId, tags: [], entries: [] };
+      });
+      return { networkAcl: describeAcl(acl, network), clientToken: params.ClientToken };
     },
-  ),
-  DeleteNetworkAcl: action(
-    { NetworkAclId: ID },
-    {
-      run: ({ NetworkAclId }, { network }) => {
-        const acl = network.require('network-acl', NetworkAclId);
-        if (isDefault(network, acl)) {
-          throw new KeyspanError(
-            'InvalidParameterValue',
-            `cannot delete default network ACL ${acl.id}`,
-          );
-        }
-        requireUnused(acl, listSubnets(network, acl));
-        network.delete(acl);
-      },
+  }),
+  DeleteNetworkAcl: action({
+    request: { NetworkAclId: ID },
+    run: ({ network }, { NetworkAclId }) => {
+      const acl = network.require('network-acl', NetworkAclId);
+      if (isDefault(network, acl)) {
+        throw new KeyspanError(
+          'InvalidParameterValue',
+          `cannot delete default network ACL ${acl.id}`,
+        );
+      }
+      requireUnused(acl, listSubnets(network, acl));
+      network.delete(acl);
     },
-  ),
+  }),
   DescribeNetworkAcls: describeAction('network-acl', {
     ids: 'NetworkAclId',
     element: 'networkAclSet',
@@ -81,17 +77,15 @@ export const ACL_ACTIONS: Ec2Actions = {
       entry.ipv6-cidr=entry.ipv6CidrBlock entry.port-range.from entry.port-range.to entry.protocol
       entry.rule-action entry.rule-number network-acl-id owner-id vpc-id`,
   }),
-  ReplaceNetworkAclAssociation: action(
-    { AssociationId: ID, NetworkAclId: ID },
-    {
-      run: ({ AssociationId, NetworkAclId }, { network }) => {
-        const subnet = network.list('subnet').find(({ acl }) => acl.id === AssociationId);
-        if (!subnet) throw associationNotFound(AssociationId);
-        requireSameVpc(network.require('network-acl', NetworkAclId), subnet);
-        const acl = { id: newId('aclassoc'), to: NetworkAclId };
-        network.put({ ...subnet, acl });
-        return { newAssociationId: acl.id };
-      },
+  ReplaceNetworkAclAssociation: action({
+    request: { AssociationId: ID, NetworkAclId: ID },
+    run: ({ network }, { AssociationId, NetworkAclId }) => {
+      const subnet = network.list('subnet').find(({ acl }) => acl.id === AssociationId);
+      if (!subnet) throw associationNotFound(AssociationId);
+      requireSameVpc(network.require('network-acl', NetworkAclId), subnet);
+      const acl = { id: newId('aclassoc'), to: NetworkAclId };
+      network.put({ ...subnet, acl });
+      return { newAssociationId: acl.id };
     },
-  ),
+  }),
 };

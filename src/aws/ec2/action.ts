@@ -13,6 +13,7 @@ import {
 import { findKind, type Kind } from '../../cluster/vpc/kinds.js';
 import type { Network, Scope } from '../../cluster/vpc/network.js';
 import type { Resource, Tag } from '../../cluster/vpc/records.js';
+import type { AwsAction } from '../endpoint/action.js';
 
 /** The elements of a response, under their names in EC2's XML. */
 export type Ec2Result = Readonly<Record<string, XmlValue>>;
@@ -30,24 +31,27 @@ export interface ActionContext {
   readonly nowMs: number;
 }
 
-/** An action reads and changes a network. All its changes become one commit. */
-export interface Ec2Action<P = never> {
-  /** its parameters under their names on the wire, besides `DryRun` and `TagSpecification` */
-  readonly fields: Fields;
+/** The resources for which an action needs permission. */
+interface Ec2Access<P> {
   /** the kind of resource that it creates and can tag */
   readonly creates?: Kind;
-  /** the resources for which it needs permission; by default those that its parameters name */
+  /** the existing resources; by default those that its parameters name */
   readonly subjects?: (params: P, network: Network) => readonly (string | undefined)[];
-  /** returns nothing if the response is just `true` */
-  readonly run: (params: P, context: ActionContext) => Ec2Result | void;
 }
+
+/**
+ * An action reads and changes a network. All its changes become one commit. Its request leaves out
+ * `DryRun` and `TagSpecification`, and its handler returns nothing if the response is just `true`.
+ */
+export type Ec2Action<P = never> = AwsAction<ActionContext, P, Ec2Access<P>, Ec2Result | void>;
 export type Ec2Actions = Readonly<Record<string, Ec2Action>>;
 
-/** Defines an action whose parameters are typed from its fields. */
-export const action = <M extends Fields>(
-  fields: M,
-  parts: Omit<Ec2Action<ParamsOf<M>>, 'fields'>,
-): Ec2Action => ({ fields, ...parts });
+/** Defines an action whose parameters are typed from its fields. Most need no `access`. */
+export const action = <Request extends Fields>(declared: {
+  readonly request: Request;
+  readonly access?: NoInfer<Ec2Access<ParamsOf<Request>>>;
+  readonly run: NoInfer<Ec2Action<ParamsOf<Request>>['run']>;
+}): Ec2Action => ({ access: {}, ...declared });
 
 export const TEXT = string();
 export const ID = required(TEXT);

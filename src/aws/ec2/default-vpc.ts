@@ -65,28 +65,24 @@ function createDefaultSubnet(context: ActionContext, vpc: Vpc, zone: string): Su
 }
 
 export const DEFAULT_VPC_ACTIONS: Ec2Actions = {
-  CreateDefaultSubnet: action(
-    { AvailabilityZone: TEXT, AvailabilityZoneId: TEXT, Ipv6Native: BOOLEAN },
-    {
-      run: (params, context) => {
-        const { network } = context;
-        if (params.Ipv6Native) throw noIpv6('Ipv6Native');
-        const [zone, vpc] = [requireZone(network, params), findDefaultVpc(network)];
-        if (!vpc) throw new KeyspanError('DefaultVpcDoesNotExist');
-        return { subnet: describeSubnet(createDefaultSubnet(context, vpc, zone), network) };
-      },
+  CreateDefaultSubnet: action({
+    request: { AvailabilityZone: TEXT, AvailabilityZoneId: TEXT, Ipv6Native: BOOLEAN },
+    run: (context, params) => {
+      const { network } = context;
+      if (params.Ipv6Native) throw noIpv6('Ipv6Native');
+      const [zone, vpc] = [requireZone(network, params), findDefaultVpc(network)];
+      if (!vpc) throw new KeyspanError('DefaultVpcDoesNotExist');
+      return { subnet: describeSubnet(createDefaultSubnet(context, vpc, zone), network) };
     },
-  ),
-  CreateDefaultVpc: action(
-    {},
-    {
-      run: (_, context) => {
-        if (findDefaultVpc(context.network)) {
-          const message = 'A Default VPC already exists for this account in this region.';
-          throw new KeyspanError('DefaultVpcAlreadyExists', message);
-        }
-        return { vpc: describeVpc(createDefaultVpc(context), context.network) };
-      },
+  }),
+  CreateDefaultVpc: action({
+    request: {},
+    run: (context) => {
+      if (findDefaultVpc(context.network)) {
+        const message = 'A Default VPC already exists for this account in this region.';
+        throw new KeyspanError('DefaultVpcAlreadyExists', message);
+      }
+      return { vpc: describeVpc(createDefaultVpc(context), context.network) };
     },
-  ),
+  }),
 };

@@ -69,7 +69,7 @@ export function describeAction<K extends Kind>(kind: K, description: Description
   const byId = (network: Network, id: string): Resource<K> => network.require(kind, id);
   const finders = Object.entries({ [ids]: byId, ...names });
   const lists = Object.fromEntries(finders.map(([name]) => [name, list(TEXT)]));
-  const run: Ec2Action<ParamsOf<typeof COMMON>>['run'] = (params, context) => {
+  const run: Ec2Action<ParamsOf<typeof COMMON>>['run'] = (context, params) => {
     const { network } = context;
     const isWanted = readFilters(table, params.Filter);
     const given = params as Readonly<Record<string, readonly string[] | undefined>>;
@@ -88,5 +88,5 @@ export function describeAction<K extends Kind>(kind: K, description: Description
       params,
     );
   };
-  return { fields: { ...COMMON, ...lists, ...description.fields }, run };
+  return { request: { ...COMMON, ...lists, ...description.fields }, access: {}, run };
 }

@@ -81,6 +81,7 @@ const CREATING = { ...COMMON, TagSpecification: TAG_SPECIFICATIONS };
 interface Request extends ServiceRequest, AccessRequest {
   readonly params: AccessRequest['params'] & ParamsOf<typeof CREATING>;
   readonly caller: AwsCaller;
+  readonly call: Call;
   readonly scope: Scope;
   resource?: string | undefined;
 }
@@ -89,15 +90,13 @@ const isKnown = (name: string): boolean => Object.hasOwn(EC2_ACTIONS, name);
 
 /** The part of the EC2 API (2016-11-15) that CloudHSM needs. Its params are QueryParameters. */
 export const ec2Service = (options: Ec2Options): AwsOperations =>
-  auditedOperations<Request & { readonly call: Call }>(
+  auditedOperations<Request>(
     {
       service: 'ec2',
       door: 'aws',
       isKnown,
-      parse: ({ action, caller, call }, given) => ({
-        ...parse(action, given as QueryParameters, caller),
-        call,
-      }),
+      parse: ({ action, caller, call }, given) =>
+        parse(action, given as QueryParameters, caller, call),
       authorize: async (request) => {
         await options.finishDeletions();
         const network = await (await options.networks()).read(request.scope);
@@ -120,7 +119,7 @@ export const ec2Service = (options: Ec2Options): AwsOperations =>
 const isInterfaceEndpoint = ({ params }: Request): boolean =>
   'VpcEndpointType' in params && params.VpcEndpointType === 'Interface';
 
-function parse(name: string, given: QueryParameters, caller: AwsCaller): Request {
+function parse(name: string, given: QueryParameters, caller: AwsCaller, call: Call): Request {
   const action = isKnown(name) ? EC2_ACTIONS[name] : undefined;
   if (!action) {
     const kept = 'the VPCs, subnets, security groups and related resources that CloudHSM needs';
@@ -128,20 +127,18 @@ function parse(name: string, given: QueryParameters, caller: AwsCaller): Request
   }
   const { principal, region } = caller;
   if (!isRegion(region)) throw invalidValue('region', region, 'This is not the name of a region.');
-  const { fields, creates } = action;
+  const { creates } = action.access;
   const params: Request['params'] = parseEc2Request(
-    { ...fields, ...(creates ? CREATING : COMMON) },
+    { ...action.request, ...(creates ? CREATING : COMMON) },
     given,
   );
   const tags = creates ? readTagSpecifications(creates, params.TagSpecification) : [];
-  return { name, action, params, tags, caller, scope: { account: principal.account, region } };
+  const scope = { account: principal.account, region };
+  return { name, action, params, tags, caller, call, scope };
 }
 
 /** A script may wait for a cluster's deletion by retrying the deletion of its network. */
-function attempt(
-  options: Ec2Options,
-  request: Request & { readonly call: Call },
-): Promise<Ec2Result> {
+function attempt(options: Ec2Options, request: Request): Promise<Ec2Result> {
   const { waits, listSlowSteps, finishDeletions } = options;
   if (!waits || !listSlowSteps) return run(options, request);
   const { name, resource = '', call } = request;
@@ -155,7 +152,7 @@ function attempt(
 
 async function run(
   options: Ec2Options,
-  { name, action, params: { DryRun, ...params }, tags, scope }: Request,
+  { name, action, params: { DryRun, ...params }, tags, caller, call, scope }: Request,
 ): Promise<Ec2Result> {
   const { vpcsPerRegion, zonesWithoutCloudHsm, keyStoreServices, simulated } = options;
   const settings = { vpcsPerRegion, zonesWithoutCloudHsm, keyStoreServices };
@@ -165,7 +162,7 @@ async function run(
     const context = { network, tags, ...settings, nowMs: simulated() };
     if (needsDefaultVpc) provideDefaultVpc(context);
     // the cast is safe, because the parameters were parsed with this action's fields
-    return action.run(params as never, context) ?? { return: true };
+    return action.run(context, params as never, caller, call) ?? { return: true };
   };
   const mayWrite = needsDefaultVpc || !isReadOnly(name);
   if (!DryRun) return mayWrite ? networks.change(scope, work) : work(await networks.read(scope));

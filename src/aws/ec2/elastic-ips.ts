@@ -57,49 +57,43 @@ function describeAddress(ip: ElasticIp, network: Network): Ec2Result {
 
 /** Elastic IP addresses exist here only for NAT gateways. */
 export const ELASTIC_IP_ACTIONS: Ec2Actions = {
-  AllocateAddress: action(
-    { Domain: oneOf('vpc'), PublicIpv4Pool: oneOf('amazon'), NetworkBorderGroup: TEXT },
-    {
-      creates: 'elastic-ip',
-      run: ({ NetworkBorderGroup }, { network, tags, vpcsPerRegion }) => {
-        requireOwnRegion(network, NetworkBorderGroup);
-        const all = network.list('elastic-ip');
-        const max = Math.max(LIMITS.vpc_elastic_ips_per_region_min, vpcsPerRegion);
-        requireRoom(all, max, { code: 'AddressLimitExceeded', what: 'addresses' });
-        const ip = {
-          id: newId('eipalloc'),
-          tags,
-          address: pickAddress(all),
-          vpcId: null,
-          association: null,
-        };
-        return describeAddress(network.put(ip), network);
-      },
+  AllocateAddress: action({
+    request: { Domain: oneOf('vpc'), PublicIpv4Pool: oneOf('amazon'), NetworkBorderGroup: TEXT },
+    access: { creates: 'elastic-ip' },
+    run: ({ network, tags, vpcsPerRegion }, { NetworkBorderGroup }) => {
+      requireOwnRegion(network, NetworkBorderGroup);
+      const all = network.list('elastic-ip');
+      const max = Math.max(LIMITS.vpc_elastic_ips_per_region_min, vpcsPerRegion);
+      requireRoom(all, max, { code: 'AddressLimitExceeded', what: 'addresses' });
+      const ip = {
+        id: newId('eipalloc'),
+        tags,
+        address: pickAddress(all),
+        vpcId: null,
+        association: null,
+      };
+      return describeAddress(network.put(ip), network);
     },
-  ),
-  ReleaseAddress: action(
-    { AllocationId: ID, NetworkBorderGroup: TEXT },
-    {
-      run: ({ AllocationId, NetworkBorderGroup }, { network }) => {
-        requireOwnRegion(network, NetworkBorderGroup);
-        const ip = network.require('elastic-ip', AllocationId);
-        if (!ip.association) return network.delete(ip);
-        throw new KeyspanError('InvalidIPAddress.InUse', `Address ${ip.address} is in use.`);
-      },
+  }),
+  ReleaseAddress: action({
+    request: { AllocationId: ID, NetworkBorderGroup: TEXT },
+    run: ({ network }, { AllocationId, NetworkBorderGroup }) => {
+      requireOwnRegion(network, NetworkBorderGroup);
+      const ip = network.require('elastic-ip', AllocationId);
+      if (!ip.association) return network.delete(ip);
+      throw new KeyspanError('InvalidIPAddress.InUse', `Address ${ip.address} is in use.`);
     },
-  ),
+  }),
   // Terraform calls this for an association that ended when its NAT gateway was deleted
-  DisassociateAddress: action(
-    { AssociationId: ID },
-    {
-      run: ({ AssociationId: id }, { network }) => {
-        const exists = network.list('elastic-ip').some(({ association }) => association?.id === id);
-        if (!exists) throw associationNotFound(id);
-        const message = 'The address belongs to a NAT gateway. Delete the gateway instead.';
-        throw new KeyspanError('OperationNotPermitted', message);
-      },
+  DisassociateAddress: action({
+    request: { AssociationId: ID },
+    run: ({ network }, { AssociationId: id }) => {
+      const exists = network.list('elastic-ip').some(({ association }) => association?.id === id);
+      if (!exists) throw associationNotFound(id);
+      const message = 'The address belongs to a NAT gateway. Delete the gateway instead.';
+      throw new KeyspanError('OperationNotPermitted', message);
     },
-  ),
+  }),
   DescribeAddresses: describeAction('elastic-ip', {
     ids: 'AllocationId',
     names: { PublicIp: requireByAddress },

@@ -67,68 +67,59 @@ function requireSome<T>(rules: readonly T[]): readonly T[] {
 }
 
 const authorize = (isEgress: boolean): Ec2Action =>
-  action(
-    { ...GROUP, ...PERMISSIONS },
-    {
-      creates: 'security-group-rule',
-      subjects: findGroupId,
-      run: (params, { network, tags }) => {
-        const group = requireGroup(network, params);
-        const wanted = requireSome(readRules(params, { network, group, isEgress }));
-        const rules = wanted.map((rule) => network.put({ ...addRule(network, group, rule), tags }));
-        return {
-          return: true,
-          securityGroupRuleSet: rules.map((one) => describeRule(one, network)),
-        };
-      },
+  action({
+    request: { ...GROUP, ...PERMISSIONS },
+    access: { creates: 'security-group-rule', subjects: findGroupId },
+    run: ({ network, tags }, params) => {
+      const group = requireGroup(network, params);
+      const wanted = requireSome(readRules(params, { network, group, isEgress }));
+      const rules = wanted.map((rule) => network.put({ ...addRule(network, group, rule), tags }));
+      return {
+        return: true,
+        securityGroupRuleSet: rules.map((one) => describeRule(one, network)),
+      };
     },
-  );
+  });
 
 const revoke = (isEgress: boolean): Ec2Action =>
-  action(
-    { ...GROUP, ...PERMISSIONS, SecurityGroupRuleId: list(TEXT) },
-    {
-      subjects: findGroupId,
-      run: ({ SecurityGroupRuleId: ids = [], ...params }, { network }) => {
-        const direction = { network, group: requireGroup(network, params), isEgress };
-        const rules = requireSome([
-          ...ids.map((id) => requireRule(network, direction.group, id, isEgress)),
-          ...readRules(params, direction).map((traffic) => requireMatch(direction, traffic)),
-        ]);
-        for (const rule of rules) network.delete(rule);
-        const revoked = rules.map((rule) => describeRule(rule, network));
-        return { return: true, revokedSecurityGroupRuleSet: revoked };
-      },
+  action({
+    request: { ...GROUP, ...PERMISSIONS, SecurityGroupRuleId: list(TEXT) },
+    access: { subjects: findGroupId },
+    run: ({ network }, { SecurityGroupRuleId: ids = [], ...params }) => {
+      const direction = { network, group: requireGroup(network, params), isEgress };
+      const rules = requireSome([
+        ...ids.map((id) => requireRule(network, direction.group, id, isEgress)),
+        ...readRules(params, direction).map((traffic) => requireMatch(direction, traffic)),
+      ]);
+      for (const rule of rules) network.delete(rule);
+      const revoked = rules.map((rule) => describeRule(rule, network));
+      return { return: true, revokedSecurityGroupRuleSet: revoked };
     },
-  );
+  });
 
 const updateDescriptions = (isEgress: boolean): Ec2Action =>
-  action(
-    {
+  action({
+    request: {
       ...GROUP,
       IpPermissions: PERMISSIONS.IpPermissions,
       SecurityGroupRuleDescription: list(
         structure({ SecurityGroupRuleId: ID, Description: DESCRIPTION }),
       ),
     },
-    {
-      subjects: findGroupId,
-      run: (params, { network }) => {
-        const direction = { network, group: requireGroup(network, params), isEgress };
-        requireOne(params, ['IpPermissions', 'SecurityGroupRuleDescription']);
-        for (const wanted of readRules(params, direction)) {
-          network.put({ ...requireMatch(direction, wanted), description: wanted.description });
-        }
-        for (const {
-          SecurityGroupRuleId: id,
-          Description,
-        } of params.SecurityGroupRuleDescription ?? []) {
-          const rule = requireRule(network, direction.group, id, isEgress);
-          network.put({ ...rule, description: Description || undefined });
-        }
-      },
+    access: { subjects: findGroupId },
+    run: ({ network }, params) => {
+      const direction = { network, group: requireGroup(network, params), isEgress };
+      requireOne(params, ['IpPermissions', 'SecurityGroupRuleDescription']);
+      for (const wanted of readRules(params, direction)) {
+        network.put({ ...requireMatch(direction, wanted), description: wanted.description });
+      }
+      for (const { SecurityGroupRuleId: id, Description } of params.SecurityGroupRuleDescription ??
+        []) {
+        const rule = requireRule(network, direction.group, id, isEgress);
+        network.put({ ...rule, description: Description || undefined });
+      }
     },
-  );
+  });
 
 const RULE = {
   IpProtocol: ID,
@@ -166,18 +157,16 @@ export const RULE_ACTIONS: Ec2Actions = {
   RevokeSecurityGroupEgress: revoke(true),
   UpdateSecurityGroupRuleDescriptionsIngress: updateDescriptions(false),
   UpdateSecurityGroupRuleDescriptionsEgress: updateDescriptions(true),
-  ModifySecurityGroupRules: action(
-    { GroupId: ID, SecurityGroupRule: required(list(CHANGE)) },
-    {
-      run: ({ GroupId, SecurityGroupRule: changes }, { network }) => {
-        const group = network.require('security-group', GroupId);
-        for (const { SecurityGroupRuleId: id, SecurityGroupRule: given } of changes) {
-          const old = requireRule(network, group, id);
-          replaceRule({ network, group, isEgress: old.isEgress }, old, given);
-        }
-      },
+  ModifySecurityGroupRules: action({
+    request: { GroupId: ID, SecurityGroupRule: required(list(CHANGE)) },
+    run: ({ network }, { GroupId, SecurityGroupRule: changes }) => {
+      const group = network.require('security-group', GroupId);
+      for (const { SecurityGroupRuleId: id, SecurityGroupRule: given } of changes) {
+        const old = requireRule(network, group, id);
+        replaceRule({ network, group, isEgress: old.isEgress }, old, given);
+      }
     },
-  ),
+  }),
   DescribeSecurityGroupRules: describeAction('security-group-rule', {
     ids: 'SecurityGroupRuleId',
     element: 'securityGroupRuleSet',

@@ -116,8 +116,8 @@ function describeInterface(eni: NetworkInterface, network: Network): Ec2Result {
 }
 
 export const INTERFACE_ACTIONS: Ec2Actions = {
-  CreateNetworkInterface: action(
-    {
+  CreateNetworkInterface: action({
+    request: {
       SubnetId: ID,
       Description: DESCRIPTION,
       SecurityGroupId: list(TEXT),
@@ -126,38 +126,34 @@ export const INTERFACE_ACTIONS: Ec2Actions = {
       ClientToken: CLIENT_TOKEN,
       ...ADDRESSES,
     },
-    {
-      creates: 'network-interface',
-      run: (params, context) => {
-        const { network } = context;
-        if (params.EnablePrimaryIpv6) throw noIpv6('EnablePrimaryIpv6');
-        const subnet = network.require('subnet', params.SubnetId);
-        const eni = createOnce('network-interface', params, context, () =>
-          createInterface(network, {
-            subnet,
-            addresses: readAddresses(params),
-            groupIds: readGroups(network, subnet, params.SecurityGroupId),
-            description: params.Description ?? '',
-          }),
-        );
-        return {
-          networkInterface: describeInterface(eni, network),
-          clientToken: params.ClientToken,
-        };
-      },
+    access: { creates: 'network-interface' },
+    run: (context, params) => {
+      const { network } = context;
+      if (params.EnablePrimaryIpv6) throw noIpv6('EnablePrimaryIpv6');
+      const subnet = network.require('subnet', params.SubnetId);
+      const eni = createOnce('network-interface', params, context, () =>
+        createInterface(network, {
+          subnet,
+          addresses: readAddresses(params),
+          groupIds: readGroups(network, subnet, params.SecurityGroupId),
+          description: params.Description ?? '',
+        }),
+      );
+      return {
+        networkInterface: describeInterface(eni, network),
+        clientToken: params.ClientToken,
+      };
     },
-  ),
-  DeleteNetworkInterface: action(
-    { NetworkInterfaceId: ID },
-    {
-      run: ({ NetworkInterfaceId }, { network }) => {
-        const { id, owner } = network.require('network-interface', NetworkInterfaceId);
-        if (owner === undefined) return network.delete({ id });
-        const message = `The network interface '${id}' is in use by ${owner}.`;
-        throw new KeyspanError('InvalidNetworkInterface.InUse', message);
-      },
+  }),
+  DeleteNetworkInterface: action({
+    request: { NetworkInterfaceId: ID },
+    run: ({ network }, { NetworkInterfaceId }) => {
+      const { id, owner } = network.require('network-interface', NetworkInterfaceId);
+      if (owner === undefined) return network.delete({ id });
+      const message = `The network interface '${id}' is in use by ${owner}.`;
+      throw new KeyspanError('InvalidNetworkInterface.InUse', message);
     },
-  ),
+  }),
   DescribeNetworkInterfaces: describeAction('network-interface', {
     ids: 'NetworkInterfaceId',
     element: 'networkInterfaceSet',
@@ -173,27 +169,25 @@ export const INTERFACE_ACTIONS: Ec2Actions = {
       private-dns-name private-ip-address=privateIpAddresses.privateIpAddress requester-id
       requester-managed source-dest-check status subnet-id vpc-id`,
   }),
-  ModifyNetworkInterfaceAttribute: action(
-    {
+  ModifyNetworkInterfaceAttribute: action({
+    request: {
       NetworkInterfaceId: ID,
       Description: structure({ Value: DESCRIPTION }),
       SourceDestCheck: SWITCH,
       SecurityGroupId: list(TEXT),
     },
-    {
-      run: (params, { network }) => {
-        const eni = network.require('network-interface', params.NetworkInterfaceId);
-        requireOne(params, ['Description', 'SourceDestCheck', 'SecurityGroupId']);
-        if (eni.owner !== undefined) {
-          throw new KeyspanError('OperationNotPermitted', `${eni.id} is managed by ${eni.owner}.`);
-        }
-        network.put({
-          ...eni,
-          description: params.Description?.Value ?? eni.description,
-          sourceDestCheck: params.SourceDestCheck?.Value ?? eni.sourceDestCheck,
-          groupIds: readGroups(network, eni, params.SecurityGroupId ?? eni.groupIds),
-        });
-      },
+    run: ({ network }, params) => {
+      const eni = network.require('network-interface', params.NetworkInterfaceId);
+      requireOne(params, ['Description', 'SourceDestCheck', 'SecurityGroupId']);
+      if (eni.owner !== undefined) {
+        throw new KeyspanError('OperationNotPermitted', `${eni.id} is managed by ${eni.owner}.`);
+      }
+      network.put({
+        ...eni,
+        description: params.Description?.Value ?? eni.description,
+        sourceDestCheck: params.SourceDestCheck?.Value ?? eni.sourceDestCheck,
+        groupIds: readGroups(network, eni, params.SecurityGroupId ?? eni.groupIds),
+      });
     },
-  ),
+  }),
 };

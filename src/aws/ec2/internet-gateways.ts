@@ -24,33 +24,30 @@ const describeGateway = ({ id, vpcId, tags }: Gateway, { account }: Network): Ec
 const ATTACHMENT = { InternetGatewayId: ID, VpcId: ID };
 
 export const INTERNET_GATEWAY_ACTIONS: Ec2Actions = {
-  CreateInternetGateway: action(
-    {},
-    {
-      creates: 'internet-gateway',
-      run: (_, context) => ({
-        internetGateway: describeGateway(createInternetGateway(context), context.network),
-      }),
+  CreateInternetGateway: action({
+    request: {},
+    access: { creates: 'internet-gateway' },
+    run: (context) => ({
+      internetGateway: describeGateway(createInternetGateway(context), context.network),
+    }),
+  }),
+  DeleteInternetGateway: action({
+    request: { InternetGatewayId: ID },
+    run: ({ network }, { InternetGatewayId }) => {
+      const gateway = network.require('internet-gateway', InternetGatewayId);
+      requireUnused(gateway, gateway.vpcId === null ? [] : [{ id: gateway.vpcId }]);
+      network.delete(gateway);
     },
-  ),
-  DeleteInternetGateway: action(
-    { InternetGatewayId: ID },
-    {
-      run: ({ InternetGatewayId }, { network }) => {
-        const gateway = network.require('internet-gateway', InternetGatewayId);
-        requireUnused(gateway, gateway.vpcId === null ? [] : [{ id: gateway.vpcId }]);
-        network.delete(gateway);
-      },
-    },
-  ),
+  }),
   DescribeInternetGateways: describeAction('internet-gateway', {
     ids: 'InternetGatewayId',
     element: 'internetGatewaySet',
     describe: describeGateway,
     filters: 'attachment.state attachment.vpc-id internet-gateway-id owner-id',
   }),
-  AttachInternetGateway: action(ATTACHMENT, {
-    run: ({ InternetGatewayId, VpcId }, { network }) => {
+  AttachInternetGateway: action({
+    request: ATTACHMENT,
+    run: ({ network }, { InternetGatewayId, VpcId }) => {
       const gateway = network.require('internet-gateway', InternetGatewayId);
       const { id: vpcId } = network.require('vpc', VpcId);
       const [attached = gateway] = network.where('internet-gateway', 'vpcId', vpcId);
@@ -61,8 +58,9 @@ export const INTERNET_GATEWAY_ACTIONS: Ec2Actions = {
       network.put({ ...gateway, vpcId });
     },
   }),
-  DetachInternetGateway: action(ATTACHMENT, {
-    run: ({ InternetGatewayId, VpcId }, { network }) => {
+  DetachInternetGateway: action({
+    request: ATTACHMENT,
+    run: ({ network }, { InternetGatewayId, VpcId }) => {
       const gateway = network.require('internet-gateway', InternetGatewayId);
       if (gateway.vpcId !== VpcId) {
         const message = `resource ${gateway.id} is not attached to network ${VpcId}`;

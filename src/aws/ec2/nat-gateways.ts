@@ -91,9 +91,10 @@ function describeGateway(gateway: NatGateway, network: Network): Ec2Result {
 }
 
 export const NAT_GATEWAY_ACTIONS: Ec2Actions = {
-  CreateNatGateway: action(NEW_GATEWAY, {
-    creates: 'natgateway',
-    run: (params, context) => {
+  CreateNatGateway: action({
+    request: NEW_GATEWAY,
+    access: { creates: 'natgateway' },
+    run: (context, params) => {
       const gateway = createOnce('natgateway', params, context, () =>
         createGateway(params, context),
       );
@@ -103,19 +104,17 @@ export const NAT_GATEWAY_ACTIONS: Ec2Actions = {
       };
     },
   }),
-  DeleteNatGateway: action(
-    { NatGatewayId: ID },
-    {
-      run: ({ NatGatewayId }, { network }) => {
-        const gateway = network.require('natgateway', NatGatewayId);
-        const ip = network.find('elastic-ip', gateway.allocationId ?? '');
-        if (ip) network.put({ ...ip, vpcId: null, association: null });
-        network.delete({ id: gateway.interfaceId });
-        network.delete(gateway);
-        return { natGatewayId: gateway.id };
-      },
+  DeleteNatGateway: action({
+    request: { NatGatewayId: ID },
+    run: ({ network }, { NatGatewayId }) => {
+      const gateway = network.require('natgateway', NatGatewayId);
+      const ip = network.find('elastic-ip', gateway.allocationId ?? '');
+      if (ip) network.put({ ...ip, vpcId: null, association: null });
+      network.delete({ id: gateway.interfaceId });
+      network.delete(gateway);
+      return { natGatewayId: gateway.id };
     },
-  ),
+  }),
   DescribeNatGateways: describeAction('natgateway', {
     ids: 'NatGatewayId',
     element: 'natGatewaySet',

@@ -32,52 +32,46 @@ function selectNamed<T>(
 
 /** Keyspan has no regions or zones that need an opt-in, so the parameters All… add nothing. */
 export const REGION_ACTIONS: Ec2Actions = {
-  DescribeRegions: action(
-    { RegionName: NAMES, AllRegions: BOOLEAN, Filter: FILTERS },
-    {
-      run: ({ RegionName, Filter }, { network }) => {
-        const all = [...new Set([...DEFAULT_REGIONS, network.region])].map((regionName) => ({
-          regionName,
-          regionEndpoint: `ec2.${regionName}.amazonaws.com`,
-          optInStatus,
-        }));
-        const named = selectNamed(all, 'regionName', RegionName);
-        return { regionInfo: named.filter(readFilters(REGION_FILTERS, Filter)) };
-      },
+  DescribeRegions: action({
+    request: { RegionName: NAMES, AllRegions: BOOLEAN, Filter: FILTERS },
+    run: ({ network }, { RegionName, Filter }) => {
+      const all = [...new Set([...DEFAULT_REGIONS, network.region])].map((regionName) => ({
+        regionName,
+        regionEndpoint: `ec2.${regionName}.amazonaws.com`,
+        optInStatus,
+      }));
+      const named = selectNamed(all, 'regionName', RegionName);
+      return { regionInfo: named.filter(readFilters(REGION_FILTERS, Filter)) };
     },
-  ),
-  DescribeAvailabilityZones: action(
-    { ZoneName: NAMES, ZoneId: NAMES, AllAvailabilityZones: BOOLEAN, Filter: FILTERS },
-    {
-      run: ({ ZoneName, ZoneId, Filter }, { network: { region } }) => {
-        const all = listZones(region).map(({ name, id }) => ({
-          zoneName: name,
-          zoneId: id,
-          zoneState: 'available',
-          zoneType: 'availability-zone',
-          regionName: region,
-          groupName: `${region}-zg-1`,
-          networkBorderGroup: region,
-          optInStatus,
-          messageSet: [],
-        }));
-        const byId = selectNamed(all, 'zoneId', ZoneId);
-        const named = selectNamed(all, 'zoneName', ZoneName).filter((zone) => byId.includes(zone));
-        return { availabilityZoneInfo: named.filter(readFilters(ZONE_FILTERS, Filter)) };
-      },
+  }),
+  DescribeAvailabilityZones: action({
+    request: { ZoneName: NAMES, ZoneId: NAMES, AllAvailabilityZones: BOOLEAN, Filter: FILTERS },
+    run: ({ network: { region } }, { ZoneName, ZoneId, Filter }) => {
+      const all = listZones(region).map(({ name, id }) => ({
+        zoneName: name,
+        zoneId: id,
+        zoneState: 'available',
+        zoneType: 'availability-zone',
+        regionName: region,
+        groupName: `${region}-zg-1`,
+        networkBorderGroup: region,
+        optInStatus,
+        messageSet: [],
+      }));
+      const byId = selectNamed(all, 'zoneId', ZoneId);
+      const named = selectNamed(all, 'zoneName', ZoneName).filter((zone) => byId.includes(zone));
+      return { availabilityZoneInfo: named.filter(readFilters(ZONE_FILTERS, Filter)) };
     },
-  ),
-  DescribeAccountAttributes: action(
-    { AttributeName: NAMES },
-    {
-      run: ({ AttributeName }, { network }) => {
-        const values = { 'supported-platforms': 'VPC', 'default-vpc': findDefaultVpc(network)?.id };
-        const all = Object.entries(values).map(([attributeName, attributeValue = 'none']) => ({
-          attributeName,
-          attributeValueSet: [{ attributeValue }],
-        }));
-        return { accountAttributeSet: selectNamed(all, 'attributeName', AttributeName) };
-      },
+  }),
+  DescribeAccountAttributes: action({
+    request: { AttributeName: NAMES },
+    run: ({ network }, { AttributeName }) => {
+      const values = { 'supported-platforms': 'VPC', 'default-vpc': findDefaultVpc(network)?.id };
+      const all = Object.entries(values).map(([attributeName, attributeValue = 'none']) => ({
+        attributeName,
+        attributeValueSet: [{ attributeValue }],
+      }));
+      return { accountAttributeSet: selectNamed(all, 'attributeName', AttributeName) };
     },
-  ),
+  }),
 };

@@ -67,36 +67,32 @@ const describeTable = (table: RouteTable, network: Network): Ec2Result => ({
 });
 
 export const ROUTE_TABLE_ACTIONS: Ec2Actions = {
-  CreateRouteTable: action(
-    { VpcId: ID, ClientToken: CLIENT_TOKEN },
-    {
-      creates: 'route-table',
-      run: (params, context) => {
-        const { network } = context;
-        const { id: vpcId } = network.require('vpc', params.VpcId);
-        const table = createOnce('route-table', params, context, () => {
-          const quota = { code: 'RouteTableLimitExceeded', what: 'route tables' } as const;
-          requireRoom(
-            network.where('route-table', 'vpcId', vpcId),
-            LIMITS.vpc_route_tables_max,
-            quota,
-          );
-          return { id: newId('rtb'), vpcId, tags: [], routes: [] };
-        });
-        return { routeTable: describeTable(table, network), clientToken: params.ClientToken };
-      },
+  CreateRouteTable: action({
+    request: { VpcId: ID, ClientToken: CLIENT_TOKEN },
+    access: { creates: 'route-table' },
+    run: (context, params) => {
+      const { network } = context;
+      const { id: vpcId } = network.require('vpc', params.VpcId);
+      const table = createOnce('route-table', params, context, () => {
+        const quota = { code: 'RouteTableLimitExceeded', what: 'route tables' } as const;
+        requireRoom(
+          network.where('route-table', 'vpcId', vpcId),
+          LIMITS.vpc_route_tables_max,
+          quota,
+        );
+        return { id: newId('rtb'), vpcId, tags: [], routes: [] };
+      });
+      return { routeTable: describeTable(table, network), clientToken: params.ClientToken };
     },
-  ),
-  DeleteRouteTable: action(
-    { RouteTableId: ID },
-    {
-      run: ({ RouteTableId }, { network }) => {
-        const table = network.require('route-table', RouteTableId);
-        requireUnused(table, listUsers(network, table));
-        network.delete(table);
-      },
+  }),
+  DeleteRouteTable: action({
+    request: { RouteTableId: ID },
+    run: ({ network }, { RouteTableId }) => {
+      const table = network.require('route-table', RouteTableId);
+      requireUnused(table, listUsers(network, table));
+      network.delete(table);
     },
-  ),
+  }),
   DescribeRouteTables: describeAction('route-table', {
     ids: 'RouteTableId',
     element: 'routeTableSet',
@@ -108,45 +104,41 @@ export const ROUTE_TABLE_ACTIONS: Ec2Actions = {
       route.instance-id route.nat-gateway-id route.origin route.state route.transit-gateway-id
       route.vpc-peering-connection-id vpc-id`,
   }),
-  AssociateRouteTable: action(
-    { RouteTableId: ID, SubnetId: ID },
-    {
-      run: ({ RouteTableId, SubnetId }, { network }) => {
-        const subnet = network.require('subnet', SubnetId);
-        const { routeTable: existing } = subnet;
-        if (existing && existing.to !== RouteTableId) {
-          const message = `${SubnetId} is already associated with ${existing.to}`;
-          throw new KeyspanError('Resource.AlreadyAssociated', message);
-        }
-        const associationId = existing?.id ?? associate(network, subnet, RouteTableId);
-        return { associationId, associationState };
-      },
+  AssociateRouteTable: action({
+    request: { RouteTableId: ID, SubnetId: ID },
+    run: ({ network }, { RouteTableId, SubnetId }) => {
+      const subnet = network.require('subnet', SubnetId);
+      const { routeTable: existing } = subnet;
+      if (existing && existing.to !== RouteTableId) {
+        const message = `${SubnetId} is already associated with ${existing.to}`;
+        throw new KeyspanError('Resource.AlreadyAssociated', message);
+      }
+      const associationId = existing?.id ?? associate(network, subnet, RouteTableId);
+      return { associationId, associationState };
     },
-  ),
-  DisassociateRouteTable: action(
-    { AssociationId: ID },
-    {
+  }),
+  DisassociateRouteTable: action({
+    request: { AssociationId: ID },
+    access: {
       subjects: ({ AssociationId }, network) => {
         const user = findUser(network, AssociationId);
         return user ? [getAssociation(user)?.to, user.id] : [];
       },
-      run: ({ AssociationId }, { network }) => {
-        const user = requireUser(network, AssociationId);
-        if ('mainRouteTable' in user) {
-          const message = `cannot disassociate the main route table association ${AssociationId}`;
-          throw new KeyspanError('InvalidParameterValue', message);
-        }
-        network.put({ ...user, routeTable: null });
-      },
     },
-  ),
-  ReplaceRouteTableAssociation: action(
-    { AssociationId: ID, RouteTableId: ID },
-    {
-      run: ({ AssociationId, RouteTableId }, { network }) => ({
-        newAssociationId: associate(network, requireUser(network, AssociationId), RouteTableId),
-        associationState,
-      }),
+    run: ({ network }, { AssociationId }) => {
+      const user = requireUser(network, AssociationId);
+      if ('mainRouteTable' in user) {
+        const message = `cannot disassociate the main route table association ${AssociationId}`;
+        throw new KeyspanError('InvalidParameterValue', message);
+      }
+      network.put({ ...user, routeTable: null });
     },
-  ),
+  }),
+  ReplaceRouteTableAssociation: action({
+    request: { AssociationId: ID, RouteTableId: ID },
+    run: ({ network }, { AssociationId, RouteTableId }) => ({
+      newAssociationId: associate(network, requireUser(network, AssociationId), RouteTableId),
+      associationState,
+    }),
+  }),
 };

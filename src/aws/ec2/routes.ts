@@ -105,9 +105,10 @@ function readTarget(
 const subjects = ({ RouteTableId }: { readonly RouteTableId: string }): string[] => [RouteTableId];
 
 export const ROUTE_ACTIONS: Ec2Actions = {
-  CreateRoute: action(ROUTE, {
-    subjects,
-    run: (params, { network }) => {
+  CreateRoute: action({
+    request: ROUTE,
+    access: { subjects },
+    run: ({ network }, params) => {
       const { table, destination, others, exists } = locate(network, params);
       const target = readTarget(network, table, params);
       if (table.routes.some((one) => one.destination === destination && one.target === target))
@@ -123,16 +124,18 @@ export const ROUTE_ACTIONS: Ec2Actions = {
       network.put({ ...table, routes: [...others, { destination, target }] });
     },
   }),
-  ReplaceRoute: action(ROUTE, {
-    subjects,
-    run: (params, { network }) => {
+  ReplaceRoute: action({
+    request: ROUTE,
+    access: { subjects },
+    run: ({ network }, params) => {
       const { table, destination, others } = locateExisting(network, params);
       const target = readTarget(network, table, params);
       network.put({ ...table, routes: [...others, { destination, target }] });
     },
   }),
-  DeleteRoute: action(DESTINATION, {
-    run: (params, { network }) => {
+  DeleteRoute: action({
+    request: DESTINATION,
+    run: ({ network }, params) => {
       const { table, others } = locateExisting(network, params);
       network.put({ ...table, routes: others });
     },

@@ -131,28 +131,28 @@ const permissionFilters = (name: string, path: string): string =>
   PERMISSION_FILTERS.replaceAll(/(\S+)=/g, `${name}.$1=${path}.`);
 
 export const GROUP_ACTIONS: Ec2Actions = {
-  CreateSecurityGroup: action(
-    { GroupName: NAME, GroupDescription: NAME, VpcId: TEXT },
-    {
+  CreateSecurityGroup: action({
+    request: { GroupName: NAME, GroupDescription: NAME, VpcId: TEXT },
+    access: {
       creates: 'security-group',
       subjects: ({ VpcId }, network) => [VpcId ?? findDefaultVpc(network)?.id],
-      run: ({ GroupName: name, GroupDescription: description, VpcId }, { network, tags }) => {
-        if (/^(?:sg-|default$)/i.test(name)) {
-          throw invalidValue('GroupName', name, "A name cannot be 'default' or begin with 'sg-'.");
-        }
-        const vpc =
-          VpcId === undefined ? requireDefaultVpc(network) : network.require('vpc', VpcId);
-        const created = createGroup(network, { vpcId: vpc.id, name, description });
-        const group = network.put({ ...created, tags });
-        addRule(network, group, ALL_OUTBOUND);
-        const securityGroupArn = formatArn(network, group.id);
-        return { groupId: group.id, securityGroupArn, tagSet: describeTags(group) };
-      },
     },
-  ),
-  DeleteSecurityGroup: action(GROUP, {
-    subjects: findGroupId,
-    run: (params, { network }) => {
+    run: ({ network, tags }, { GroupName: name, GroupDescription: description, VpcId }) => {
+      if (/^(?:sg-|default$)/i.test(name)) {
+        throw invalidValue('GroupName', name, "A name cannot be 'default' or begin with 'sg-'.");
+      }
+      const vpc = VpcId === undefined ? requireDefaultVpc(network) : network.require('vpc', VpcId);
+      const created = createGroup(network, { vpcId: vpc.id, name, description });
+      const group = network.put({ ...created, tags });
+      addRule(network, group, ALL_OUTBOUND);
+      const securityGroupArn = formatArn(network, group.id);
+      return { groupId: group.id, securityGroupArn, tagSet: describeTags(group) };
+    },
+  }),
+  DeleteSecurityGroup: action({
+    request: GROUP,
+    access: { subjects: findGroupId },
+    run: ({ network }, params) => {
       const group = requireGroup(network, params);
       if (group.name === 'default') {
         const message = `The default group ${group.id} cannot be deleted by a user.`;

@@ -122,35 +122,31 @@ const listNames = <T extends object>(fields: T): (keyof T & string)[] =>
   Object.keys(fields) as (keyof T & string)[];
 
 export const SUBNET_ACTIONS: Ec2Actions = {
-  CreateSubnet: action(
-    {
+  CreateSubnet: action({
+    request: {
       VpcId: ID,
       CidrBlock: ID,
       AvailabilityZone: TEXT,
       AvailabilityZoneId: TEXT,
       Ipv6Native: BOOLEAN,
     },
-    {
-      creates: 'subnet',
-      run: (params, context) => {
-        const { network } = context;
-        if (params.Ipv6Native) throw noIpv6('Ipv6Native');
-        const vpc = network.require('vpc', params.VpcId);
-        const wanted = { cidr: params.CidrBlock, zone: chooseZone(network, params) };
-        return { subnet: describeSubnet(createSubnet(context, vpc, wanted), network) };
-      },
+    access: { creates: 'subnet' },
+    run: (context, params) => {
+      const { network } = context;
+      if (params.Ipv6Native) throw noIpv6('Ipv6Native');
+      const vpc = network.require('vpc', params.VpcId);
+      const wanted = { cidr: params.CidrBlock, zone: chooseZone(network, params) };
+      return { subnet: describeSubnet(createSubnet(context, vpc, wanted), network) };
     },
-  ),
-  DeleteSubnet: action(
-    { SubnetId: ID },
-    {
-      run: ({ SubnetId }, { network }) => {
-        const subnet = network.require('subnet', SubnetId);
-        requireUnused(subnet, network.where('network-interface', 'subnetId', SubnetId));
-        network.delete(subnet);
-      },
+  }),
+  DeleteSubnet: action({
+    request: { SubnetId: ID },
+    run: ({ network }, { SubnetId }) => {
+      const subnet = network.require('subnet', SubnetId);
+      requireUnused(subnet, network.where('network-interface', 'subnetId', SubnetId));
+      network.delete(subnet);
     },
-  ),
+  }),
   DescribeSubnets: describeAction('subnet', {
     ids: 'SubnetId',
     element: 'subnetSet',
@@ -164,20 +160,18 @@ export const SUBNET_ACTIONS: Ec2Actions = {
       private-dns-name-options-on-launch.enable-resource-name-dns-a-record
       state subnet-arn subnet-id vpc-id`,
   }),
-  ModifySubnetAttribute: action(
-    { SubnetId: ID, ...ATTRIBUTES },
-    {
-      run: (params, { network }) => {
-        const subnet = network.require('subnet', params.SubnetId);
-        requireOne(params, listNames(ATTRIBUTES));
-        for (const name of listNames(IPV6_ATTRIBUTES)) if (params[name]?.Value) throw noIpv6(name);
-        network.put({
-          ...subnet,
-          mapPublicIpOnLaunch: params.MapPublicIpOnLaunch?.Value ?? subnet.mapPublicIpOnLaunch,
-          hostnameType: params.PrivateDnsHostnameTypeOnLaunch ?? subnet.hostnameType,
-          hasDnsARecord: params.EnableResourceNameDnsARecordOnLaunch?.Value ?? subnet.hasDnsARecord,
-        });
-      },
+  ModifySubnetAttribute: action({
+    request: { SubnetId: ID, ...ATTRIBUTES },
+    run: ({ network }, params) => {
+      const subnet = network.require('subnet', params.SubnetId);
+      requireOne(params, listNames(ATTRIBUTES));
+      for (const name of listNames(IPV6_ATTRIBUTES)) if (params[name]?.Value) throw noIpv6(name);
+      network.put({
+        ...subnet,
+        mapPublicIpOnLaunch: params.MapPublicIpOnLaunch?.Value ?? subnet.mapPublicIpOnLaunch,
+        hostnameType: params.PrivateDnsHostnameTypeOnLaunch ?? subnet.hostnameType,
+        hasDnsARecord: params.EnableResourceNameDnsARecordOnLaunch?.Value ?? subnet.hasDnsARecord,
+      });
     },
-  ),
+  }),
 };

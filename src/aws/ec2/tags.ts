@@ -63,47 +63,41 @@ const TAG_FILTERS = filterTable('key value resource-id resource-type tag');
 const RESOURCES = required(list(TEXT));
 
 export const TAG_ACTIONS: Ec2Actions = {
-  CreateTags: action(
-    { ResourceId: RESOURCES, Tag: required(TAGS) },
-    {
-      run: ({ ResourceId, Tag: given }, { network }) => {
-        const added = readTags(given);
-        for (const resource of requireResources(network, ResourceId)) {
-          const kept = resource.tags.filter((tag) => !added.some(({ key }) => key === tag.key));
-          network.put({ ...resource, tags: requireFewEnough([...kept, ...added]) });
-        }
-      },
+  CreateTags: action({
+    request: { ResourceId: RESOURCES, Tag: required(TAGS) },
+    run: ({ network }, { ResourceId, Tag: given }) => {
+      const added = readTags(given);
+      for (const resource of requireResources(network, ResourceId)) {
+        const kept = resource.tags.filter((tag) => !added.some(({ key }) => key === tag.key));
+        network.put({ ...resource, tags: requireFewEnough([...kept, ...added]) });
+      }
     },
-  ),
-  DeleteTags: action(
-    { ResourceId: RESOURCES, Tag: TAGS },
-    {
-      run: ({ ResourceId, Tag: given }, { network }) => {
-        // without a value a key matches any, and without the parameter all tags are deleted
-        const isDeleted = ({ key, value }: Tag): boolean =>
-          given?.some(({ Key, Value = value }) => Key === key && Value === value) ?? true;
-        for (const resource of requireResources(network, ResourceId)) {
-          network.put({ ...resource, tags: resource.tags.filter((tag) => !isDeleted(tag)) });
-        }
-      },
+  }),
+  DeleteTags: action({
+    request: { ResourceId: RESOURCES, Tag: TAGS },
+    run: ({ network }, { ResourceId, Tag: given }) => {
+      // without a value a key matches any, and without the parameter all tags are deleted
+      const isDeleted = ({ key, value }: Tag): boolean =>
+        given?.some(({ Key, Value = value }) => Key === key && Value === value) ?? true;
+      for (const resource of requireResources(network, ResourceId)) {
+        network.put({ ...resource, tags: resource.tags.filter((tag) => !isDeleted(tag)) });
+      }
     },
-  ),
-  DescribeTags: action(
-    { ...PAGING, Filter: FILTERS },
-    {
-      run: (params, { network }) => {
-        const isWanted = readFilters(TAG_FILTERS, params.Filter);
-        const all = ALL_KINDS.flatMap((resourceType) =>
-          network
-            .list(resourceType)
-            .flatMap(({ id: resourceId, tags }) =>
-              tags.map((tag) => ({ resourceId, resourceType, ...tag })),
-            ),
-        );
-        const wanted = all.filter((item) => isWanted({ ...item, tagSet: [item] }));
-        const positioned = wanted.map((item) => [`${item.resourceId} ${item.key}`, item] as const);
-        return paginate('tagSet', positioned, params);
-      },
+  }),
+  DescribeTags: action({
+    request: { ...PAGING, Filter: FILTERS },
+    run: ({ network }, params) => {
+      const isWanted = readFilters(TAG_FILTERS, params.Filter);
+      const all = ALL_KINDS.flatMap((resourceType) =>
+        network
+          .list(resourceType)
+          .flatMap(({ id: resourceId, tags }) =>
+            tags.map((tag) => ({ resourceId, resourceType, ...tag })),
+          ),
+      );
+      const wanted = all.filter((item) => isWanted({ ...item, tagSet: [item] }));
+      const positioned = wanted.map((item) => [`${item.resourceId} ${item.key}`, item] as const);
+      return paginate('tagSet', positioned, params);
     },
-  ),
+  }),
 };

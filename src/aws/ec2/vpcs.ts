@@ -139,22 +139,20 @@ function removeBlock(network: Network, id: string): Ec2Result {
 }
 
 export const VPC_ACTIONS: Ec2Actions = {
-  CreateVpc: action(
-    { ...BLOCK, InstanceTenancy: oneOf('default', 'dedicated') },
-    {
-      creates: 'vpc',
-      run: (params, context) => {
-        const { network } = context;
-        const vpc = createVpc(context, readBlock(params).text);
-        const tenancy = params.InstanceTenancy ?? vpc.tenancy;
-        return { vpc: describeVpc(network.put({ ...vpc, tenancy }), network) };
-      },
+  CreateVpc: action({
+    request: { ...BLOCK, InstanceTenancy: oneOf('default', 'dedicated') },
+    access: { creates: 'vpc' },
+    run: (context, params) => {
+      const { network } = context;
+      const vpc = createVpc(context, readBlock(params).text);
+      const tenancy = params.InstanceTenancy ?? vpc.tenancy;
+      return { vpc: describeVpc(network.put({ ...vpc, tenancy }), network) };
     },
-  ),
-  DeleteVpc: action(
-    { VpcId: ID },
-    { run: ({ VpcId }, { network }) => deleteVpc(network, network.require('vpc', VpcId)) },
-  ),
+  }),
+  DeleteVpc: action({
+    request: { VpcId: ID },
+    run: ({ network }, { VpcId }) => deleteVpc(network, network.require('vpc', VpcId)),
+  }),
   DescribeVpcs: describeAction('vpc', {
     ids: 'VpcId',
     element: 'vpcSet',
@@ -166,66 +164,58 @@ export const VPC_ACTIONS: Ec2Actions = {
       ipv6-cidr-block-association.ipv6-cidr-block ipv6-cidr-block-association.ipv6-pool
       ipv6-cidr-block-association.state is-default isDefault owner-id state vpc-id`,
   }),
-  DescribeVpcAttribute: action(
-    { VpcId: ID, Attribute: required(oneOf(...ATTRIBUTES)) },
-    {
-      subjects: ({ VpcId }) => [VpcId],
-      run: ({ VpcId, Attribute }, { network }) => ({
-        vpcId: VpcId,
-        [Attribute]: { value: network.require('vpc', VpcId)[Attribute] },
-      }),
-    },
-  ),
-  ModifyVpcAttribute: action(
-    {
+  DescribeVpcAttribute: action({
+    request: { VpcId: ID, Attribute: required(oneOf(...ATTRIBUTES)) },
+    access: { subjects: ({ VpcId }) => [VpcId] },
+    run: ({ network }, { VpcId, Attribute }) => ({
+      vpcId: VpcId,
+      [Attribute]: { value: network.require('vpc', VpcId)[Attribute] },
+    }),
+  }),
+  ModifyVpcAttribute: action({
+    request: {
       VpcId: ID,
       EnableDnsSupport: SWITCH,
       EnableDnsHostnames: SWITCH,
       EnableNetworkAddressUsageMetrics: SWITCH,
     },
-    {
-      run: (params, { network }) => {
-        const vpc = network.require('vpc', params.VpcId);
-        requireOne(params, [
-          'EnableDnsSupport',
-          'EnableDnsHostnames',
-          'EnableNetworkAddressUsageMetrics',
-        ]);
-        network.put({
-          ...vpc,
-          enableDnsSupport: params.EnableDnsSupport?.Value ?? vpc.enableDnsSupport,
-          enableDnsHostnames: params.EnableDnsHostnames?.Value ?? vpc.enableDnsHostnames,
-          enableNetworkAddressUsageMetrics:
-            params.EnableNetworkAddressUsageMetrics?.Value ?? vpc.enableNetworkAddressUsageMetrics,
-        });
-      },
+    run: ({ network }, params) => {
+      const vpc = network.require('vpc', params.VpcId);
+      requireOne(params, [
+        'EnableDnsSupport',
+        'EnableDnsHostnames',
+        'EnableNetworkAddressUsageMetrics',
+      ]);
+      network.put({
+        ...vpc,
+        enableDnsSupport: params.EnableDnsSupport?.Value ?? vpc.enableDnsSupport,
+        enableDnsHostnames: params.EnableDnsHostnames?.Value ?? vpc.enableDnsHostnames,
+        enableNetworkAddressUsageMetrics:
+          params.EnableNetworkAddressUsageMetrics?.Value ?? vpc.enableNetworkAddressUsageMetrics,
+      });
     },
-  ),
-  AssociateVpcCidrBlock: action(
-    { VpcId: ID, ...BLOCK },
-    {
-      run: (params, { network }) => {
-        const vpc = network.require('vpc', params.VpcId);
-        const wanted = readBlock(params);
-        if (vpc.blocks.some(({ cidr }) => overlaps(parseCidr(cidr), wanted))) {
-          const message = `The CIDR '${wanted.text}' conflicts with another block of the VPC`;
-          throw new KeyspanError('CidrConflict', message);
-        }
-        requireRoom(vpc.blocks, LIMITS.vpc_blocks_max, {
-          code: 'CidrLimitExceeded',
-          what: 'blocks',
-        });
-        const block = { id: newId('vpc-cidr-assoc'), cidr: wanted.text };
-        network.put({ ...vpc, blocks: [...vpc.blocks, block] });
-        return { vpcId: vpc.id, cidrBlockAssociation: describeBlock(block) };
-      },
+  }),
+  AssociateVpcCidrBlock: action({
+    request: { VpcId: ID, ...BLOCK },
+    run: ({ network }, params) => {
+      const vpc = network.require('vpc', params.VpcId);
+      const wanted = readBlock(params);
+      if (vpc.blocks.some(({ cidr }) => overlaps(parseCidr(cidr), wanted))) {
+        const message = `The CIDR '${wanted.text}' conflicts with another block of the VPC`;
+        throw new KeyspanError('CidrConflict', message);
+      }
+      requireRoom(vpc.blocks, LIMITS.vpc_blocks_max, {
+        code: 'CidrLimitExceeded',
+        what: 'blocks',
+      });
+      const block = { id: newId('vpc-cidr-assoc'), cidr: wanted.text };
+      network.put({ ...vpc, blocks: [...vpc.blocks, block] });
+      return { vpcId: vpc.id, cidrBlockAssociation: describeBlock(block) };
     },
-  ),
-  DisassociateVpcCidrBlock: action(
-    { AssociationId: ID },
-    {
-      subjects: ({ AssociationId }, network) => [findByBlock(network, AssociationId)?.id],
-      run: ({ AssociationId }, { network }) => removeBlock(network, AssociationId),
-    },
-  ),
+  }),
+  DisassociateVpcCidrBlock: action({
+    request: { AssociationId: ID },
+    access: { subjects: ({ AssociationId }, network) => [findByBlock(network, AssociationId)?.id] },
+    run: ({ network }, { AssociationId }) => removeBlock(network, AssociationId),
+  }),
 };

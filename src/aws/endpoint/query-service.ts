@@ -9,36 +9,29 @@ import type { XmlValue } from '../../core/text/xml.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Call } from '../../core/call.js';
 import { authorize, type Permission } from '../../auth/policies/account-access.js';
+import type { AwsAction } from './action.js';
 import { auditedOperations, type AuditOptions, type OperationSteps } from './audited-operations.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
 /** The fields of a result; empty if the action has none. */
 export type QueryResult = Readonly<Record<string, XmlValue>>;
 
-type Run<Parts, P> = (
-  parts: Parts,
-  params: P,
-  caller: AwsCaller,
-  call: Call,
-) => QueryResult | Promise<QueryResult>;
-
-/** An action of IAM or STS: its request fields, its permission and its handler. */
-interface QueryAction<Parts> {
-  readonly fields: Fields;
-  readonly access: ActionAccess;
-  readonly run: Run<Parts, never>;
-}
+/** An action of IAM or STS. */
+type QueryAction<Parts, P = never> = AwsAction<
+  Parts,
+  P,
+  ActionAccess,
+  QueryResult | Promise<QueryResult>
+>;
 export type QueryActions<Parts> = Readonly<Record<string, QueryAction<Parts>>>;
 
 /** Applies ParamsOf to each field table in a union. */
 type ParamsOfEach<M> = M extends Fields ? ParamsOf<M> : never;
 
 /** Defines an action whose parameters are typed from its fields. */
-export const action = <M extends Fields, Parts>(
-  fields: M,
-  access: ActionAccess,
-  run: Run<Parts, NoInfer<ParamsOfEach<M>>>,
-): QueryAction<Parts> => ({ fields, access, run });
+export const action = <Request extends Fields, Parts>(
+  declared: { readonly request: Request } & QueryAction<Parts, NoInfer<ParamsOfEach<Request>>>,
+): QueryAction<Parts> => declared;
 
 export interface QueryServiceOptions<Parts> extends AuditOptions {
   /** the prefix of its actions in policies and audit lines */
@@ -83,8 +76,8 @@ export function queryService<Parts>(options: QueryServiceOptions<Parts>): AwsOpe
       const found = find(name);
       if (!found) throw missingAction(name);
       admit?.(caller);
-      const given = queryFields(found.fields, parameters as QueryParameters);
-      const parsed = parseStructure(getPlan(found.fields), given, 'json', { isQuoting });
+      const given = queryFields(found.request, parameters as QueryParameters);
+      const parsed = parseStructure(getPlan(found.request), given, 'json', { isQuoting });
       const params = localizeParams(options.identities, call, parsed);
       const permissions = access(name, params, caller);
       const [{ resource }] = permissions;

@@ -25,38 +25,42 @@ import { action } from '../endpoint/query-service.js';
 
 /** The actions on users' access keys. A request without a user name applies to the caller. */
 export const ACCESS_KEY_ACTIONS: IamActions = {
-  CreateAccessKey: action({ UserName: field.USER }, on.user(), async (parts, params, caller) => {
-    const { directory } = parts;
-    const id = newAccessKeyId();
-    const secret = newSecretAccessKey();
-    const createdAt = simulatedSeconds(parts);
-    const owner = requireUserOrCaller(parts, params, caller);
-    await directory.change(() => {
-      const user = requireUserOrCaller(parts, params, caller);
-      const max = LIMITS.iam_access_keys_per_user_max;
-      if (user.accessKeys.length >= max) {
-        throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${max}`);
-      }
-      const principal = parsePrincipal(user.arn);
-      const bytes = Buffer.from(secret, 'utf8');
-      const put = directory.keys.put({ id, secret: bytes, principal, active: true, createdAt });
-      const changed = putUser({ ...user, accessKeys: [...user.accessKeys, id] });
-      return part([unchanged(user), absent(put)], put, changed);
-    });
-    return {
-      AccessKey: {
-        UserName: owner.name,
-        AccessKeyId: id,
-        Status: 'Active',
-        SecretAccessKey: secret,
-        CreateDate: toDate(createdAt),
-      },
-    };
+  CreateAccessKey: action({
+    request: { UserName: field.USER },
+    access: on.user(),
+    run: async (parts, params, caller) => {
+      const { directory } = parts;
+      const id = newAccessKeyId();
+      const secret = newSecretAccessKey();
+      const createdAt = simulatedSeconds(parts);
+      const owner = requireUserOrCaller(parts, params, caller);
+      await directory.change(() => {
+        const user = requireUserOrCaller(parts, params, caller);
+        const max = LIMITS.iam_access_keys_per_user_max;
+        if (user.accessKeys.length >= max) {
+          throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${max}`);
+        }
+        const principal = parsePrincipal(user.arn);
+        const bytes = Buffer.from(secret, 'utf8');
+        const put = directory.keys.put({ id, secret: bytes, principal, active: true, createdAt });
+        const changed = putUser({ ...user, accessKeys: [...user.accessKeys, id] });
+        return part([unchanged(user), absent(put)], put, changed);
+      });
+      return {
+        AccessKey: {
+          UserName: owner.name,
+          AccessKeyId: id,
+          Status: 'Active',
+          SecretAccessKey: secret,
+          CreateDate: toDate(createdAt),
+        },
+      };
+    },
   }),
-  ListAccessKeys: action(
-    { UserName: field.USER, ...field.page },
-    on.user(),
-    (parts, params, caller) => {
+  ListAccessKeys: action({
+    request: { UserName: field.USER, ...field.page },
+    access: on.user(),
+    run: (parts, params, caller) => {
       const user = requireUserOrCaller(parts, params, caller);
       const sorted = user.accessKeys.toSorted();
       const { items, fields } = getPage(sorted, params, (id) => id);
@@ -74,15 +78,15 @@ export const ACCESS_KEY_ACTIONS: IamActions = {
       });
       return { AccessKeyMetadata, ...fields };
     },
-  ),
-  UpdateAccessKey: action(
-    {
+  }),
+  UpdateAccessKey: action({
+    request: {
       UserName: field.USER,
       AccessKeyId: required(field.ACCESS_KEY),
       Status: required(oneOf('Active', 'Inactive')),
     },
-    on.user(),
-    async (parts, params, caller) => {
+    access: on.user(),
+    run: async (parts, params, caller) => {
       const { AccessKeyId: id, Status } = params;
       await parts.directory.change(() => {
         const { key } = ownKey(parts, requireUserOrCaller(parts, params, caller), id);
@@ -91,11 +95,11 @@ export const ACCESS_KEY_ACTIONS: IamActions = {
       });
       return {};
     },
-  ),
-  DeleteAccessKey: action(
-    { UserName: field.USER, AccessKeyId: required(field.ACCESS_KEY) },
-    on.user(),
-    async (parts, params, caller) => {
+  }),
+  DeleteAccessKey: action({
+    request: { UserName: field.USER, AccessKeyId: required(field.ACCESS_KEY) },
+    access: on.user(),
+    run: async (parts, params, caller) => {
       const { AccessKeyId: id } = params;
       await parts.directory.change(() => {
         const user = requireUserOrCaller(parts, params, caller);
@@ -109,7 +113,7 @@ export const ACCESS_KEY_ACTIONS: IamActions = {
       });
       return {};
     },
-  ),
+  }),
 };
 
 /** @throws NoSuchEntity if the key does not belong to this user */

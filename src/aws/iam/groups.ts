@@ -41,10 +41,10 @@ const describeGroup = (group: GroupRecord): QueryResult => ({
 
 /** The actions on groups and their members. */
 export const GROUP_ACTIONS: IamActions = {
-  CreateGroup: action(
-    { Path: field.PATH, ...field.group },
-    { ...on.group(), isNew: true },
-    async (parts, { GroupName: name, Path: path = '/' }, { principal: { account } }) => {
+  CreateGroup: action({
+    request: { Path: field.PATH, ...field.group },
+    access: { ...on.group(), isNew: true },
+    run: async (parts, { GroupName: name, Path: path = '/' }, { principal: { account } }) => {
       const { directory } = parts;
       const createdAt = simulatedSeconds(parts);
       const record = {
@@ -66,21 +66,21 @@ export const GROUP_ACTIONS: IamActions = {
       });
       return { Group: describeGroup(record) };
     },
-  ),
-  GetGroup: action(
-    { ...field.group, ...field.page },
-    on.group(),
-    (parts, params, { principal }) => {
+  }),
+  GetGroup: action({
+    request: { ...field.group, ...field.page },
+    access: on.group(),
+    run: (parts, params, { principal }) => {
       const group = requireGroup(parts, principal.account, params.GroupName);
       const { items, fields } = pageUnderPath(listMembers(parts, group), params);
       return { Group: describeGroup(group), Users: items.map(describeUser), ...fields };
     },
-  ),
+  }),
   /** Members refer to a group by its id, so renaming it does not touch them. */
-  UpdateGroup: action(
-    { ...field.group, NewPath: field.PATH, NewGroupName: field.GROUP },
-    on.group(),
-    async (parts, { GroupName, NewGroupName, NewPath }, { principal: { account } }) => {
+  UpdateGroup: action({
+    request: { ...field.group, NewPath: field.PATH, NewGroupName: field.GROUP },
+    access: on.group(),
+    run: async (parts, { GroupName, NewGroupName, NewPath }, { principal: { account } }) => {
       await parts.directory.change(() => {
         const group = requireGroup(parts, account, GroupName);
         const name = NewGroupName ?? group.name;
@@ -91,39 +91,47 @@ export const GROUP_ACTIONS: IamActions = {
       });
       return {};
     },
-  ),
-  DeleteGroup: action(field.group, on.group(), async (parts, { GroupName }, { principal }) => {
-    await parts.directory.change(() => {
-      const group = requireGroup(parts, principal.account, GroupName);
-      if (listMembers(parts, group).length > 0) {
-        throw deleteConflict('Cannot delete entity, must remove users from group first.');
-      }
-      requireNoPolicies(group);
-      return part([unchanged(group)], { op: 'delete', key: group.key });
-    });
-    return {};
   }),
-  ListGroups: action(
-    { PathPrefix: field.PREFIX, ...field.page },
-    on.list('group'),
-    (parts, params, { principal }) => groupPage(parts.directory.groups(principal.account), params),
-  ),
-  ListGroupsForUser: action(
-    { ...field.user, ...field.page },
-    on.user(),
-    (parts, params, { principal }) => {
+  DeleteGroup: action({
+    request: field.group,
+    access: on.group(),
+    run: async (parts, { GroupName }, { principal }) => {
+      await parts.directory.change(() => {
+        const group = requireGroup(parts, principal.account, GroupName);
+        if (listMembers(parts, group).length > 0) {
+          throw deleteConflict('Cannot delete entity, must remove users from group first.');
+        }
+        requireNoPolicies(group);
+        return part([unchanged(group)], { op: 'delete', key: group.key });
+      });
+      return {};
+    },
+  }),
+  ListGroups: action({
+    request: { PathPrefix: field.PREFIX, ...field.page },
+    access: on.list('group'),
+    run: (parts, params, { principal }) =>
+      groupPage(parts.directory.groups(principal.account), params),
+  }),
+  ListGroupsForUser: action({
+    request: { ...field.user, ...field.page },
+    access: on.user(),
+    run: (parts, params, { principal }) => {
       const user = requireUser(parts, principal.account, params.UserName);
       return groupPage(parts.directory.groupsWith(user), params);
     },
-  ),
-  AddUserToGroup: action({ ...field.group, ...field.user }, on.group(), (parts, params, caller) =>
-    changeMembership(parts, params, caller, (rest, id) => [...rest, id]),
-  ),
-  RemoveUserFromGroup: action(
-    { ...field.group, ...field.user },
-    on.group(),
-    (parts, params, caller) => changeMembership(parts, params, caller, (rest) => rest),
-  ),
+  }),
+  AddUserToGroup: action({
+    request: { ...field.group, ...field.user },
+    access: on.group(),
+    run: (parts, params, caller) =>
+      changeMembership(parts, params, caller, (rest, id) => [...rest, id]),
+  }),
+  RemoveUserFromGroup: action({
+    request: { ...field.group, ...field.user },
+    access: on.group(),
+    run: (parts, params, caller) => changeMembership(parts, params, caller, (rest) => rest),
+  }),
 };
 
 function groupPage(groups: readonly StoredGroup[], params: PathPage): QueryResult {

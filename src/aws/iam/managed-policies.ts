@@ -49,16 +49,16 @@ interface PolicyParams {
  * attached.
  */
 export const MANAGED_ACTIONS: IamActions = {
-  CreatePolicy: action(
-    {
+  CreatePolicy: action({
+    request: {
       ...field.inline,
       Path: field.POLICY_PATH,
       ...field.document,
       Description: string({ max: 1_000 }),
       Tags: field.TAGS,
     },
-    { ...on.policy(...TAGS), isNew: true, tagging: 'TagPolicy' },
-    async (parts, params, caller, call) => {
+    access: { ...on.policy(...TAGS), isNew: true, tagging: 'TagPolicy' },
+    run: async (parts, params, caller, call) => {
       const { account } = caller.principal;
       const { directory } = parts;
       const {
@@ -100,38 +100,44 @@ export const MANAGED_ACTIONS: IamActions = {
       const tags = Tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
       return { Policy: { ...describePolicy(parts, record), ...tags } };
     },
-  ),
-  GetPolicy: action(field.managed, on.policy(), (parts, { PolicyArn }, caller) =>
-    getPolicy(parts, PolicyArn, caller),
-  ),
-  DeletePolicy: action(field.managed, on.policy(), async (parts, params, caller) => {
-    await parts.directory.change(() => {
-      const policy = requireManagedPolicy(parts, params, caller);
-      const { attachedTo, bounds } = findPolicyUses(parts, policy);
-      if (attachedTo.length > 0 || bounds.length > 0) {
-        throw deleteConflict('Cannot delete a policy attached to entities.');
-      }
-      if (policy.versions.length > 1) {
-        const message =
-          'This policy has more than one version. ' +
-          "Before you delete a policy, you must delete the policy's versions. " +
-          'The default version is deleted with the policy.';
-        throw deleteConflict(message);
-      }
-      return part([unchanged(policy)], { op: 'delete', key: policy.key });
-    });
-    return {};
+  }),
+  GetPolicy: action({
+    request: field.managed,
+    access: on.policy(),
+    run: (parts, { PolicyArn }, caller) => getPolicy(parts, PolicyArn, caller),
+  }),
+  DeletePolicy: action({
+    request: field.managed,
+    access: on.policy(),
+    run: async (parts, params, caller) => {
+      await parts.directory.change(() => {
+        const policy = requireManagedPolicy(parts, params, caller);
+        const { attachedTo, bounds } = findPolicyUses(parts, policy);
+        if (attachedTo.length > 0 || bounds.length > 0) {
+          throw deleteConflict('Cannot delete a policy attached to entities.');
+        }
+        if (policy.versions.length > 1) {
+          const message =
+            'This policy has more than one version. ' +
+            "Before you delete a policy, you must delete the policy's versions. " +
+            'The default version is deleted with the policy.';
+          throw deleteConflict(message);
+        }
+        return part([unchanged(policy)], { op: 'delete', key: policy.key });
+      });
+      return {};
+    },
   }),
   // includes the AWS managed policies that Keyspan knows, because tools look them up by name
-  ListPolicies: action(
-    {
+  ListPolicies: action({
+    request: {
       Scope: oneOf('All', 'AWS', 'Local'),
       OnlyAttached: BOOLEAN,
       PathPrefix: field.POLICY_PATH,
       ...field.page,
     },
-    on.list('policy'),
-    (parts, params, { principal: { account } }) => {
+    access: on.list('policy'),
+    run: (parts, params, { principal: { account } }) => {
       const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
       const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
       const all = Scope === 'Local' ? own : [...own, ...listAwsManagedPolicies()];
@@ -149,24 +155,30 @@ export const MANAGED_ACTIONS: IamActions = {
       });
       return { Policies: described, ...fields };
     },
-  ),
-  GetPolicyVersion: action(field.version, on.policy(), (parts, params, caller) => {
-    const version = requireVersion(readPolicy(parts, params, caller), params.VersionId);
-    return { PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) } };
   }),
-  ListPolicyVersions: action(
-    { ...field.managed, ...field.page },
-    on.policy(),
-    (parts, params, caller) => {
+  GetPolicyVersion: action({
+    request: field.version,
+    access: on.policy(),
+    run: (parts, params, caller) => {
+      const version = requireVersion(readPolicy(parts, params, caller), params.VersionId);
+      return {
+        PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) },
+      };
+    },
+  }),
+  ListPolicyVersions: action({
+    request: { ...field.managed, ...field.page },
+    access: on.policy(),
+    run: (parts, params, caller) => {
       const versions = readPolicy(parts, params, caller).versions.toReversed();
       const { items, fields } = getPage(versions, {}, ({ id }) => id);
       return { Versions: items.map(describeVersion), ...fields };
     },
-  ),
-  CreatePolicyVersion: action(
-    { ...field.managed, ...field.document, SetAsDefault: BOOLEAN },
-    on.policy(),
-    async (parts, params, caller, call) => {
+  }),
+  CreatePolicyVersion: action({
+    request: { ...field.managed, ...field.document, SetAsDefault: BOOLEAN },
+    access: on.policy(),
+    run: async (parts, params, caller, call) => {
       const { PolicyDocument: text, SetAsDefault: isDefault = false } = params;
       checkManagedPolicy(parts, { caller, call }, text);
       const createdAt = simulatedSeconds(parts);
@@ -185,50 +197,56 @@ export const MANAGED_ACTIONS: IamActions = {
       });
       return { PolicyVersion: created && describeVersion(created) };
     },
-  ),
-  DeletePolicyVersion: action(field.version, on.policy(), (parts, params, caller) =>
-    changeVersions(parts, params, caller, (policy) => {
-      const { id, isDefault } = requireVersion(policy, params.VersionId);
-      if (isDefault) throw deleteConflict('Cannot delete the default version of a policy.');
-      return policy.versions.filter((one) => one.id !== id);
-    }),
-  ),
-  SetDefaultPolicyVersion: action(field.version, on.policy(), (parts, params, caller) =>
-    changeVersions(parts, params, caller, (policy) => {
-      const { id } = requireVersion(policy, params.VersionId);
-      return withDefaultVersion(policy.versions, id);
-    }),
-  ),
-  TagPolicy: action(
-    { ...field.managed, Tags: required(field.TAGS) },
-    on.policy(...TAGS),
-    (parts, params, caller) =>
+  }),
+  DeletePolicyVersion: action({
+    request: field.version,
+    access: on.policy(),
+    run: (parts, params, caller) =>
+      changeVersions(parts, params, caller, (policy) => {
+        const { id, isDefault } = requireVersion(policy, params.VersionId);
+        if (isDefault) throw deleteConflict('Cannot delete the default version of a policy.');
+        return policy.versions.filter((one) => one.id !== id);
+      }),
+  }),
+  SetDefaultPolicyVersion: action({
+    request: field.version,
+    access: on.policy(),
+    run: (parts, params, caller) =>
+      changeVersions(parts, params, caller, (policy) => {
+        const { id } = requireVersion(policy, params.VersionId);
+        return withDefaultVersion(policy.versions, id);
+      }),
+  }),
+  TagPolicy: action({
+    request: { ...field.managed, Tags: required(field.TAGS) },
+    access: on.policy(...TAGS),
+    run: (parts, params, caller) =>
       changePolicy(parts, params, caller, ({ tags }) => ({ tags: mergeTags(tags, params.Tags) })),
-  ),
-  UntagPolicy: action(
-    { ...field.managed, TagKeys: required(field.TAG_KEYS) },
-    on.policy(UNTAGGED),
-    (parts, params, caller) =>
+  }),
+  UntagPolicy: action({
+    request: { ...field.managed, TagKeys: required(field.TAG_KEYS) },
+    access: on.policy(UNTAGGED),
+    run: (parts, params, caller) =>
       changePolicy(parts, params, caller, ({ tags }) => ({
         tags: withoutTags(tags, params.TagKeys),
       })),
-  ),
-  ListPolicyTags: action(
-    { ...field.managed, ...field.page },
-    on.policy(),
-    (parts, params, caller) => tagPage(readPolicy(parts, params, caller).tags, params),
-  ),
+  }),
+  ListPolicyTags: action({
+    request: { ...field.managed, ...field.page },
+    access: on.policy(),
+    run: (parts, params, caller) => tagPage(readPolicy(parts, params, caller).tags, params),
+  }),
   /** Lists the users, groups and roles that have a policy attached or use it as their boundary. */
-  ListEntitiesForPolicy: action(
-    {
+  ListEntitiesForPolicy: action({
+    request: {
       ...field.managed,
       EntityFilter: oneOf('User', 'Role', 'Group', 'LocalManagedPolicy', 'AWSManagedPolicy'),
       PathPrefix: field.PATH,
       PolicyUsageFilter: oneOf('PermissionsPolicy', 'PermissionsBoundary'),
       ...field.page,
     },
-    on.policy(),
-    (parts, params, caller) => {
+    access: on.policy(),
+    run: (parts, params, caller) => {
       const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
       const { account } = caller.principal;
       readPolicy(parts, params, caller);
@@ -250,7 +268,7 @@ export const MANAGED_ACTIONS: IamActions = {
         ...fields,
       };
     },
-  ),
+  }),
 };
 
 /**

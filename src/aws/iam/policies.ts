@@ -106,10 +106,10 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
   const missing = (name: string) =>
     noSuchEntity(`The ${title.toLowerCase()} policy with name ${name} cannot be found.`);
   return {
-    [`Put${title}Policy`]: action(
-      { ...named, ...field.inline, ...field.document },
-      onBounded(title),
-      (parts, params, caller, call) => {
+    [`Put${title}Policy`]: action({
+      request: { ...named, ...field.inline, ...field.document },
+      access: onBounded(title),
+      run: (parts, params, caller, call) => {
         const { PolicyName: name, PolicyDocument: text } = params;
         checkPolicy(parts, { caller, call }, text);
         return change(parts, params, caller, (found) => {
@@ -119,11 +119,11 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
           return part([unchanged(found)], putHolder(found, { policies }));
         });
       },
-    ),
-    [`Get${title}Policy`]: action(
-      { ...named, ...field.inline },
-      ACCESS[title](),
-      (parts, params, caller) => {
+    }),
+    [`Get${title}Policy`]: action({
+      request: { ...named, ...field.inline },
+      access: ACCESS[title](),
+      run: (parts, params, caller) => {
         const found = find(parts, params, caller);
         const policy = found.policies.find(({ name }) => name === params.PolicyName);
         if (!policy) throw missing(params.PolicyName);
@@ -134,26 +134,26 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
           PolicyDocument: encodePolicy(text),
         };
       },
-    ),
-    [`List${title}Policies`]: action(
-      { ...named, ...field.page },
-      ACCESS[title](),
-      (parts, params, caller) => {
+    }),
+    [`List${title}Policies`]: action({
+      request: { ...named, ...field.page },
+      access: ACCESS[title](),
+      run: (parts, params, caller) => {
         const { policies } = find(parts, params, caller);
         const { items, fields } = getPage(policies, params, ({ name }) => name);
         return { PolicyNames: items.map(({ name }) => name), ...fields };
       },
-    ),
-    [`Delete${title}Policy`]: action(
-      { ...named, ...field.inline },
-      onBounded(title),
-      (parts, params, caller) =>
+    }),
+    [`Delete${title}Policy`]: action({
+      request: { ...named, ...field.inline },
+      access: onBounded(title),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
           const policies = found.policies.filter(({ name }) => name !== params.PolicyName);
           if (policies.length === found.policies.length) throw missing(params.PolicyName);
           return part([unchanged(found)], putHolder(found, { policies }));
         }),
-    ),
+    }),
   };
 }
 
@@ -170,10 +170,10 @@ function checkInlineSize(
 
 function attachActions({ title, find, change }: Holder, named: Field): IamActions {
   return {
-    [`Attach${title}Policy`]: action(
-      { ...named, ...field.managed },
-      onBounded(title, POLICY),
-      (parts, params, caller) =>
+    [`Attach${title}Policy`]: action({
+      request: { ...named, ...field.managed },
+      access: onBounded(title, POLICY),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
           const { PolicyArn: arn } = params;
           const held = requirePolicy(parts, found.account, arn);
@@ -189,11 +189,11 @@ function attachActions({ title, find, change }: Holder, named: Field): IamAction
             putHolder(found, { attached }),
           );
         }),
-    ),
-    [`Detach${title}Policy`]: action(
-      { ...named, ...field.managed },
-      onBounded(title, POLICY),
-      (parts, params, caller) =>
+    }),
+    [`Detach${title}Policy`]: action({
+      request: { ...named, ...field.managed },
+      access: onBounded(title, POLICY),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
           const { PolicyArn: arn } = params;
           const attached = found.attached.filter((one) => one !== arn);
@@ -202,11 +202,11 @@ function attachActions({ title, find, change }: Holder, named: Field): IamAction
           }
           return part([unchanged(found)], putHolder(found, { attached }));
         }),
-    ),
-    [`ListAttached${title}Policies`]: action(
-      { ...named, PathPrefix: field.POLICY_PATH, ...field.page },
-      ACCESS[title](),
-      (parts, params, caller) => {
+    }),
+    [`ListAttached${title}Policies`]: action({
+      request: { ...named, PathPrefix: field.POLICY_PATH, ...field.page },
+      access: ACCESS[title](),
+      run: (parts, params, caller) => {
         const { PathPrefix = '/' } = params;
         const { attached } = find(parts, params, caller);
         const wanted = attached.filter((arn) => getPolicyPath(arn).startsWith(PathPrefix));
@@ -217,16 +217,16 @@ function attachActions({ title, find, change }: Holder, named: Field): IamAction
         }));
         return { AttachedPolicies, ...fields };
       },
-    ),
+    }),
   };
 }
 
 function boundaryActions({ title, change }: Holder<StoredPrincipal>, named: Field): IamActions {
   return {
-    [`Put${title}PermissionsBoundary`]: action(
-      { ...named, ...field.boundary },
-      onBounded(title),
-      (parts, params, caller) =>
+    [`Put${title}PermissionsBoundary`]: action({
+      request: { ...named, ...field.boundary },
+      access: onBounded(title),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
           const { PermissionsBoundary: boundary } = params;
           const held = requirePolicy(parts, found.account, boundary);
@@ -236,42 +236,42 @@ function boundaryActions({ title, change }: Holder<StoredPrincipal>, named: Fiel
             putHolder(found, { boundary }),
           );
         }),
-    ),
-    [`Delete${title}PermissionsBoundary`]: action(
-      named,
-      onBounded(title),
-      (parts, params, caller) =>
+    }),
+    [`Delete${title}PermissionsBoundary`]: action({
+      request: named,
+      access: onBounded(title),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) =>
           part([unchanged(found)], putHolder(found, { boundary: undefined })),
         ),
-    ),
+    }),
   };
 }
 
 function tagActions({ title, find, change }: Holder<StoredPrincipal>, named: Field): IamActions {
   return {
-    [`Tag${title}`]: action(
-      { ...named, Tags: required(field.TAGS) },
-      ACCESS[title](...TAGS),
-      (parts, params, caller) =>
+    [`Tag${title}`]: action({
+      request: { ...named, Tags: required(field.TAGS) },
+      access: ACCESS[title](...TAGS),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
           const tags = mergeTags(found.tags, params.Tags);
           return part([unchanged(found)], putHolder(found, { tags }));
         }),
-    ),
-    [`Untag${title}`]: action(
-      { ...named, TagKeys: required(field.TAG_KEYS) },
-      ACCESS[title](UNTAGGED),
-      (parts, params, caller) =>
+    }),
+    [`Untag${title}`]: action({
+      request: { ...named, TagKeys: required(field.TAG_KEYS) },
+      access: ACCESS[title](UNTAGGED),
+      run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
           const tags = withoutTags(found.tags, params.TagKeys);
           return part([unchanged(found)], putHolder(found, { tags }));
         }),
-    ),
-    [`List${title}Tags`]: action(
-      { ...named, ...field.page },
-      ACCESS[title](),
-      (parts, params, caller) => tagPage(find(parts, params, caller).tags, params),
-    ),
+    }),
+    [`List${title}Tags`]: action({
+      request: { ...named, ...field.page },
+      access: ACCESS[title](),
+      run: (parts, params, caller) => tagPage(find(parts, params, caller).tags, params),
+    }),
   };
 }

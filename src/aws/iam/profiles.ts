@@ -43,10 +43,10 @@ interface ProfileParams {
  * (Ansible, Terraform modules) create a profile for each.
  */
 export const PROFILE_ACTIONS: IamActions = {
-  CreateInstanceProfile: action(
-    { ...field.profile, Path: field.PATH, Tags: field.TAGS },
-    { ...on.profile(...TAGS), isNew: true, tagging: 'TagInstanceProfile' },
-    async (
+  CreateInstanceProfile: action({
+    request: { ...field.profile, Path: field.PATH, Tags: field.TAGS },
+    access: { ...on.profile(...TAGS), isNew: true, tagging: 'TagInstanceProfile' },
+    run: async (
       parts,
       { InstanceProfileName: name, Path: path = '/', Tags = [] },
       { principal: { account } },
@@ -69,18 +69,22 @@ export const PROFILE_ACTIONS: IamActions = {
       });
       return { InstanceProfile: describeProfile(parts, record) };
     },
-  ),
-  GetInstanceProfile: action(field.profile, on.profile(), (parts, params, caller) => ({
-    InstanceProfile: describeProfile(parts, requireProfile(parts, params, caller)),
-  })),
+  }),
+  GetInstanceProfile: action({
+    request: field.profile,
+    access: on.profile(),
+    run: (parts, params, caller) => ({
+      InstanceProfile: describeProfile(parts, requireProfile(parts, params, caller)),
+    }),
+  }),
   /**
    * Adds a role to a profile. The role is rewritten unchanged, so that it cannot be deleted
    * concurrently.
    */
-  AddRoleToInstanceProfile: action(
-    { ...field.profile, ...field.role },
-    { ...on.profile(), also: 'PassRole' },
-    async (parts, params, caller) => {
+  AddRoleToInstanceProfile: action({
+    request: { ...field.profile, ...field.role },
+    access: { ...on.profile(), also: 'PassRole' },
+    run: async (parts, params, caller) => {
       await parts.directory.change((): CommitPart => {
         const profile = requireProfile(parts, params, caller);
         const role = requireRole(parts, caller.principal.account, params.RoleName);
@@ -92,56 +96,60 @@ export const PROFILE_ACTIONS: IamActions = {
       });
       return {};
     },
-  ),
-  RemoveRoleFromInstanceProfile: action(
-    { ...field.profile, ...field.role },
-    on.profile(),
-    (parts, params, caller) =>
+  }),
+  RemoveRoleFromInstanceProfile: action({
+    request: { ...field.profile, ...field.role },
+    access: on.profile(),
+    run: (parts, params, caller) =>
       changeProfile(parts, params, caller, ({ role }) => {
         const { name } = requireRole(parts, caller.principal.account, params.RoleName);
         if (role === name) return { role: undefined };
         const { InstanceProfileName: profile } = params;
         throw noSuchEntity(`Role ${name} in Instance Profile ${profile} cannot be found.`);
       }),
-  ),
-  DeleteInstanceProfile: action(field.profile, on.profile(), deleteProfile),
-  TagInstanceProfile: action(
-    { ...field.profile, Tags: required(field.TAGS) },
-    on.profile(...TAGS),
-    (parts, params, caller) =>
+  }),
+  DeleteInstanceProfile: action({
+    request: field.profile,
+    access: on.profile(),
+    run: deleteProfile,
+  }),
+  TagInstanceProfile: action({
+    request: { ...field.profile, Tags: required(field.TAGS) },
+    access: on.profile(...TAGS),
+    run: (parts, params, caller) =>
       changeProfile(parts, params, caller, ({ tags }) => ({
         tags: mergeTags(tags, params.Tags),
       })),
-  ),
-  UntagInstanceProfile: action(
-    { ...field.profile, TagKeys: required(field.TAG_KEYS) },
-    on.profile(UNTAGGED),
-    (parts, params, caller) =>
+  }),
+  UntagInstanceProfile: action({
+    request: { ...field.profile, TagKeys: required(field.TAG_KEYS) },
+    access: on.profile(UNTAGGED),
+    run: (parts, params, caller) =>
       changeProfile(parts, params, caller, ({ tags }) => ({
         tags: withoutTags(tags, params.TagKeys),
       })),
-  ),
-  ListInstanceProfileTags: action(
-    { ...field.profile, ...field.page },
-    on.profile(),
-    (parts, params, caller) => tagPage(requireProfile(parts, params, caller).tags, params),
-  ),
-  ListInstanceProfiles: action(
-    { PathPrefix: field.PREFIX, ...field.page },
-    on.list('instance-profile'),
-    (parts, params, { principal }) =>
+  }),
+  ListInstanceProfileTags: action({
+    request: { ...field.profile, ...field.page },
+    access: on.profile(),
+    run: (parts, params, caller) => tagPage(requireProfile(parts, params, caller).tags, params),
+  }),
+  ListInstanceProfiles: action({
+    request: { PathPrefix: field.PREFIX, ...field.page },
+    access: on.list('instance-profile'),
+    run: (parts, params, { principal }) =>
       pageOfProfiles(parts, parts.directory.profiles(principal.account), params),
-  ),
-  ListInstanceProfilesForRole: action(
-    { ...field.role, ...field.page },
-    on.role(),
-    (parts, params, { principal }) =>
+  }),
+  ListInstanceProfilesForRole: action({
+    request: { ...field.role, ...field.page },
+    access: on.role(),
+    run: (parts, params, { principal }) =>
       pageOfProfiles(
         parts,
         profilesWith(parts, requireRole(parts, principal.account, params.RoleName)),
         params,
       ),
-  ),
+  }),
 };
 
 function pageOfProfiles(

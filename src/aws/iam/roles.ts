@@ -70,8 +70,8 @@ interface RoleParams {
 }
 
 export const ROLE_ACTIONS: IamActions = {
-  CreateRole: action(
-    {
+  CreateRole: action({
+    request: {
       Path: field.PATH,
       ...field.role,
       AssumeRolePolicyDocument: required(field.DOCUMENT),
@@ -80,8 +80,8 @@ export const ROLE_ACTIONS: IamActions = {
       PermissionsBoundary: field.ARN,
       Tags: field.TAGS,
     },
-    { ...on.role(...TAGS, BOUNDARY), isNew: true, tagging: 'TagRole' },
-    async (parts, params, caller, call) => {
+    access: { ...on.role(...TAGS, BOUNDARY), isNew: true, tagging: 'TagRole' },
+    run: async (parts, params, caller, call) => {
       const { directory } = parts;
       const { account } = caller.principal;
       const { RoleName: name, Description, PermissionsBoundary: boundary } = params;
@@ -115,36 +115,44 @@ export const ROLE_ACTIONS: IamActions = {
       const tags = record.tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
       return { Role: { ...describeRole(parts, record), ...tags } };
     },
-  ),
-  GetRole: action(field.role, on.role(BOUNDARY), (parts, { RoleName }, { principal }) => ({
-    Role: describeRoleFully(parts, requireRole(parts, principal.account, RoleName)),
-  })),
-  DeleteRole: action(field.role, on.role(BOUNDARY), deleteRole),
-  ListRoles: action(
-    { PathPrefix: field.PREFIX, ...field.page },
-    on.list('role'),
-    (parts, params, { principal }) => {
+  }),
+  GetRole: action({
+    request: field.role,
+    access: on.role(BOUNDARY),
+    run: (parts, { RoleName }, { principal }) => ({
+      Role: describeRoleFully(parts, requireRole(parts, principal.account, RoleName)),
+    }),
+  }),
+  DeleteRole: action({
+    request: field.role,
+    access: on.role(BOUNDARY),
+    run: deleteRole,
+  }),
+  ListRoles: action({
+    request: { PathPrefix: field.PREFIX, ...field.page },
+    access: on.list('role'),
+    run: (parts, params, { principal }) => {
       const { items, fields } = pageUnderPath(parts.directory.roles(principal.account), params);
       return { Roles: items.map((role) => describeRole(parts, role)), ...fields };
     },
-  ),
-  UpdateAssumeRolePolicy: action(
-    { ...field.role, ...field.document },
-    on.role(BOUNDARY),
-    async (parts, { RoleName, PolicyDocument: trust }, caller, call) => {
+  }),
+  UpdateAssumeRolePolicy: action({
+    request: { ...field.role, ...field.document },
+    access: on.role(BOUNDARY),
+    run: async (parts, { RoleName, PolicyDocument: trust }, caller, call) => {
       const principalIds = checkTrust(parts, { caller, call }, trust);
       await changeRole(parts, caller.principal.account, RoleName, { trust, principalIds });
       return {};
     },
-  ),
-  UpdateRole: action(
-    {
+  }),
+  UpdateRole: action({
+    request: {
       ...field.role,
       Description: field.ROLE_DESCRIPTION,
       MaxSessionDuration: field.SESSION_SECONDS,
     },
-    on.role(BOUNDARY),
-    async (parts, { RoleName, Description, MaxSessionDuration }, { principal }) => {
+    access: on.role(BOUNDARY),
+    run: async (parts, { RoleName, Description, MaxSessionDuration }, { principal }) => {
       await changeRole(parts, principal.account, RoleName, {
         ...(Description !== undefined && { description: Description }),
         ...(MaxSessionDuration !== undefined && { maxSessionSeconds: MaxSessionDuration }),
@@ -152,15 +160,15 @@ export const ROLE_ACTIONS: IamActions = {
       // UpdateRole is the only change whose response has an empty result element
       return { UpdateRoleResult: {} };
     },
-  ),
-  UpdateRoleDescription: action(
-    { ...field.role, Description: required(field.ROLE_DESCRIPTION) },
-    on.role(BOUNDARY),
-    async (parts, { RoleName, Description: description }, { principal: { account } }) => {
+  }),
+  UpdateRoleDescription: action({
+    request: { ...field.role, Description: required(field.ROLE_DESCRIPTION) },
+    access: on.role(BOUNDARY),
+    run: async (parts, { RoleName, Description: description }, { principal: { account } }) => {
       await changeRole(parts, account, RoleName, { description });
       return { Role: describeRole(parts, requireRole(parts, account, RoleName)) };
     },
-  ),
+  }),
 };
 
 /**

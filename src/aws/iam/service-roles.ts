@@ -25,14 +25,14 @@ const ROLE_NAME_MAX_CHARS = 64;
 
 /** The actions on service-linked roles. Those on other roles read, tag and describe them. */
 export const SERVICE_ROLE_ACTIONS: IamActions = {
-  CreateServiceLinkedRole: action(
-    {
+  CreateServiceLinkedRole: action({
+    request: {
       AWSServiceName: required(string({ min: 1, max: 128, pattern: field.NAME })),
       Description: field.ROLE_DESCRIPTION,
       CustomSuffix: string({ min: 1, max: 64, pattern: field.NAME }),
     },
-    { ...on.role('iam:AWSServiceName'), isNew: true },
-    async (
+    access: { ...on.role('iam:AWSServiceName'), isNew: true },
+    run: async (
       parts,
       { AWSServiceName: service, CustomSuffix, Description },
       { principal: { account } },
@@ -66,12 +66,12 @@ export const SERVICE_ROLE_ACTIONS: IamActions = {
       });
       return { Role: describeRole(parts, record) };
     },
-  ),
+  }),
   /** The task is finished when this returns. It has failed if the service still uses the role. */
-  DeleteServiceLinkedRole: action(
-    field.role,
-    on.role(),
-    async (parts, { RoleName }, { principal: { account } }) => {
+  DeleteServiceLinkedRole: action({
+    request: field.role,
+    access: on.role(),
+    run: async (parts, { RoleName }, { principal: { account } }) => {
       let id = '';
       await parts.directory.change(() => {
         const role = requireRole(parts, account, RoleName);
@@ -90,11 +90,11 @@ export const SERVICE_ROLE_ACTIONS: IamActions = {
       });
       return { DeletionTaskId: id };
     },
-  ),
-  GetServiceLinkedRoleDeletionStatus: action(
-    { DeletionTaskId: required(string({ min: 1, max: 1_000 })) },
-    on.role(),
-    ({ directory }, { DeletionTaskId: id }, { principal }) => {
+  }),
+  GetServiceLinkedRoleDeletionStatus: action({
+    request: { DeletionTaskId: required(string({ min: 1, max: 1_000 })) },
+    access: on.role(),
+    run: ({ directory }, { DeletionTaskId: id }, { principal }) => {
       const role = parseTaskId(id);
       if (!role) throw new KeyspanError('InvalidInput', 'Invalid deletion task id.');
       const task = directory
@@ -105,7 +105,7 @@ export const SERVICE_ROLE_ACTIONS: IamActions = {
       const Reason = 'The role is in use. Delete the resources that use it first.';
       return { Status: 'FAILED', Reason: { Reason, RoleUsageList: groupByRegion(task.usedBy) } };
     },
-  ),
+  }),
 };
 
 const TASK_ID = /^task(\/aws-service-role\/[^/]+\/)([^/]+)\/[^/]+$/;

@@ -39,17 +39,25 @@ const OPEN = { ...on.everything, isOpen: true } as const;
 
 export const STS_ACTIONS: QueryActions<StsParts> = {
   // always allowed, regardless of policies (AWS STS API, GetCallerIdentity)
-  GetCallerIdentity: action({}, OPEN, (parts, _params, { principal }) => ({
-    UserId: parts.directory.of(principal).userId ?? principal.account,
-    Account: principal.account,
-    Arn: principal.arn,
-  })),
+  GetCallerIdentity: action({
+    request: {},
+    access: OPEN,
+    run: (parts, _params, { principal }) => ({
+      UserId: parts.directory.of(principal).userId ?? principal.account,
+      Account: principal.account,
+      Arn: principal.arn,
+    }),
+  }),
   // `assumeRole` evaluates the trust policy
-  AssumeRole: action(ASSUME_ROLE_FIELDS, { ...ASSUME_ROLE_ACCESS, isOpen: true }, assumeRole),
-  GetSessionToken: action(
-    { DurationSeconds: integer({ min: 900, max: 129_600 }), ...MFA_DEVICE, ...TOKEN_SIZE },
-    OPEN,
-    (parts, params, { principal }) => {
+  AssumeRole: action({
+    request: ASSUME_ROLE_FIELDS,
+    access: { ...ASSUME_ROLE_ACCESS, isOpen: true },
+    run: assumeRole,
+  }),
+  GetSessionToken: action({
+    request: { DurationSeconds: integer({ min: 900, max: 129_600 }), ...MFA_DEVICE, ...TOKEN_SIZE },
+    access: OPEN,
+    run: (parts, params, { principal }) => {
       refuseMfa(params);
       const of = parts.directory.findId(principal);
       if (principal.session || principal.type === 'AssumedRole' || of === undefined) {
@@ -67,14 +75,14 @@ export const STS_ACTIONS: QueryActions<StsParts> = {
       });
       return describeCredentials(credentials);
     },
-  ),
-  GetAccessKeyInfo: action(
-    { AccessKeyId: required(string({ min: 16, max: 128, pattern: pattern('[\\w]*') })) },
-    on.everything,
-    (parts, { AccessKeyId }) => {
+  }),
+  GetAccessKeyInfo: action({
+    request: { AccessKeyId: required(string({ min: 16, max: 128, pattern: pattern('[\\w]*') })) },
+    access: on.everything,
+    run: (parts, { AccessKeyId }) => {
       const key = parts.directory.keys.stored(AccessKeyId)?.value;
       if (key) return { Account: key.principal.account };
       throw new KeyspanError('ValidationException', 'Access key ID is not valid.');
     },
-  ),
+  }),
 };

@@ -50,10 +50,15 @@ export const describeBoundary = (arn: string | undefined): QueryResult | undefin
     : { PermissionsBoundaryType: 'PermissionsBoundaryPolicy', PermissionsBoundaryArn: arn };
 
 export const USER_ACTIONS: IamActions = {
-  CreateUser: action(
-    { Path: field.PATH, ...field.ofUser, PermissionsBoundary: field.ARN, Tags: field.TAGS },
-    { ...on.user(...TAGS, BOUNDARY), isNew: true, tagging: 'TagUser' },
-    async (
+  CreateUser: action({
+    request: {
+      Path: field.PATH,
+      ...field.ofUser,
+      PermissionsBoundary: field.ARN,
+      Tags: field.TAGS,
+    },
+    access: { ...on.user(...TAGS, BOUNDARY), isNew: true, tagging: 'TagUser' },
+    run: async (
       parts,
       { UserName: name, Path: path = '/', Tags = [], PermissionsBoundary },
       { principal: { account } },
@@ -94,47 +99,55 @@ export const USER_ACTIONS: IamActions = {
       };
       return { User };
     },
-  ),
+  }),
   /** Without a user name, returns the caller, as AWS does. An account root has no name. */
-  GetUser: action({ UserName: field.USER }, on.user(), (parts, { UserName }, { principal }) => {
-    const { account, arn, type } = principal;
-    if (UserName === undefined && type === 'Account') {
-      return { User: { Path: '/', UserId: account, Arn: arn, CreateDate: toDate(0) } };
-    }
-    if (UserName === undefined && type !== 'User') {
-      const message = 'Must specify userName when calling with non-User credentials';
-      throw new KeyspanError('ValidationException', message);
-    }
-    const user = requireUser(parts, account, UserName ?? lastPart(arn));
-    const tags = user.tags.length > 0 ? { Tags: describeTags(user.tags) } : {};
-    return { User: { ...describeUser(user), ...tags } };
+  GetUser: action({
+    request: { UserName: field.USER },
+    access: on.user(),
+    run: (parts, { UserName }, { principal }) => {
+      const { account, arn, type } = principal;
+      if (UserName === undefined && type === 'Account') {
+        return { User: { Path: '/', UserId: account, Arn: arn, CreateDate: toDate(0) } };
+      }
+      if (UserName === undefined && type !== 'User') {
+        const message = 'Must specify userName when calling with non-User credentials';
+        throw new KeyspanError('ValidationException', message);
+      }
+      const user = requireUser(parts, account, UserName ?? lastPart(arn));
+      const tags = user.tags.length > 0 ? { Tags: describeTags(user.tags) } : {};
+      return { User: { ...describeUser(user), ...tags } };
+    },
   }),
-  DeleteUser: action(field.user, on.user(), async (parts, { UserName }, { principal }) => {
-    await parts.directory.change(() => {
-      const user = requireUser(parts, principal.account, UserName);
-      const must = 'Cannot delete entity, must';
-      if (user.accessKeys.length > 0) throw deleteConflict(`${must} delete access keys first.`);
-      if (user.groups?.length) throw deleteConflict(`${must} remove users from group first.`);
-      requireNoPolicies(user);
-      return part([unchanged(user)], { op: 'delete', key: user.key });
-    });
-    return {};
+  DeleteUser: action({
+    request: field.user,
+    access: on.user(),
+    run: async (parts, { UserName }, { principal }) => {
+      await parts.directory.change(() => {
+        const user = requireUser(parts, principal.account, UserName);
+        const must = 'Cannot delete entity, must';
+        if (user.accessKeys.length > 0) throw deleteConflict(`${must} delete access keys first.`);
+        if (user.groups?.length) throw deleteConflict(`${must} remove users from group first.`);
+        requireNoPolicies(user);
+        return part([unchanged(user)], { op: 'delete', key: user.key });
+      });
+      return {};
+    },
   }),
-  ListUsers: action(
-    { PathPrefix: field.PREFIX, ...field.page },
-    on.list('user'),
-    (parts, params, { principal }) => {
+  ListUsers: action({
+    request: { PathPrefix: field.PREFIX, ...field.page },
+    access: on.list('user'),
+    run: (parts, params, { principal }) => {
       const { items, fields } = pageUnderPath(parts.directory.users(principal.account), params);
       return { Users: items.map(describeUser), ...fields };
     },
-  ),
+  }),
   /**
    * Changing the name or path changes the ARN, and with it the principal of the user's access keys.
    */
-  UpdateUser: action(
-    { ...field.user, NewPath: field.PATH, NewUserName: field.NEW_USER },
-    on.user(),
-    async (
+  UpdateUser: action({
+    request: { ...field.user, NewPath: field.PATH, NewUserName: field.NEW_USER },
+    access: on.user(),
+    run: async (
       parts,
       { UserName, NewUserName: name = UserName, NewPath },
       { principal: { account } },
@@ -160,42 +173,55 @@ export const USER_ACTIONS: IamActions = {
       });
       return {};
     },
-  ),
-  GetLoginProfile: action({ UserName: field.NEW_USER }, on.user(), noLogin),
-  DeleteLoginProfile: action({ UserName: field.NEW_USER }, on.user(), noLogin),
-  ListVirtualMFADevices: action(
-    { AssignmentStatus: oneOf('Assigned', 'Unassigned', 'Any'), ...field.page },
-    on.everything,
-    () => ({ VirtualMFADevices: [], IsTruncated: false }),
-  ),
-  ListAccountAliases: action(field.page, on.everything, () => ({
-    AccountAliases: [],
-    IsTruncated: false,
-  })),
+  }),
+  GetLoginProfile: action({
+    request: { UserName: field.NEW_USER },
+    access: on.user(),
+    run: noLogin,
+  }),
+  DeleteLoginProfile: action({
+    request: { UserName: field.NEW_USER },
+    access: on.user(),
+    run: noLogin,
+  }),
+  ListVirtualMFADevices: action({
+    request: { AssignmentStatus: oneOf('Assigned', 'Unassigned', 'Any'), ...field.page },
+    access: on.everything,
+    run: () => ({ VirtualMFADevices: [], IsTruncated: false }),
+  }),
+  ListAccountAliases: action({
+    request: field.page,
+    access: on.everything,
+    run: () => ({
+      AccountAliases: [],
+      IsTruncated: false,
+    }),
+  }),
   // Other credentials are not supported, but tools list them before deleting a user.
-  ListMFADevices: action(
-    { UserName: field.USER, ...field.page },
-    on.user(),
-    (parts, params, caller) =>
+  ListMFADevices: action({
+    request: { UserName: field.USER, ...field.page },
+    access: on.user(),
+    run: (parts, params, caller) =>
       emptyList(parts, params, caller, { MFADevices: [], IsTruncated: false }),
-  ),
-  ListSSHPublicKeys: action(
-    { UserName: field.NEW_USER, ...field.page },
-    on.user(),
-    (parts, params, caller) =>
+  }),
+  ListSSHPublicKeys: action({
+    request: { UserName: field.NEW_USER, ...field.page },
+    access: on.user(),
+    run: (parts, params, caller) =>
       emptyList(parts, params, caller, { SSHPublicKeys: [], IsTruncated: false }),
-  ),
-  ListServiceSpecificCredentials: action(
-    { UserName: field.NEW_USER },
-    on.user(),
-    (parts, params, caller) => emptyList(parts, params, caller, { ServiceSpecificCredentials: [] }),
-  ),
-  ListSigningCertificates: action(
-    { UserName: field.USER, ...field.page },
-    on.user(),
-    (parts, params, caller) =>
+  }),
+  ListServiceSpecificCredentials: action({
+    request: { UserName: field.NEW_USER },
+    access: on.user(),
+    run: (parts, params, caller) =>
+      emptyList(parts, params, caller, { ServiceSpecificCredentials: [] }),
+  }),
+  ListSigningCertificates: action({
+    request: { UserName: field.USER, ...field.page },
+    access: on.user(),
+    run: (parts, params, caller) =>
       emptyList(parts, params, caller, { Certificates: [], IsTruncated: false }),
-  ),
+  }),
 };
 
 /** Console passwords are not supported. */

@@ -13,6 +13,7 @@ import {
   type AccessParts,
   type Permission,
 } from '../../auth/policies/account-access.js';
+import type { AwsAction } from '../endpoint/action.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
 import type { Store } from '../../store/store.js';
@@ -30,24 +31,21 @@ export interface LogParts extends AccessParts {
   readonly describeKey: (arn: string) => KeyDetails | undefined;
 }
 
+/** Lists the permissions that a request needs, which may depend on a group's tags. */
+type LogAccess<P> = (
+  parts: LogParts,
+  params: P,
+  caller: AwsCaller,
+) => Permission[] | Promise<Permission[]>;
+
 /** An action, with its fields from AWS's model. */
-export interface LogAction<P = never> {
-  readonly request: Fields;
-  /** the fields of its result that contain timestamps */
-  readonly times?: Fields;
-  readonly permissions: (
-    parts: LogParts,
-    params: P,
-    caller: AwsCaller,
-  ) => Permission[] | Promise<Permission[]>;
-  readonly run: (parts: LogParts, params: P, caller: AwsCaller, call: Call) => Promise<object>;
-}
+export type LogAction<P = never> = AwsAction<LogParts, P, LogAccess<P>, Promise<object>>;
 export type LogActions = Readonly<Record<string, LogAction>>;
 
 /** Defines an action whose parameters are typed from its fields. */
 export const action = <Request extends Fields>(
-  parts: { readonly request: Request } & NoInfer<LogAction<ParamsOf<Request>>>,
-): LogAction => parts;
+  declared: { readonly request: Request } & NoInfer<LogAction<ParamsOf<Request>>>,
+): LogAction => declared;
 
 interface LogService {
   readonly service: 'logs' | 'cloudtrail';
@@ -76,14 +74,14 @@ export function createLogService(
       service,
       door: 'aws',
       isKnown: (name) => Object.hasOwn(actions, name),
-      findResultFields: (name) => actions[name]?.times,
+      findResultFields: (name) => actions[name]?.response,
       parse: (arrival, given) => ({
         ...parse(definition, arrival.action, given),
         caller: arrival.caller,
         call: arrival.call,
       }),
       authorize: async ({ declared, params, caller }) =>
-        authorize(options, await declared.permissions(options, params, caller), caller),
+        authorize(options, await declared.access(options, params, caller), caller),
       run: async ({ declared, params, caller, call }) => {
         if (running >= LIMITS.log_requests_max) {
           throw new KeyspanError('ThrottlingException', 'Rate exceeded');

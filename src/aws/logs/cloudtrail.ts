@@ -79,8 +79,8 @@ async function lookupEvents(parts: LogParts, params: Lookup, { principal, region
 export const CLOUDTRAIL_ACTIONS: LogActions = {
   LookupEvents: action({
     request: LOOKUP,
-    times: { Events: list(structure({ EventTime: TIMESTAMP })) },
-    permissions: () => [{ action: 'cloudtrail:LookupEvents', resource: '*' }],
+    response: { Events: list(structure({ EventTime: TIMESTAMP })) },
+    access: () => [{ action: 'cloudtrail:LookupEvents', resource: '*' }],
     run: lookupEvents,
   }),
 };

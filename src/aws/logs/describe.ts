@@ -83,7 +83,7 @@ export const DESCRIBE_ACTIONS: LogActions = {
       logGroupIdentifiers: list(GROUP_IDENTIFIER, { min: 1, max: 50 }),
       ...PAGING,
     },
-    permissions: (_parts, _params, caller) => [
+    access: (_parts, _params, caller) => [
       { action: 'logs:DescribeLogGroups', resource: `${formatGroupArn(caller, '')}:log-stream:` },
     ],
     run: async (parts, params, caller) => {
@@ -122,7 +122,7 @@ export const DESCRIBE_ACTIONS: LogActions = {
       descending: BOOLEAN,
       ...PAGING,
     },
-    permissions: permitReading('DescribeLogStreams'),
+    access: permitReading('DescribeLogStreams'),
     run: async (parts, params, caller) => {
       const { logStreamNamePrefix: prefix = '', orderBy: order = 'LogStreamName' } = params;
       if (prefix !== '' && order === 'LastEventTime') {

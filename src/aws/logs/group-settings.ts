@@ -104,7 +104,7 @@ const change = <Request extends Fields>(
 ): Record<string, LogAction> => ({
   [name]: {
     request,
-    permissions: permit(name),
+    access: permit(name),
     run: async (parts, params, caller, call) => {
       const place = { caller, name: getName(params, caller) };
       const implied = await findImplied(parts, place.name, caller);
@@ -120,7 +120,7 @@ const change = <Request extends Fields>(
 const listTags = (name: string, request: Fields): Record<string, LogAction> => ({
   [name]: {
     request,
-    permissions: permit(name),
+    access: permit(name),
     run: async (parts, params, caller) => {
       const wanted = getName(params, caller);
       const own = await findRecord(parts.store, { caller, name: wanted });
@@ -140,7 +140,7 @@ export const SETTING_ACTIONS: LogActions = {
       logGroupClass: GROUP_CLASS,
       deletionProtectionEnabled: BOOLEAN,
     },
-    permissions: permitCreation,
+    access: permitCreation,
     run: async (parts, params, caller, call) => {
       const { tags = [], ...settings } = params;
       const { logGroupName: name, kmsKeyId } = settings;

@@ -165,12 +165,12 @@ async function filterEvents(parts: LogParts, params: ParamsOf<typeof FILTER>, ca
 export const EVENT_ACTIONS: LogActions = {
   GetLogEvents: action({
     request: GET,
-    permissions: permitReading('GetLogEvents'),
+    access: permitReading('GetLogEvents'),
     run: getLogEvents,
   }),
   FilterLogEvents: action({
     request: FILTER,
-    permissions: permitReading('FilterLogEvents'),
+    access: permitReading('FilterLogEvents'),
     run: filterEvents,
   }),
 };

@@ -194,14 +194,14 @@ const STRICTER_IN_EC2 = [
   /^(?:DisassociateAddress\.AssociationId|ReleaseAddress\.AllocationId) is required/,
 ];
 
-const listRequests = (actions: typeof LOGS_ACTIONS): Requests =>
+const listRequests = (actions: typeof LOGS_ACTIONS | typeof EC2_ACTIONS): Requests =>
   Object.entries(actions).map(([name, { request }]) => [name, request]);
 
 test.each<[string, Requests, RegExp[]]>([
   ['logs', listRequests(LOGS_ACTIONS), []],
   // the API reference allows only one, and does not say what a second would mean
   ['cloudtrail', listRequests(CLOUDTRAIL_ACTIONS), [/\.LookupAttributes has max 1$/]],
-  ['ec2', Object.entries(EC2_ACTIONS).map(([name, { fields }]) => [name, fields]), STRICTER_IN_EC2],
+  ['ec2', listRequests(EC2_ACTIONS), STRICTER_IN_EC2],
 ])("%s is stricter than AWS's model only on purpose", (service, requests, intended) => {
   const isIntended = (text: string): boolean => intended.some((pattern) => pattern.test(text));
   expect(listStricter(service, requests).filter((text) => !isIntended(text))).toEqual([]);

@@ -128,28 +128,26 @@ const SERVICE_FILTERS = filterTable(`tag owner service-name service-region
   service-type=serviceType.serviceType supported-ip-address-types=supportedIpAddressType`);
 
 export const CATALOG_ACTIONS: Ec2Actions = {
-  DescribeVpcEndpointServices: action(
+  DescribeVpcEndpointServices: action({
     // unlike other actions, this one accepts any large page size
-    { ServiceName: list(TEXT), Filter: FILTERS, ...PAGING },
-    {
-      run: (params, context) => {
-        const { ServiceName: names = [] } = params;
-        const isWanted = readFilters(SERVICE_FILTERS, params.Filter);
-        const all = listOffers(context);
-        const unknown = names.find((name) => !all.some((offer) => offer.name === name));
-        if (unknown !== undefined) throw unknownService(unknown);
-        const wanted = all
-          .filter(({ name }) => names.length === 0 || names.includes(name))
-          .map((one) => [`${one.name} ${one.type}`, describeService(one, context.network)] as const)
-          .filter(([, service]) => isWanted(service));
-        const { items, next } = takePage(wanted, params);
-        const services = items.map(([, service]) => service);
-        return {
-          serviceNameSet: [...new Set(services.map((service) => service['serviceName']))],
-          serviceDetailSet: services,
-          nextToken: next,
-        };
-      },
+    request: { ServiceName: list(TEXT), Filter: FILTERS, ...PAGING },
+    run: (context, params) => {
+      const { ServiceName: names = [] } = params;
+      const isWanted = readFilters(SERVICE_FILTERS, params.Filter);
+      const all = listOffers(context);
+      const unknown = names.find((name) => !all.some((offer) => offer.name === name));
+      if (unknown !== undefined) throw unknownService(unknown);
+      const wanted = all
+        .filter(({ name }) => names.length === 0 || names.includes(name))
+        .map((one) => [`${one.name} ${one.type}`, describeService(one, context.network)] as const)
+        .filter(([, service]) => isWanted(service));
+      const { items, next } = takePage(wanted, params);
+      const services = items.map(([, service]) => service);
+      return {
+        serviceNameSet: [...new Set(services.map((service) => service['serviceName']))],
+        serviceDetailSet: services,
+        nextToken: next,
+      };
     },
-  ),
+  }),
 };

@@ -55,29 +55,27 @@ const describeConnection = (
 
 /** Defines the action that accepts or rejects connections. */
 const deciding = ({ isAccepted }: { readonly isAccepted: boolean }): Ec2Action =>
-  action(
-    { ServiceId: ID, VpcEndpointId: required(list(TEXT)) },
-    {
-      subjects: ({ ServiceId }) => [ServiceId],
-      run: ({ ServiceId, VpcEndpointId }, { network }) => {
-        const service = network.require('vpc-endpoint-service', ServiceId);
-        const ids = new Set(listConnections(network, service).map(({ endpoint }) => endpoint.id));
-        let decisions = service.decisions.filter(({ endpoint }) => ids.has(endpoint));
-        const result = actOnEach(VpcEndpointId, (endpoint) => {
-          if (!ids.has(endpoint)) {
-            const message = `The service ${ServiceId} has no endpoint '${endpoint}'`;
-            throw new KeyspanError('InvalidVpcEndpointId.NotFound', message);
-          }
-          const others = decisions.filter((one) => one.endpoint !== endpoint);
-          const quota = { code: 'VpcEndpointLimitExceeded', what: 'connections' } as const;
-          requireRoom(others, LIMITS.vpc_decisions_per_service_max, quota);
-          decisions = [...others, { endpoint, isAccepted }];
-        });
-        network.put({ ...service, decisions });
-        return result;
-      },
+  action({
+    request: { ServiceId: ID, VpcEndpointId: required(list(TEXT)) },
+    access: { subjects: ({ ServiceId }) => [ServiceId] },
+    run: ({ network }, { ServiceId, VpcEndpointId }) => {
+      const service = network.require('vpc-endpoint-service', ServiceId);
+      const ids = new Set(listConnections(network, service).map(({ endpoint }) => endpoint.id));
+      let decisions = service.decisions.filter(({ endpoint }) => ids.has(endpoint));
+      const result = actOnEach(VpcEndpointId, (endpoint) => {
+        if (!ids.has(endpoint)) {
+          const message = `The service ${ServiceId} has no endpoint '${endpoint}'`;
+          throw new KeyspanError('InvalidVpcEndpointId.NotFound', message);
+        }
+        const others = decisions.filter((one) => one.endpoint !== endpoint);
+        const quota = { code: 'VpcEndpointLimitExceeded', what: 'connections' } as const;
+        requireRoom(others, LIMITS.vpc_decisions_per_service_max, quota);
+        decisions = [...others, { endpoint, isAccepted }];
+      });
+      network.put({ ...service, decisions });
+      return result;
     },
-  );
+  });
 
 /** @throws KeyspanError InvalidPrincipal */
 function readPrincipalType(principal: string): string {
@@ -99,59 +97,57 @@ const CONNECTION_FILTERS = filterTable(`ip-address-type service-id vpc-endpoint-
   vpc-endpoint-owner vpc-endpoint-region vpc-endpoint-state`);
 
 export const CONNECTION_ACTIONS: Ec2Actions = {
-  ModifyVpcEndpointServicePermissions: action(
-    { ServiceId: ID, AddAllowedPrincipals: list(TEXT), RemoveAllowedPrincipals: list(TEXT) },
-    {
-      run: (
-        { ServiceId, AddAllowedPrincipals: add, RemoveAllowedPrincipals: remove },
-        { network },
-      ) => {
-        const service = network.require('vpc-endpoint-service', ServiceId);
-        const addedPrincipalSet = add?.map((one) => describePermission(ServiceId, one));
-        const principals = changeList(service.principals, { add, remove });
-        const max = LIMITS.vpc_principals_per_service_max;
-        if (principals.length > max)
-          throw invalidParameter(`A service can allow at most ${max} principals.`);
-        network.put({ ...service, principals });
-        return { addedPrincipalSet, return: true };
-      },
+  ModifyVpcEndpointServicePermissions: action({
+    request: {
+      ServiceId: ID,
+      AddAllowedPrincipals: list(TEXT),
+      RemoveAllowedPrincipals: list(TEXT),
     },
-  ),
-  DescribeVpcEndpointServicePermissions: action(
-    { ServiceId: ID, Filter: FILTERS, ...PAGING },
-    {
-      run: (params, { network }) => {
-        const isWanted = readFilters(PERMISSION_FILTERS, params.Filter);
-        const { id, principals } = network.require('vpc-endpoint-service', params.ServiceId);
-        const all = principals.map((one) => [one, describePermission(id, one)] as const);
-        return paginate(
-          'allowedPrincipals',
-          all.filter(([, item]) => isWanted(item)),
-          params,
-        );
-      },
+    run: (
+      { network },
+      { ServiceId, AddAllowedPrincipals: add, RemoveAllowedPrincipals: remove },
+    ) => {
+      const service = network.require('vpc-endpoint-service', ServiceId);
+      const addedPrincipalSet = add?.map((one) => describePermission(ServiceId, one));
+      const principals = changeList(service.principals, { add, remove });
+      const max = LIMITS.vpc_principals_per_service_max;
+      if (principals.length > max)
+        throw invalidParameter(`A service can allow at most ${max} principals.`);
+      network.put({ ...service, principals });
+      return { addedPrincipalSet, return: true };
     },
-  ),
+  }),
+  DescribeVpcEndpointServicePermissions: action({
+    request: { ServiceId: ID, Filter: FILTERS, ...PAGING },
+    run: ({ network }, params) => {
+      const isWanted = readFilters(PERMISSION_FILTERS, params.Filter);
+      const { id, principals } = network.require('vpc-endpoint-service', params.ServiceId);
+      const all = principals.map((one) => [one, describePermission(id, one)] as const);
+      return paginate(
+        'allowedPrincipals',
+        all.filter(([, item]) => isWanted(item)),
+        params,
+      );
+    },
+  }),
   AcceptVpcEndpointConnections: deciding({ isAccepted: true }),
   RejectVpcEndpointConnections: deciding({ isAccepted: false }),
-  DescribeVpcEndpointConnections: action(
-    { Filter: FILTERS, ...PAGING },
-    {
-      run: (params, context) => {
-        const isWanted = readFilters(CONNECTION_FILTERS, params.Filter);
-        const all = context.network
-          .list('vpc-endpoint-service')
-          .flatMap((service) =>
-            listConnections(context.network, service).map(
-              (one) => [one.endpoint.id, describeConnection(service, one, context)] as const,
-            ),
-          );
-        return paginate(
-          'vpcEndpointConnectionSet',
-          all.filter(([, item]) => isWanted(item)),
-          params,
+  DescribeVpcEndpointConnections: action({
+    request: { Filter: FILTERS, ...PAGING },
+    run: (context, params) => {
+      const isWanted = readFilters(CONNECTION_FILTERS, params.Filter);
+      const all = context.network
+        .list('vpc-endpoint-service')
+        .flatMap((service) =>
+          listConnections(context.network, service).map(
+            (one) => [one.endpoint.id, describeConnection(service, one, context)] as const,
+          ),
         );
-      },
+      return paginate(
+        'vpcEndpointConnectionSet',
+        all.filter(([, item]) => isWanted(item)),
+        params,
+      );
     },
-  ),
+  }),
 };

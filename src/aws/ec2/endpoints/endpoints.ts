@@ -180,9 +180,10 @@ function deleteEndpoints(network: Network, ids: readonly string[]): Ec2Result {
 }
 
 export const ENDPOINT_ACTIONS: Ec2Actions = {
-  CreateVpcEndpoint: action(NEW_ENDPOINT, {
-    creates: 'vpc-endpoint',
-    run: (params, context) => {
+  CreateVpcEndpoint: action({
+    request: NEW_ENDPOINT,
+    access: { creates: 'vpc-endpoint' },
+    run: (context, params) => {
       const endpoint = createOnce('vpc-endpoint', params, context, () =>
         createEndpoint(params, context),
       );
@@ -192,22 +193,20 @@ export const ENDPOINT_ACTIONS: Ec2Actions = {
       };
     },
   }),
-  ModifyVpcEndpoint: action(
-    { VpcEndpointId: ID, ...CHANGES },
-    {
-      run: (params, context) => {
-        const { network } = context;
-        const endpoint = network.require('vpc-endpoint', params.VpcEndpointId);
-        const offer = findOffer(context, endpoint);
-        if (!offer) throw unknownService(endpoint.serviceName);
-        network.put(applyChanges({ network, endpoint, offer, params }));
-      },
+  ModifyVpcEndpoint: action({
+    request: { VpcEndpointId: ID, ...CHANGES },
+    run: (context, params) => {
+      const { network } = context;
+      const endpoint = network.require('vpc-endpoint', params.VpcEndpointId);
+      const offer = findOffer(context, endpoint);
+      if (!offer) throw unknownService(endpoint.serviceName);
+      network.put(applyChanges({ network, endpoint, offer, params }));
     },
-  ),
-  DeleteVpcEndpoints: action(
-    { VpcEndpointId: required(list(TEXT)) },
-    { run: ({ VpcEndpointId }, { network }) => deleteEndpoints(network, VpcEndpointId) },
-  ),
+  }),
+  DeleteVpcEndpoints: action({
+    request: { VpcEndpointId: required(list(TEXT)) },
+    run: ({ network }, { VpcEndpointId }) => deleteEndpoints(network, VpcEndpointId),
+  }),
   DescribeVpcEndpoints: describeAction('vpc-endpoint', {
     ids: 'VpcEndpointId',
     element: 'vpcEndpointSet',

@@ -30,17 +30,15 @@ export function requirePrefixList(scope: Scope, id: string): string {
 const LIST_FILTERS = filterTable('prefix-list-id prefix-list-name');
 
 export const PREFIX_LIST_ACTIONS: Ec2Actions = {
-  DescribePrefixLists: action(
-    { PrefixListId: list(TEXT), Filter: FILTERS, ...PAGING },
-    {
-      run: (params, { network }) => {
-        const isWanted = readFilters(LIST_FILTERS, params.Filter);
-        const ids = params.PrefixListId?.map((id) => requirePrefixList(network, id)) ?? [];
-        const wanted = listPrefixLists(network)
-          .filter((one) => (ids.length === 0 || ids.includes(one.prefixListId)) && isWanted(one))
-          .map((one) => [one.prefixListId, one] as const);
-        return paginate('prefixListSet', wanted, params);
-      },
+  DescribePrefixLists: action({
+    request: { PrefixListId: list(TEXT), Filter: FILTERS, ...PAGING },
+    run: ({ network }, params) => {
+      const isWanted = readFilters(LIST_FILTERS, params.Filter);
+      const ids = params.PrefixListId?.map((id) => requirePrefixList(network, id)) ?? [];
+      const wanted = listPrefixLists(network)
+        .filter((one) => (ids.length === 0 || ids.includes(one.prefixListId)) && isWanted(one))
+        .map((one) => [one.prefixListId, one] as const);
+      return paginate('prefixListSet', wanted, params);
     },
-  ),
+  }),
 };

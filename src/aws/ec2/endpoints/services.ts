@@ -156,9 +156,10 @@ function describeConfiguration(service: EndpointService, network: Network): Ec2R
 }
 
 export const SERVICE_ACTIONS: Ec2Actions = {
-  CreateVpcEndpointServiceConfiguration: action(NEW_SERVICE, {
-    creates: 'vpc-endpoint-service',
-    run: (params, context) => {
+  CreateVpcEndpointServiceConfiguration: action({
+    request: NEW_SERVICE,
+    access: { creates: 'vpc-endpoint-service' },
+    run: (context, params) => {
       const { network } = context;
       const service = createOnce('vpc-endpoint-service', params, context, () =>
         createService(network, params),
@@ -169,30 +170,26 @@ export const SERVICE_ACTIONS: Ec2Actions = {
       };
     },
   }),
-  ModifyVpcEndpointServiceConfiguration: action(
-    { ServiceId: ID, ...CHANGES },
-    {
-      run: (params, { network }) => {
-        const service = network.require('vpc-endpoint-service', params.ServiceId);
-        network.put(applyChanges(network, service, params));
-      },
+  ModifyVpcEndpointServiceConfiguration: action({
+    request: { ServiceId: ID, ...CHANGES },
+    run: ({ network }, params) => {
+      const service = network.require('vpc-endpoint-service', params.ServiceId);
+      network.put(applyChanges(network, service, params));
     },
-  ),
+  }),
   // succeeds without a look at DNS
-  StartVpcEndpointServicePrivateDnsVerification: action(
-    { ServiceId: ID },
-    {
-      run: ({ ServiceId }, { network }) => {
-        const service = network.require('vpc-endpoint-service', ServiceId);
-        if (!service.privateDns) throw invalidParameter(`${ServiceId} has no private DNS name.`);
-        network.put({ ...service, privateDns: { ...service.privateDns, isVerified: true } });
-      },
+  StartVpcEndpointServicePrivateDnsVerification: action({
+    request: { ServiceId: ID },
+    run: ({ network }, { ServiceId }) => {
+      const service = network.require('vpc-endpoint-service', ServiceId);
+      if (!service.privateDns) throw invalidParameter(`${ServiceId} has no private DNS name.`);
+      network.put({ ...service, privateDns: { ...service.privateDns, isVerified: true } });
     },
-  ),
-  DeleteVpcEndpointServiceConfigurations: action(
-    { ServiceId: required(list(TEXT)) },
-    { run: ({ ServiceId }, context) => actOnEach(ServiceId, (id) => deleteService(context, id)) },
-  ),
+  }),
+  DeleteVpcEndpointServiceConfigurations: action({
+    request: { ServiceId: required(list(TEXT)) },
+    run: (context, { ServiceId }) => actOnEach(ServiceId, (id) => deleteService(context, id)),
+  }),
   DescribeVpcEndpointServiceConfigurations: describeAction('vpc-endpoint-service', {
     ids: 'ServiceId',
     element: 'serviceConfigurationSet',
