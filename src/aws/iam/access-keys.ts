@@ -21,7 +21,7 @@ import {
 } from './entities.js';
 import * as field from './fields.js';
 import { getPage } from './pagination.js';
-import { action } from '../endpoint/query-service.js';
+import { action } from './query-service.js';
 
 /** The actions on users' access keys. A request without a user name applies to the caller. */
 export const ACCESS_KEY_ACTIONS: IamActions = {

@@ -45,7 +45,7 @@ import { accessRequest } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { isPolicyArn, requirePolicy, tagProblem, type IamParts } from './entities.js';
 import { parseIdentityPolicy } from '../../auth/rules/identity-policies.js';
-import type { QueryResult } from '../endpoint/query-service.js';
+import type { QueryResult } from './query-service.js';
 import * as field from './fields.js';
 
 export interface StsParts extends IamParts {

@@ -17,7 +17,7 @@ import {
   type StoredRole,
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
-import type { QueryActions } from '../endpoint/query-service.js';
+import type { QueryActions } from './query-service.js';
 import type { RequestTags } from './fields.js';
 import type { AwsCaller } from '../endpoint/service.js';
 

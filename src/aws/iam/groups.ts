@@ -12,7 +12,7 @@ import {
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
 import { on } from '../../auth/policies/service-authorization.js';
-import { action, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from './query-service.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
   deleteConflict,

@@ -16,7 +16,7 @@ import { PROFILE_ACTIONS } from './profiles.js';
 import { ROLE_ACTIONS } from './roles.js';
 import { SERVICE_ROLE_ACTIONS } from './service-roles.js';
 import { USER_ACTIONS } from './users.js';
-import { queryService } from '../endpoint/query-service.js';
+import { queryService } from './query-service.js';
 
 export const IAM_ACTIONS: IamActions = {
   ...USER_ACTIONS,

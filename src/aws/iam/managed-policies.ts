@@ -37,7 +37,7 @@ import {
 import { checkPolicy, policyLength } from '../../auth/rules/identity-policies.js';
 import * as field from './fields.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
-import { action, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from './query-service.js';
 
 type Version = ManagedRecord['versions'][number];
 interface PolicyParams {

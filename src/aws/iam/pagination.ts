@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { firstPage, readToken } from '../codecs/pagination.js';
 import { describeTags } from './entities.js';
-import type { QueryResult } from '../endpoint/query-service.js';
+import type { QueryResult } from './query-service.js';
 
 export interface PageParams {
   readonly Marker?: string;

@@ -32,7 +32,7 @@ import {
 import * as field from './fields.js';
 import { pageUnderPath, tagPage, type PathPage } from './pagination.js';
 import { describeRole } from './roles.js';
-import { action, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from './query-service.js';
 
 interface ProfileParams {
   readonly InstanceProfileName: string;

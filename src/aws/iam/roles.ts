@@ -41,7 +41,7 @@ import { policyLength } from '../../auth/rules/identity-policies.js';
 import * as field from './fields.js';
 import { pageUnderPath } from './pagination.js';
 import { describeBoundary } from './users.js';
-import { action, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from './query-service.js';
 
 const SESSION_SECONDS = 3_600;
 

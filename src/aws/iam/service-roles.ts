@@ -16,7 +16,7 @@ import {
 } from '../../auth/directory/service-roles.js';
 import { on } from '../../auth/policies/service-authorization.js';
 import { required, string } from '../../protocol/aws/shapes.js';
-import { action, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from './query-service.js';
 import { noSuchEntity, part, requireRole, simulatedSeconds, type IamActions } from './entities.js';
 import * as field from './fields.js';
 import { describeRole } from './roles.js';

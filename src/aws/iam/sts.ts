@@ -15,7 +15,7 @@ import {
 } from './assume-role.js';
 import type { AwsOperations } from '../endpoint/service.js';
 import type { AuditOptions } from '../endpoint/audited-operations.js';
-import { action, queryService, type QueryActions } from '../endpoint/query-service.js';
+import { action, queryService, type QueryActions } from './query-service.js';
 
 const SESSION_TOKEN_SECONDS = 43_200;
 

@@ -32,7 +32,7 @@ import {
 } from './entities.js';
 import * as field from './fields.js';
 import { pageUnderPath } from './pagination.js';
-import { action, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from './query-service.js';
 
 /** Builds the API's User object (IAM API, User). */
 export const describeUser = (user: StoredUser): QueryResult => ({

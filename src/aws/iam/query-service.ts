@@ -9,9 +9,13 @@ import type { XmlValue } from '../../core/text/xml.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Call } from '../../core/call.js';
 import { authorize, type Permission } from '../../auth/policies/account-access.js';
-import type { AwsAction } from './action.js';
-import { auditedOperations, type AuditOptions, type OperationSteps } from './audited-operations.js';
-import type { AwsCaller, AwsOperations } from './service.js';
+import type { AwsAction } from '../endpoint/action.js';
+import {
+  auditedOperations,
+  type AuditOptions,
+  type OperationSteps,
+} from '../endpoint/audited-operations.js';
+import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
 
 /** The fields of a result; empty if the action has none. */
 export type QueryResult = Readonly<Record<string, XmlValue>>;
