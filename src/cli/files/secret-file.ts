@@ -10,7 +10,11 @@ import {
 } from '../../core/text/input-material.js';
 import { decodeLeniently } from '../../core/text/input-pem.js';
 import { InputError } from '../../core/text/input-text.js';
-import { findSecretMistake, hasEncodedSecret } from '../../core/text/secret-mistakes.js';
+import {
+  findSecretMistake,
+  hasEncodedSecret,
+  removeHexMarks,
+} from '../../core/text/secret-mistakes.js';
 import type { MaterialFormat } from './material-formats.js';
 
 export interface Reading {
@@ -26,9 +30,9 @@ const NEWLINE_ENDS = [Buffer.from('\r\n'), Buffer.from('\n')];
 /** @returns undefined if the file is not in that format */
 export function decodeAs(file: Uint8Array, format: MaterialFormat): Uint8Array | undefined {
   if (format === 'raw') return file;
-  const digits = decodeLeniently(file).replaceAll(/\s/g, '');
-  if (format === 'base64') return parseBase64(digits);
-  const hex = digits.replace(/^0x/i, '');
+  const text = decodeLeniently(file);
+  if (format === 'base64') return parseBase64(text.replaceAll(/\s/g, ''));
+  const hex = removeHexMarks(text);
   return isHexSecret(hex) ? parseHex(hex) : undefined;
 }
 
@@ -72,7 +76,7 @@ function detectFormat(file: Uint8Array, spec: SecretKeySpec): MaterialFormat {
   const format = isHexSecret(text) ? 'hex' : 'base64';
   // a mistake would have changed the length, which is fixed for AES
   if (!mistake || (spec === 'AES_256' && hasSecretLength(secret, spec))) return format;
-  const override = `If all of the file is the secret in ${format}, add --format ${format}`;
+  const override = `Correct the file. If all of it is the secret in ${format}, add --format ${format}`;
   const isPrefixed = format === 'base64' && decodeAs(file, 'hex');
   throw new InputError(`${mistake}. ${isPrefixed ? PREFIX_ADVICE : override}`);
 }

@@ -20,9 +20,18 @@ const MARKED_LABEL = /#|^\s*["']?[\w .-]{1,32}["']?\s*[:=]\s*["']?[A-Za-z\d+/]{3
 /** The first two offsets of `od` and `hexdump`. */
 const DUMP_OFFSETS = /^0{6,8}:? +[\da-f]{2,4} .*\r?\n0{4,6}[12]0\b/i;
 
+/** As in C's arrays, and in what OpenSSL and .NET print. */
+const MARKED_BYTES = /^(?:0x[\da-f]{2},?){2,}$|^[\da-f]{2}(?:[:-][\da-f]{2})+$/i;
+
 const LABEL = 'it seems to have a label or a comment beside the secret';
 
 const removeSpaces = (text: string): string => text.replaceAll(/\s/g, '');
+
+/** Removes spaces, a leading `0x`, and the `0x`, commas, colons or dashes between bytes. */
+export function removeHexMarks(text: string): string {
+  const digits = removeSpaces(text);
+  return digits.replaceAll(MARKED_BYTES.test(digits) ? /0x|[,:-]/gi : /^0x/gi, '');
+}
 
 /** Zero bytes, which keys for tests are full of, are the hex digit A in base64. */
 const isMostlyZeroBytes = (digits: string): boolean =>
@@ -51,6 +60,7 @@ export function findSecretMistake(text: string): string | undefined {
   const digits = removeSpaces(text);
   if (DUMP_OFFSETS.test(text)) return 'it is a hex dump with offsets';
   if (/^0x[\da-f]+$/i.test(digits) && isNearlyHex(digits)) return 'it is hex that begins with 0x';
+  if (MARKED_BYTES.test(digits)) return 'it is hex with marks between its bytes';
   if (hasLabel(text.trim())) return LABEL;
   const firstWrong = text.search(WRONG_DIGIT);
   if (firstWrong < 0) return undefined;

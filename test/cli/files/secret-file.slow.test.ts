@@ -81,6 +81,16 @@ test.each([
   expect(() => read(content)).not.toThrow(/[A-Za-z\d+/]{10}/);
 });
 
+test.each([
+  ['0x', HEX.replaceAll(/../g, '0x$& ')],
+  ['0x and commas', shell('xxd -i').toString()],
+  ['colons', HEX.match(/../g).join(':')],
+  ['dashes', HEX.toUpperCase().match(/../g).join('-')],
+])('hex with %s between its bytes needs the format that the refusal names', (_name, content) => {
+  expect(() => read(content)).toThrow('add --format hex');
+  expect(read(content, 'hex').bytes).toEqual(SECRET);
+});
+
 test('a PKCS #12 file is refused by name', () => {
   const key = 'openssl genpkey -algorithm ed25519';
   const archive = shell(`${key} | openssl pkcs12 -export -nocerts -passout pass:x`, Buffer.of());
