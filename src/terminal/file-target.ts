@@ -13,8 +13,10 @@ import {
   type Stats,
 } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { FileError, withFile } from '../core/text/input-file.js';
+import { printable } from '../core/text/printable-text.js';
 
 /** What a path that the user gave refers to. */
 export type FileTarget =
@@ -158,4 +160,35 @@ export function requireWritableOutput(path: string): void {
     closeSync(openSync(target.path, isNew ? 'wx' : 'a'));
     if (isNew) rmSync(target.path);
   });
+}
+
+/**
+ * Keeps a slip from destroying an input, or one output from replacing another.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function requireDistinct(
+  outputs: readonly (string | undefined)[],
+  inputs: readonly (string | undefined)[],
+): void {
+  const read = inputs.flatMap((path) => (path === undefined ? [] : identifyFile(path)));
+  const written: string[] = [];
+  for (const path of outputs) {
+    const target = path === undefined ? undefined : tryOr(() => findTarget(path), undefined);
+    if (target?.kind !== 'file') continue;
+    const file = identifyFile(target.path);
+    if (read.includes(file) || written.includes(file)) {
+      const why = read.includes(file) ? 'is also an input' : 'is named twice';
+      const message = `${printable(target.path)} ${why}, and would be overwritten.`;
+      throw new KeyspanError('KeyspanUsage', message);
+    }
+    written.push(file);
+  }
+}
+
+/** The same for all names of a file, including hard links, and even before the file exists. */
+function identifyFile(path: string): string {
+  const found = tryOr(() => statSync(path, { bigint: true }), undefined);
+  if (found) return `${found.dev}:${found.ino}`;
+  const target = tryOr(() => findTarget(path), undefined);
+  return target?.kind === 'file' ? target.path : path;
 }

@@ -17,6 +17,7 @@ import {
   findOutput,
   reachesStandardInput,
   reachesStandardOutput,
+  requireDistinct,
 } from '../../terminal/file-target.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { writeOutput } from '../../terminal/file-stream.js';
@@ -138,6 +139,7 @@ async function exportBackup(
   options: FileOptions & { readonly id: string; readonly out: string },
 ): Promise<number> {
   const { id, out } = options;
+  requireDistinct([out], [options.passphraseFile ?? '/dev/stdin']);
   const passphrase = await newPassphrase(options.passphraseFile);
   const home = findHome(options.home);
   const path = findExportPath(out);

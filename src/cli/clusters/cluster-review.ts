@@ -11,7 +11,7 @@ import { callLongRunning, callOperator } from '../../installation/operator-clien
 import { list, oneOf, open, text } from '../../protocol/schema.js';
 import { reviewCluster, type ReviewPlan } from '../../verdicts/review/review.js';
 import type { NamedCertificates } from '../../verdicts/review/case.js';
-import { writeOutputFile } from '../../terminal/file-target.js';
+import { writeOutputFile, requireDistinct } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, printResult } from '../../terminal/output.js';
 import { formatCommands, listInputs, readFolder, saveFolder } from './review-evidence.js';
@@ -20,7 +20,6 @@ import {
   addTextToJobSummary,
   clearReports,
   readReport,
-  requireDistinct,
   writeReport,
 } from '../../verdicts/runner/report-file.js';
 import { findUsual } from './cluster-show.js';

@@ -17,6 +17,7 @@ import { onePair } from '../../terminal/option-values.js';
 import { EXIT, note, printJson } from '../../terminal/output.js';
 import { attest, makeRoot } from './attestation.js';
 import { writeOutput } from '../../terminal/file-stream.js';
+import { requireDistinct } from '../../terminal/file-target.js';
 
 export interface AttestOptions extends SharedOptions {
   readonly publicKey: string;
@@ -53,8 +54,10 @@ export async function makeAttestation(options: AttestOptions): Promise<number> {
     throw new KeyspanError('KeyspanUsage', 'refusing to write the document to a terminal; use -o');
   }
   const pcrs = { 0: ZEROS, 1: ZEROS, 2: ZEROS, ...readRegisters(pcr) };
-  const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, readEnclaveKey);
   const path = options.root ?? findHome(options.home).attestationRoot;
+  // the root's file has its private key, and the enclave's file may have one too
+  requireDistinct([output], [path, options.publicKey]);
+  const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, readEnclaveKey);
   const isNewInHome = options.root === undefined && !existsSync(path);
   const root = await readOrCreateRoot(path);
   if (isNewInHome) leaveToOwner(followLink(path));

@@ -4,13 +4,16 @@ import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates, readPrivateKey, toTlsIdentity } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
-import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
+import {
+  requireWritableOutput,
+  writeOutputFile,
+  requireDistinct,
+} from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, note } from '../../terminal/output.js';
 import {
   addTextToJobSummary,
   clearReports,
-  requireDistinct,
   writeReport,
 } from '../../verdicts/runner/report-file.js';
 import { examine } from '../../verdicts/xks-check/examination.js';

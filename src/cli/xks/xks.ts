@@ -2,7 +2,11 @@ import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
+import {
+  reachesStandardOutput,
+  writeOutputFile,
+  requireDistinct,
+} from '../../terminal/file-target.js';
 import { readPolicyFile } from '../files/policy-file.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { DefaultClusterOption } from '../clusters/default-cluster.js';
@@ -128,6 +132,7 @@ async function createCredential(
   },
 ): Promise<number> {
   const { user: name, out } = options;
+  requireDistinct([out], [options.passwordFile ?? '/dev/stdin']);
   using passwords = new Passwords();
   const user =
     name === undefined

@@ -11,6 +11,7 @@ import {
   findTarget,
   requireWritableOutput,
   writeOutputFile,
+  requireDistinct,
 } from '../../terminal/file-target.js';
 import { printError } from '../../terminal/output.js';
 
@@ -41,27 +42,6 @@ export function clearReports(
       truncateSync(target.path);
     }
   }
-}
-
-/**
- * Keeps a slip from destroying an input, or one output from replacing another.
- * @throws KeyspanError KeyspanUsage
- */
-export function requireDistinct(
-  outputs: readonly (string | undefined)[],
-  inputs: readonly (string | undefined)[],
-): void {
-  const locate = (paths: typeof inputs): string[] =>
-    paths.flatMap((path) => {
-      const target = path === undefined ? undefined : tryOr(() => findTarget(path), undefined);
-      return target?.kind === 'file' ? target.path : [];
-    });
-  const [written, read] = [locate(outputs), locate(inputs)];
-  const twice = written.find((path, at) => read.includes(path) || written.indexOf(path) < at);
-  if (twice === undefined) return;
-  const why = read.includes(twice) ? 'is also an input' : 'is named twice';
-  const message = `${printable(twice)} ${why}, and would be overwritten.`;
-  throw new KeyspanError('KeyspanUsage', message);
 }
 
 export const writeReport = (path: string, report: object): void =>
