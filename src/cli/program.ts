@@ -16,6 +16,7 @@ import {
   exitOnOutputError,
 } from '../terminal/output.js';
 import { applyClientFolderRule } from './client-folder-rule.js';
+import { setAdvisedHome } from '../terminal/advised-home.js';
 
 /**
  * Runs one command line. The module of a command is loaded only when needed.
@@ -29,9 +30,9 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   Object.assign(errorStyle, {
     json: hasFlag(args, '--json'),
     command: program.name(),
-    home: undefined,
     isRemote: false,
   });
+  setAdvisedHome(undefined);
   if (!errorStyle.json) reportSuspension(note);
   const [first = 'help', ...words] = args.filter((arg) => arg !== '--all');
   if (args.length > 0 && first === 'help' && !words.some((word) => word.startsWith('-'))) {
@@ -44,6 +45,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   const findHomeOption = (): string | undefined =>
     current.optsWithGlobals<{ home?: string }>().home;
   program.hook('preAction', () => {
+    setAdvisedHome(findHomeOption());
     applyClientFolderRule(errorStyle.command.replace(/^keyspan /, ''), findHomeOption());
   });
   try {
@@ -53,14 +55,15 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     await program.parseAsync([...args], { from: 'user' });
     return program.outcome.code;
   } catch (error) {
+    // parsing may have failed before the hook ran
+    setAdvisedHome(findHomeOption());
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return EXIT.ok;
       const { reportUsageError } = await import('./help/usage-error.js');
       await reportUsageError(error, current, () => loadProgram([]));
       return EXIT.usage;
     }
-    errorStyle.home = findHomeOption();
-    if (!errorStyle.isRemote && error instanceof Error) await addDiagnosis(error, errorStyle.home);
+    if (!errorStyle.isRemote && error instanceof Error) await addDiagnosis(error, findHomeOption());
     printError(error);
     return getExitCode(error);
   }

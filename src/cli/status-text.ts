@@ -14,6 +14,7 @@ import type { MachineStatus } from '../protocol/keyspan/machines.js';
 import { warnOfFipsMode } from '../installation/softhsm/fips-warning.js';
 import { describeTokenLosses, TOKEN_LOSS_REMEDY } from '../protocol/keyspan/token-loss.js';
 import { formatRemedy, formatTroubles } from './kms/trouble-text.js';
+import { addHome, addHomeToMessage } from '../terminal/advised-home.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
 export function hsmTable(hsms: readonly (HsmStatus & { readonly cluster?: string })[]): string {
@@ -132,7 +133,7 @@ export function statusText(status: InstallationStatus): string {
     ...(pkcs11.length > 0 ? [line`pkcs11    ${pkcs11.join(', ')}`] : []),
     ...(status.remote ? describeRemote(status.remote) : []),
     ...(status.activeFaults
-      ? [`faults    ${describeFaults(status.activeFaults)}; see keyspan fault list`]
+      ? [`faults    ${describeFaults(status.activeFaults)}; see ${addHome('keyspan fault list')}`]
       : []),
     ...(status.machines ? ['', machineTable(status.machines)] : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
@@ -150,11 +151,11 @@ export function statusText(status: InstallationStatus): string {
         'that HSM is lost.',
     );
   }
-  if (cluster?.storeBehind) lines.push('', OLD_STORE_ADVICE);
-  if (status.endpoints.awsNotice) lines.push('', status.endpoints.awsNotice);
+  if (cluster?.storeBehind) lines.push('', addHome(OLD_STORE_ADVICE));
+  if (status.endpoints.awsNotice) lines.push('', addHomeToMessage(status.endpoints.awsNotice));
   const fipsWarning = warnOfFipsMode(status);
   if (fipsWarning) lines.push('', fipsWarning);
-  for (const warning of status.warnings ?? []) lines.push('', warning);
+  for (const warning of status.warnings ?? []) lines.push('', addHomeToMessage(warning));
   return lines.join('\n');
 }
 

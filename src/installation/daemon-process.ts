@@ -22,6 +22,7 @@ import type { TokenOption } from './softhsm/token-option.js';
 import { note } from '../terminal/output.js';
 import { warnOnce } from '../terminal/warn-once.js';
 import type { ExportedBackup } from '../protocol/keyspan/repair-actions.js';
+import { addHome, addHomeToMessage } from '../terminal/advised-home.js';
 
 /** The file descriptor on which the daemon reports whether it started. */
 const READY_FD = 3;
@@ -170,7 +171,7 @@ export async function followDaemon(child: ChildProcess): Promise<void> {
   for await (const line of createInterface({ input: input.on('error', () => undefined) })) {
     const said = tryOr(() => JSON.parse(line) as { text?: string; leniencies?: Leniencies }, null);
     const text = said?.text ?? formatClosingLine(said?.leniencies);
-    if (text !== undefined) note(text);
+    if (text !== undefined) note(addHome(text));
   }
 }
 
@@ -184,7 +185,7 @@ export function parseReady(line: string): StatusDocument {
     warnings?: readonly string[];
     failed?: { code?: unknown; message?: unknown; detail?: unknown };
   };
-  for (const warning of said.warnings ?? []) warnOnce(warning);
+  for (const warning of said.warnings ?? []) warnOnce(addHomeToMessage(warning));
   if (said.ready) return said.ready;
   const { code, message, detail } = said.failed ?? {};
   throw new KeyspanError(

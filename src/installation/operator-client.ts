@@ -235,7 +235,7 @@ export function whyUnreachable(home: Home): string | undefined {
   const running = findDaemon(home);
   if (!running) return undefined;
   const what = `process ${running.pid} is the daemon of ${home.root}, but its sockets are gone`;
-  return `${what}: ${home.runtime} was removed. Stop it with keyspan down, and start it again.`;
+  return `${what}: ${home.runtime} was removed. Stop it with \`keyspan down\`, and start it again.`;
 }
 
 function isInaccessible(path: string): boolean {

@@ -3,7 +3,7 @@ import { findDetail } from '../core/errors/released-wording.js';
 import { splitRemedy } from '../core/errors/remedy.js';
 import { packageFile } from '../core/package-file.js';
 import { printable } from '../core/text/printable-text.js';
-import { quoteWord } from '../core/text/shell-words.js';
+import { addHome, addHomeToMessage } from './advised-home.js';
 import { chooseHint } from './error-hints.js';
 
 /** Errors as people read them on a terminal: a sentence, and a hint at what to do. */
@@ -32,31 +32,18 @@ export const referToDaemonMachine = (hint: string): string =>
     ? `On the daemon's machine: ${hint}`
     : hint;
 
-/** Without the `--home` of the command that failed, advice would reach another installation. */
-function addHome(text: string, home: string | undefined): string {
-  if (home === undefined) return text;
-  const word = quoteWord(home);
-  return text.replaceAll(/`keyspan (?!run |check |drill )([^`]+)`/g, (whole, words: string) =>
-    /--(?:home|help)\b/.test(words) ? whole : `\`keyspan --home ${word} ${words}\``,
-  );
-}
-
-/**
- * @param command the words of the command that failed, such as `keyspan hsm kill`
- * @param home its `--home`
- */
+/** @param command the words of the command that failed, such as `keyspan hsm kill` */
 export function formatError(
   error: unknown,
   { code, message }: { readonly code: string; readonly message: string },
   command: string,
-  home?: string,
 ): string {
   // the hint says how to start the daemon
   const problem = code === 'KeyspanNotRunning' ? splitRemedy(error, message).problem : message;
   const sentence = toSentence(problem || (isErrorCode(code) ? ERRORS[code] : code));
-  const hint = findHint(error, { code, message }, command, home);
+  const hint = findHint(error, { code, message }, command);
   const name = code.startsWith('Keyspan') ? '' : ` (${code})`;
-  return `Error: ${printable(addHome(sentence + name, home))}\nHint: ${printable(hint)}`;
+  return `Error: ${printable(addHomeToMessage(sentence + name))}\nHint: ${printable(hint)}`;
 }
 
 /** What to do about an error. It takes the same arguments as `formatError`. */
@@ -64,14 +51,13 @@ export function findHint(
   error: unknown,
   { code, message }: { readonly code: string; readonly message: string },
   command: string,
-  home?: string,
 ): string {
   const { detail } = (error ?? {}) as { detail?: unknown };
   const hint =
     (error instanceof Object ? attached.get(error) : undefined) ??
     chooseHint(code, findDetail({ code, message, detail })) ??
     findGeneralHint(code, command);
-  return addHome(hint, home);
+  return addHome(hint);
 }
 
 function findGeneralHint(code: string, command: string): string {

@@ -139,7 +139,6 @@ export function handleUncaughtErrors(): void {
 export const errorStyle: {
   json: boolean;
   command: string;
-  home?: string | undefined;
   /** whether the command reaches an installation on another machine */
   isRemote?: boolean;
 } = {
@@ -156,12 +155,12 @@ export const isErrorForPeople = (): boolean => process.stderr.isTTY && !errorSty
  */
 export function printError(error: unknown): void {
   const described = describeError(error).error;
-  const { command, home, isRemote } = errorStyle;
+  const { command, isRemote } = errorStyle;
   if (isRemote) withHint(error, referToDaemonMachine(findHint(error, described, command)));
   if (isErrorForPeople()) {
-    note(formatError(error, described, command, home));
+    note(formatError(error, described, command));
   } else {
-    const hint = findHint(error, described, command, home);
+    const hint = findHint(error, described, command);
     note(JSON.stringify({ error: { ...described, hint } }));
   }
   if (readVariable('KEYSPAN_DEBUG') === undefined || !(error instanceof Error)) return;

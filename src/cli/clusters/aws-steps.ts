@@ -19,6 +19,7 @@ import { callLongRunning, callOperator } from '../../installation/operator-clien
 import { note, printResult } from '../../terminal/output.js';
 import { callCloudHsm } from './cloudhsm-api.js';
 import { findCluster } from '../../installation/cluster-selection.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 type Params = Readonly<Record<string, unknown>>;
 
@@ -69,7 +70,7 @@ export class AwsSteps implements ClusterSteps {
     const heading = this.#commands.length === 0 ? [HEADING] : [];
     this.#commands.push(...commands);
     if (!this.#options.json)
-      note([...heading, ...commands.map((one) => line`  ${one}`)].join('\n'));
+      note([...heading, ...commands.map((one) => line`  ${addHome(one)}`)].join('\n'));
   }
 
   /** The file with a cluster's CA, as a word for the shell. */

@@ -26,6 +26,7 @@ import { checked } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson, table, printResult } from '../../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../../terminal/passphrase.js';
 import { nameLostKey } from './check-advice.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export interface FileOptions extends SharedOptions {
   /** file whose first line is the passphrase; without it, the command prompts */
@@ -112,7 +113,7 @@ async function showBackup(options: SharedOptions & { readonly id: string }): Pro
     ...since,
   ];
   if (gains?.lost) {
-    const check = sh`keyspan cluster check --cluster ${cluster}`;
+    const check = addHome(sh`keyspan cluster check --cluster ${cluster}`);
     text.push(`The backup also lacks lost keys: ${gains.lost}. For the names, run: ${check}`);
   }
   if (changes?.unknownPasswords.length) {

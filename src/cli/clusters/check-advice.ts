@@ -11,6 +11,7 @@ import { nameKmsKey } from '../../protocol/keyspan/key-actions.js';
 import { adviseOnPlan, KEEP_UNKNOWN_KEYS } from '../../core/recovery/recovery-advice.js';
 import type { RecoveryPlan } from '../../core/recovery/recovery-rule.js';
 import { formatRemedy } from '../kms/trouble-text.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export interface CheckOptions {
   readonly cluster?: string | undefined;
@@ -28,8 +29,10 @@ export function advise(
   if (isOutage) return formatPlan(plan, cluster);
   // while an HSM is down, no key is listed as lost
   const canProceed = plan?.step === 'copy-keys' || plan?.step === 'fix-hsms';
-  const discardUnknown = sh`keyspan cluster discard-unknown --all` + formatOptions({ cluster });
-  const repair = sh`keyspan cluster check --repair` + formatOptions({ cluster });
+  const discardUnknown = addHome(
+    sh`keyspan cluster discard-unknown --all` + formatOptions({ cluster }),
+  );
+  const repair = addHome(sh`keyspan cluster check --repair` + formatOptions({ cluster }));
   const lines = [
     ...lostKeys.map((key) => `lost: ${nameWithBackup(key)}`),
     ...(lostKeys.length > 0 || canProceed ? adviseOnLost(lostKeys, cluster, plan) : []),
@@ -38,7 +41,7 @@ export function advise(
     lines.push(
       'Unknown copies do no harm. If you have adopted an old store, they may be the only copies ' +
         'of the keys that are newer than it.',
-      KEEP_UNKNOWN_KEYS,
+      addHome(KEEP_UNKNOWN_KEYS),
       `To destroy the unknown copies for good instead: ${discardUnknown}`,
     );
   }
@@ -54,7 +57,7 @@ export function advise(
   const restarts = hsms.flatMap(({ id, tokenDamage }) =>
     tokenDamage ? adviseRestart(id, cluster) : [],
   );
-  return [...lines, ...(restarts.length > 0 ? restarts : [NOT_REPAIRED])];
+  return [...lines, ...(restarts.length > 0 ? restarts : [addHome(NOT_REPAIRED)])];
 }
 
 const NOT_REPAIRED = 'The repair could not settle everything. `keyspan logs` says why.';
@@ -63,16 +66,16 @@ const NOT_REPAIRED = 'The repair could not settle everything. `keyspan logs` say
 export function adviseRestart(hsm: string, cluster: string | undefined): string[] {
   return [
     line`Files of ${hsm} are damaged. A restart clears its memory, and shows what is lost:`,
-    `  ${sh`keyspan hsm crash ${hsm}`}`,
-    `  ${sh`keyspan cluster recover-lost`}${formatOptions({ cluster })}`,
+    `  ${addHome(sh`keyspan hsm crash ${hsm}`)}`,
+    `  ${addHome(sh`keyspan cluster recover-lost`)}${formatOptions({ cluster })}`,
   ];
 }
 
 function adviseRevival(hsm: HsmCheck, cluster: string | undefined): string {
   const command = findRevival(hsm)?.command;
   const problem = line`${hsm.id} is ${hsm.state}, and the repair needs it`;
-  if (command) return `${problem}: ${command}`;
-  return `${problem}. See why: ${sh`keyspan hsm list`}${formatOptions({ cluster })}`;
+  if (command) return `${problem}: ${addHome(command)}`;
+  return `${problem}. See why: ${addHome(sh`keyspan hsm list`)}${formatOptions({ cluster })}`;
 }
 
 function formatPlan(plan: RecoveryPlan, cluster: string | undefined): string[] {
@@ -86,11 +89,11 @@ export function adviseOnLost(
   cluster: string | undefined,
   plan: RecoveryPlan | undefined,
 ): string[] {
-  if (!plan) return [RESTART_FIRST, ...adviseOnLost(lost, cluster, inferPlan(lost))];
+  if (!plan) return [addHome(RESTART_FIRST), ...adviseOnLost(lost, cluster, inferPlan(lost))];
   const { text, commands } = adviseOnPlan(plan, { cluster });
   if (plan.step === 'copy-keys') {
     const sources = lost.some(({ folder }) => folder) ? 'backups and old tokens' : 'backups';
-    return [`Bring back what the ${sources} have: ${commands.join()}`];
+    return [`Bring back what the ${sources} have: ${addHome(commands.join())}`];
   }
   if (plan.step === 'put-backups-back') {
     const damaged = plan.unreadable.join(', ');
@@ -100,7 +103,10 @@ export function adviseOnLost(
     ];
   }
   if (plan.step === 'revert') {
-    return [text, `Bring those back, and then repeat the later changes: ${commands.join()}`];
+    return [
+      addHome(text),
+      `Bring those back, and then repeat the later changes: ${addHome(commands.join())}`,
+    ];
   }
   if (plan.step !== 'give-up') return formatPlan(plan, cluster);
   return [
@@ -123,7 +129,7 @@ function adviseOnVersions(lost: readonly LostKey[], cluster: string | undefined)
   const option = formatOptions({ cluster });
   const commands = lost
     .filter(({ isOldVersion }) => isOldVersion)
-    .map(({ key }) => sh`keyspan cluster discard-lost --key-version ${key}` + option);
+    .map(({ key }) => addHome(sh`keyspan cluster discard-lost --key-version ${key}` + option));
   const advice = 'To give up an old version alone, with all that it has encrypted:';
   return commands.length > 0 ? formatRemedy({ advice, commands }) : [];
 }
@@ -162,8 +168,8 @@ function adviseGivingUp(lost: readonly LostKey[], cluster: string | undefined): 
     ...(has('key') || has('token-object') ? ['give up the lost keys and objects'] : []),
     ...(tokens.length > 0 ? [`delete ${tokens.join(' and ')}`] : []),
   ];
-  const forKms = 'see what to do about each KMS key: keyspan key show KEY';
-  const discard = sh`keyspan cluster discard-lost` + formatOptions({ cluster });
+  const forKms = addHome('see what to do about each KMS key: keyspan key show KEY');
+  const discard = addHome(sh`keyspan cluster discard-lost` + formatOptions({ cluster }));
   if (lost.every(isPendingDeletion)) {
     return [
       'Otherwise, wait until these KMS keys are deleted as scheduled.',

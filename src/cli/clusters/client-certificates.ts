@@ -19,6 +19,7 @@ import type {
 } from '../../protocol/keyspan/credential-actions.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult, table } from '../../terminal/output.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 const NONE =
   'No client certificates are listed. Those from Keyspan 0.8.0 or earlier appear only once they ' +
@@ -102,7 +103,7 @@ async function revokePrincipal(options: SharedOptions, given: string): Promise<n
   ];
   const code = printResult(options, revoked, lines.join('\n'));
   if (isOwnSpared) {
-    const revoke = inlineSh`keyspan cert revoke ${home.clientCertificate}`;
+    const revoke = addHome(inlineSh`keyspan cert revoke ${home.clientCertificate}`);
     note(`This home's certificate and its copies still work. To replace it, run ${revoke}.`);
   }
   note("This does not affect the principal's access keys, or the passwords of HSM users.");

@@ -15,6 +15,7 @@ import { explainInterrupt } from '../../terminal/interrupt.js';
 import { AwsSteps } from './aws-steps.js';
 import { noteNextSteps } from './cluster-list.js';
 import { findCluster } from '../../installation/cluster-selection.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 interface CreateOptions extends SharedOptions {
   readonly initialize?: boolean;
@@ -139,6 +140,6 @@ async function report(
   }
   const { admin } = await callOperator(steps.home, 'Credentials', { cluster: id });
   const credentials = sh`keyspan credentials --cluster ${id}`;
-  if (admin) note(`To see the admin's password, run: ${credentials}`);
+  if (admin) note(`To see the admin's password, run: ${addHome(credentials)}`);
   return code;
 }

@@ -11,6 +11,7 @@ import { explainInterrupt } from '../../terminal/interrupt.js';
 import { AwsSteps } from './aws-steps.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 import { findNamedCluster, type NamedClusterOptions } from './named-cluster.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export async function deleteCluster(
   options: NamedClusterOptions & { readonly yes?: boolean },
@@ -40,16 +41,18 @@ export async function deleteCluster(
   }
   const steps = new AwsSteps(options, status, cluster);
   const finish = sh`keyspan cluster delete ${id}`;
-  using _ = explainInterrupt(`To finish the deletion, run: ${finish}`);
+  using _ = explainInterrupt(`To finish the deletion, run: ${addHome(finish)}`);
   await deleteWithHsms(steps, id);
   const { backups } = await callOperator(home, 'BackupList');
   const backup = backups.findLast((one) => one.cluster === id && !one.state.includes('DELET'))?.id;
   const restore = backup && sh`keyspan cluster create --from-backup ${backup}`;
-  const undo = restore ? `\nTo restore it, run: ${restore}` : '';
+  const undo = restore ? `\nTo restore it, run: ${addHome(restore)}` : '';
   const code = steps.finish({ id, backup }, `Deleted ${id}.${undo}`);
   if (store && !options.json) {
     const move = sh`keyspan key-store connect ${store.id} --cluster RESTORED_CLUSTER`;
-    note(line`The keys of the key store ${store.name} are unusable until you run: ${move}`);
+    note(
+      line`The keys of the key store ${store.name} are unusable until you run: ${addHome(move)}`,
+    );
   }
   return code;
 }

@@ -5,6 +5,7 @@ import { callOperator } from '../../installation/operator-client.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, note, print, printJson, table } from '../../terminal/output.js';
 import { listClusters } from '../../installation/cluster-selection.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 const EMPTY = `There are no clusters yet. Create one with:
   keyspan cluster create --initialize`;
@@ -28,7 +29,7 @@ export async function printClusters(options: SharedOptions): Promise<number> {
     own ? 'The default cluster, for KMS.' : (nextStep?.text ?? describeUse(keyStoreName)),
   ]);
   if (options.json) printJson(clusters);
-  else if (rows.length === 0) note(EMPTY);
+  else if (rows.length === 0) note(addHome(EMPTY));
   else print(table(['CLUSTER', 'STATE', 'HSMS', 'REGION', 'ACCOUNT', 'NOTE'], rows));
   return EXIT.ok;
 }
@@ -37,7 +38,7 @@ export async function printClusters(options: SharedOptions): Promise<number> {
 export function noteNextSteps(clusters: readonly ClusterStatus[]): void {
   for (const { id, nextStep } of clusters) {
     if (!nextStep) continue;
-    const commands = nextStep.commands.map((command) => line`  ${command}`);
-    note(['', line`Next step for ${id}: ${nextStep.text}`, ...commands].join('\n'));
+    const commands = nextStep.commands.map((command) => line`  ${addHome(command)}`);
+    note(['', line`Next step for ${id}: ${addHome(nextStep.text)}`, ...commands].join('\n'));
   }
 }

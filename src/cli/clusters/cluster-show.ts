@@ -11,6 +11,7 @@ import { formatClusterHeading, hsmTable } from '../status-text.js';
 import { CERTIFICATE_TITLES, judgeCertificate } from './certificate-findings.js';
 import { noteNextSteps } from './cluster-list.js';
 import { findNamedCluster, type NamedClusterOptions } from './named-cluster.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export async function showCluster(options: NamedClusterOptions): Promise<number> {
   const id = findNamedCluster(options);
@@ -23,7 +24,9 @@ export async function showCluster(options: NamedClusterOptions): Promise<number>
     formatClusterHeading(cluster),
     cluster.hsms.length === 0 ? 'It has no HSMs.' : hsmTable(cluster.hsms),
     certificateTable(certificates),
-    ...findings.map(({ what, advice = '' }) => line`Warning: ${what}.` + '\n' + line`${advice}`),
+    ...findings.map(
+      ({ what, advice = '' }) => line`Warning: ${what}.` + '\n' + line`${addHome(advice)}`,
+    ),
   ];
   const warnings = findings.map(({ what }) => what);
   const result = { ...cluster, own: cluster === status.cluster, certificates, warnings };

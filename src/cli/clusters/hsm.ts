@@ -9,6 +9,7 @@ import { formatOutage, hsmTable } from '../status-text.js';
 import { note, printResult } from '../../terminal/output.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
 import { findCluster, listClusters, resolveHsm } from '../../installation/cluster-selection.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 const CHANGES = [
   ['start', 'HsmStart', 'start an HSM that was stopped or killed'],
@@ -89,7 +90,7 @@ async function changeHsm(
 async function noteDefaultCluster({ home, cluster, json }: ClusterOptions): Promise<void> {
   if (cluster !== undefined || json) return;
   const hint = await suggestOtherClusters(findHome(home), '--cluster');
-  if (hint) note(hint);
+  if (hint) note(addHome(hint));
 }
 
 async function addHsm(options: ClusterOptions & { readonly zone?: string }): Promise<number> {

@@ -24,6 +24,7 @@ import {
   requireReplaceable,
   warnOfReplaced,
 } from './replaced-folder.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 interface IssueOptions extends SharedOptions {
   readonly principal: string;
@@ -70,7 +71,7 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
   if (!options.json) {
     noteExpiry(issued);
     note(line`${files.installation} sends clients with KEYSPAN_CLIENT_DIR to ${endpoint}.`);
-    if (tunnel === undefined) note(describeMissingTunnel(status.remote));
+    if (tunnel === undefined) note(addHome(describeMissingTunnel(status.remote)));
   }
   if (given === undefined && earlier !== endpoint) {
     note(line`Warning: the folder named ${earlier} before. To keep that, give it as --endpoint.`);

@@ -23,6 +23,7 @@ import {
   nameWholeToken,
   nameWithBackup,
 } from './check-advice.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 const REPEAT_CHANGES =
   'The old PINs and attributes of the earlier versions are back. Repeat your later changes.';
@@ -41,7 +42,9 @@ export async function recoverLost(
   const others = new Set(troubles.flatMap((trouble) => trouble.cluster ?? []));
   for (const other of others) {
     if (other === outcome.cluster || options.json) continue;
-    note(`${other} has lost keys too: ${sh`keyspan cluster recover-lost --cluster ${other}`}`);
+    note(
+      `${other} has lost keys too: ${addHome(sh`keyspan cluster recover-lost --cluster ${other}`)}`,
+    );
   }
   return isComplete ? EXIT.ok : EXIT.failed;
 }
@@ -109,7 +112,7 @@ function describeRecovery(
 function warnOfDeletions(recovered: readonly LostKey[]): string[] {
   const arns = new Set(recovered.flatMap(({ pendingDeletion = [] }) => pendingDeletion));
   return [...arns].map((arn) => {
-    const cancel = sh`keyspan key delete ${arn} --cancel`;
+    const cancel = addHome(sh`keyspan key delete ${arn} --cancel`);
     return `A recovered key is still scheduled for deletion. To keep it: ${cancel}`;
   });
 }
@@ -144,7 +147,7 @@ export async function discardLost(
  */
 function noteBackups(discarded: readonly LostKey[]): void {
   for (const backup of listHolders(discarded.filter(({ token }) => !token))) {
-    const restore = sh`keyspan cluster create --from-backup ${backup.id}`;
+    const restore = addHome(sh`keyspan cluster create --from-backup ${backup.id}`);
     note(line`${nameBackup(backup)} still has discarded keys. To use them elsewhere: ${restore}`);
   }
   for (const backup of listHolders(discarded.filter(({ token }) => token))) {
@@ -164,7 +167,8 @@ async function noteKeptMaterial({ home, cluster }: ClusterOptions): Promise<void
   if (kept.length === 0) return;
   for (const key of kept) note(`kept ${nameWithBackup(key)}`);
   if (check.plan?.step === 'copy-keys') {
-    note(`Bring it back with: ${sh`keyspan cluster recover-lost`}${formatOptions({ cluster })}`);
+    const recover = addHome(sh`keyspan cluster recover-lost` + formatOptions({ cluster }));
+    note(`Bring it back with: ${recover}`);
     return;
   }
   for (const text of adviseOnLost(kept, cluster, check.plan)) note(text);

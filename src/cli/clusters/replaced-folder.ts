@@ -20,6 +20,7 @@ import type {
 } from '../../protocol/keyspan/credential-actions.js';
 import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import { note } from '../../terminal/output.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 /** A certificate that is still valid: its entry in the list, or else the path of its copy. */
 type Replaced = { readonly listed: ClientCertificateStatus } | { readonly copy: string };
@@ -87,11 +88,11 @@ async function addToList(
 export function warnOfReplaced(replaced: Replaced, issued: CertificateDocument): void {
   note("Warning: the folder's previous certificate was overwritten, but its copies stay valid.");
   if ('copy' in replaced) {
-    note('To revoke it, give a copy to `keyspan cert revoke` where it was issued.');
+    note(addHome('To revoke it, give a copy to `keyspan cert revoke` where it was issued.'));
     note(line`${replaced.copy} is such a copy.`);
     return;
   }
-  const revoke = inlineSh`keyspan cert revoke ${replaced.listed.serial}`;
+  const revoke = addHome(inlineSh`keyspan cert revoke ${replaced.listed.serial}`);
   note(`To revoke it, run ${revoke}.`);
   if (replaced.listed.kmsOnly && !issued.kmsOnly) {
     note('Warning: it reached only KMS, but the new one has no such limit. See --kms-only.');

@@ -6,6 +6,7 @@ import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-targ
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { machineTable } from '../status-text.js';
 import { EXIT, note, printJson, printResult } from '../../terminal/output.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export function define(program: Command): void {
   program
@@ -51,7 +52,9 @@ async function removeMachine(
   const { name, force } = options;
   const removed = await callLongRunning(findHome(options.home), 'MachineRemove', { name, force });
   const advice = force
-    ? 'Keep its home if `keyspan cluster check` lists lost keys: it may have their only copies.'
+    ? addHome(
+        'Keep its home if `keyspan cluster check` lists lost keys: it may have their only copies.',
+      )
     : 'Delete its home.';
   return printResult(options, removed, `Machine ${name} was removed. ${advice}`);
 }

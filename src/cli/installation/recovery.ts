@@ -11,6 +11,7 @@ import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { ExportedBackup } from '../../protocol/keyspan/repair-actions.js';
 import { note } from '../../terminal/output.js';
 import { knownPassphrases } from '../../terminal/passphrase.js';
+import { addHomeToMessage } from '../../terminal/advised-home.js';
 
 export interface BackupFileOptions {
   readonly backupFile?: string;
@@ -56,5 +57,5 @@ export async function recoverHsms(
   );
   if (!isAnyDown && !backupFile) return;
   const { messages } = await callLongRunning(home, 'ClusterRecoverHsms', { backupFile });
-  for (const message of messages) note(printable(message));
+  for (const message of messages) note(printable(addHomeToMessage(message)));
 }

@@ -32,6 +32,7 @@ import { lockRestart } from '../../home/restart-lock.js';
 import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import { isFreshCopy } from '../../home/home-processes.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export function define(program: Command): void {
   const command = program
@@ -105,7 +106,7 @@ async function startAgain(home: Home, given: UpOptions): Promise<number> {
   }
   note('Nothing was running. Starting it with the options of its last start.');
   if (last.options.pkcs11Profile === 'softhsm' && given.token === undefined) {
-    note('PINs are not saved. For `keyspan env` to print one, add --token LABEL:PIN.');
+    note(addHome('PINs are not saved. For `keyspan env` to print one, add --token LABEL:PIN.'));
   }
   return await up(inherit(isFreshCopy(home) ? withFreePorts(last) : last, given));
 }

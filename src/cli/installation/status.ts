@@ -14,6 +14,7 @@ import { statusText } from '../status-text.js';
 import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
 import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export function define(program: Command): void {
   program.add('status', 'show what is running; exit code 3 if nothing is').handle(status);
@@ -24,7 +25,8 @@ export function define(program: Command): void {
 }
 
 function describeStopped(home: Home): string {
-  const stopped = line`Nothing is running on ${home.root}. Start it with: ${suggestStart(home)}`;
+  const start = addHome(suggestStart(home));
+  const stopped = line`Nothing is running on ${home.root}. Start it with: ${start}`;
   const service = findService(home);
   if (service === undefined) return stopped;
   return `${stopped}\nIf that fails, see why with: ${sh`journalctl --unit ${service}`}`;

@@ -14,6 +14,7 @@ import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { note, printResult } from '../../terminal/output.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export function define(program: Command): void {
   const store = program.add('store', "the installation's database");
@@ -36,7 +37,7 @@ async function adoptStore(options: ClusterOptions): Promise<number> {
   });
   const text = 'The store was accepted. The HSMs will be repaired to match it.';
   const code = printResult(options, status, text);
-  if (!options.json) note(NEWER_KEYS);
+  if (!options.json) note(addHome(NEWER_KEYS));
   return code;
 }
 

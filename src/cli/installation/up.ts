@@ -53,6 +53,7 @@ import { warnOnce } from '../../terminal/warn-once.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 import { findDaemon } from '../../home/home-processes.js';
+import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
 
 const LOG_LINES = 20;
 const POLL_MS = 100;
@@ -105,7 +106,7 @@ export async function up(flags: UpOptions): Promise<number> {
       requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);
       for (const warning of await describeIgnoredSettings(home, options, running))
-        warnOnce(warning);
+        warnOnce(addHomeToMessage(warning));
       if (options.recover) {
         await (await import('./recovery.js')).recoverHsms(home, running, backup?.request);
       }
@@ -333,9 +334,10 @@ function announce(
   // a start gives an account that is not in AWS's form to the seed's keys
   const omitSeedAccount = (given: DaemonOptions): DaemonOptions =>
     options.already || isAccount(given.account ?? '') ? given : { ...given, account: undefined };
-  for (const warning of describeIgnoredFlags(omitSeedAccount(options), status)) note(warning);
+  for (const warning of describeIgnoredFlags(omitSeedAccount(options), status))
+    note(addHome(warning));
   const variables = options.already ? {} : omitSeedAccount(readVariableOptions(options));
-  for (const warning of describeIgnoredVariables(variables, status)) note(warning);
+  for (const warning of describeIgnoredVariables(variables, status)) note(addHome(warning));
   if (options.json) {
     printJson(status);
     return;

@@ -26,6 +26,7 @@ import {
   setUpKmsUser,
   type KmsUserOptions,
 } from './kms-user.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 interface CreateOptions extends KmsUserOptions {
   readonly name: string;
@@ -58,7 +59,7 @@ export async function createKeyStore(options: CreateOptions): Promise<number> {
   if (options.json || !options.connect) return code;
   const create =
     sh`keyspan key create --key-store ${id}` + formatOptions({ 'xks-key': url && 'ID' });
-  note(`To create a key in it, run: ${create}`);
+  note(`To create a key in it, run: ${addHome(create)}`);
   return code;
 }
 
@@ -120,7 +121,7 @@ async function createOnCluster(
     existing: status.keyStores ?? [],
     setUpUser: async (store) => {
       const finish = sh`keyspan key-store connect ${store} --reset-password`;
-      using _ = explainInterrupt(`${store} was created. To finish it, run: ${finish}`);
+      using _ = explainInterrupt(`${store} was created. To finish it, run: ${addHome(finish)}`);
       if (admin) await setUpKmsUser(steps, admin, password);
     },
   });

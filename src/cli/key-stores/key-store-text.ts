@@ -9,6 +9,7 @@ import {
 import { listKeyNames, type StoreComparison } from '../../protocol/keyspan/key-actions.js';
 import { table } from '../../terminal/output.js';
 import { formatRemedy, formatTroubles, indent } from '../kms/trouble-text.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export const keyStoreTable = (stores: readonly KeyStoreSummary[]): string =>
   table(
@@ -33,11 +34,11 @@ export function describeTrouble(store: KeyStoreSummary): string[] {
   const ofProxy = [describeProxyTrouble(store) ?? []].flat().map(printable);
   if (repair) {
     const heading = line`The key store ${name} is ${state} with ${error}.`;
-    return ['', heading, ...ofProxy, repair.text, ...indent(repair.commands)];
+    return ['', heading, ...ofProxy, addHome(repair.text), ...indent(repair.commands.map(addHome))];
   }
   // as on AWS, a store stays CONNECTED whatever happens to its proxy or cluster
   if (ofProxy.length > 0) {
-    const trace = indent([sh`keyspan key-store trace ${store.id}`]);
+    const trace = indent([addHome(sh`keyspan key-store trace ${store.id}`)]);
     const advice = diagnoseProxy(store)?.advice ?? [];
     return ['', line`The key store ${name} is ${state}. ${ofProxy.join()}`, advice, trace].flat();
   }

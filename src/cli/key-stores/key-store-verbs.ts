@@ -26,6 +26,7 @@ import {
   setUpKmsUser,
   type KmsUserOptions,
 } from './kms-user.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 interface StoreOptions extends SharedOptions {
   /** a name or an id */
@@ -41,7 +42,7 @@ export async function listKeyStores(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
   const { keyStores = [] } = await refreshHealth(home, await callOperator(home, 'Status'));
   if (keyStores.length === 0 && !options.json) {
-    note('There are no key stores yet. Create one with: keyspan key-store create NAME');
+    note(addHome('There are no key stores yet. Create one with: keyspan key-store create NAME'));
     return EXIT.ok;
   }
   const troubles = keyStores.flatMap((store) => describeTrouble(store));

@@ -34,6 +34,7 @@ import { chooseKeyKind, isImportable } from './key-kinds.js';
 import { chooseRegion } from './key-region.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type KeyOptions } from './key-verbs.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 interface ImportOptions extends CreateOptions {
   readonly file: string;
@@ -166,8 +167,8 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
 
 function adviseToFinish({ file, format }: ImportOptions, arn: string): string {
   const finish = format
-    ? inlineSh`keyspan key import ${file} --format ${format} --key ${arn}`
-    : inlineSh`keyspan key import ${file} --key ${arn}`;
+    ? addHome(inlineSh`keyspan key import ${file} --format ${format} --key ${arn}`)
+    : addHome(inlineSh`keyspan key import ${file} --key ${arn}`);
   return `If that key still waits for this material, run ${finish}.`;
 }
 

@@ -4,6 +4,7 @@ import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.
 import { table } from '../../terminal/output.js';
 import { formatUsage } from './key-kinds.js';
 import { formatTrouble } from './trouble-text.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 type Column = readonly [head: string, cell: (key: KeySummary) => string];
 
@@ -105,6 +106,8 @@ function formatGrants({ grants, hasMoreGrants }: KeyDetails): string {
     formatConstraints(grant) || '-',
   ]);
   const head = ['GRANT', 'NAME', 'GRANTEE', 'OPERATIONS', 'CONSTRAINTS'];
-  const more = hasMoreGrants ? '\nThere are more grants: see `keyspan call ListGrants`.' : '';
+  const more = hasMoreGrants
+    ? addHome('\nThere are more grants: see `keyspan call ListGrants`.')
+    : '';
   return rows.length === 0 ? '' : table(head, rows) + more;
 }

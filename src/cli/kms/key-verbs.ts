@@ -12,6 +12,7 @@ import { nameCaller, type CallerOptions } from '../../installation/caller.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { refreshHealth } from '../../installation/proxy-health.js';
 import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 /** Where keys are looked for. */
 export interface PlaceOptions extends CallerOptions {
@@ -45,8 +46,9 @@ export async function listKeys(options: ListOptions): Promise<number> {
   const { isTTY, columns } = process.stdout;
   if (options.json) printJson(keys);
   else if (keys.length > 0) print(formatKeyTable(keys, isTTY ? columns || 80 : undefined));
-  else if (search ?? region ?? account) note('No key matches. `keyspan key list` shows all keys.');
-  else note('There are no keys yet. Create one with: keyspan key create --alias app');
+  else if (search ?? region ?? account)
+    note(addHome('No key matches. `keyspan key list` shows all keys.'));
+  else note(addHome('There are no keys yet. Create one with: keyspan key create --alias app'));
   return EXIT.ok;
 }
 
@@ -138,7 +140,9 @@ export function deleteKey(
     const { deletionDate } = key;
     const when = deletionDate ? `on ${formatDate(deletionDate)}` : 'after its replicas';
     // related multi-Region keys have the same id
-    const cancel = inlineSh`keyspan key delete ${key.multiRegion ? key.arn : key.id} --cancel`;
+    const cancel = addHome(
+      inlineSh`keyspan key delete ${key.multiRegion ? key.arn : key.id} --cancel`,
+    );
     return `will be deleted ${when}. To keep it, run ${cancel}`;
   });
 }

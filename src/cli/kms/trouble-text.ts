@@ -1,11 +1,12 @@
 import { line, printable } from '../../core/text/printable-text.js';
 import { listKeyNames, type KeyTrouble, type Remedy } from '../../protocol/keyspan/key-actions.js';
+import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
 
 export const indent = (lines: readonly string[]): string[] => lines.map((text) => line`  ${text}`);
 
 export const formatRemedy = ({ advice, commands }: Remedy): string[] => [
-  ...(advice === undefined ? [] : [printable(advice)]),
-  ...indent(commands),
+  ...(advice === undefined ? [] : [printable(addHomeToMessage(advice))]),
+  ...indent(commands.map(addHome)),
 ];
 
 /** Says which keys do not work, why, and what to do. */

@@ -20,6 +20,7 @@ import type { ForwardOptions } from './forward.js';
 import { formatSocketAddress, applicationSocket } from '../../native-files/client-module.js';
 import { applicationModule, isFoundWithoutSocket } from '../../native-files/own-module.js';
 import type { RemoteOptions } from '../../cloudhsm-client/bridge/stdio.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 const TOOLS = [
   'p11-kit',
@@ -187,7 +188,7 @@ async function pkcs11Doctor(options: DoctorOptions): Promise<number> {
   else {
     for (const { what, isFine, isWarning, advice } of findings) {
       print(line`${isWarning ? 'warning' : isFine ? 'ok     ' : 'WRONG  '} ${what}`);
-      if (advice !== undefined) print(line`        ${advice}`);
+      if (advice !== undefined) print(line`        ${addHome(advice)}`);
     }
   }
   return findings.every(({ isFine }) => isFine) ? EXIT.ok : 1;

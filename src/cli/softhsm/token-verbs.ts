@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import { formatOptions, sh } from '../../core/text/shell-words.js';
+import { sh } from '../../core/text/shell-words.js';
 import type {
   InstallationStatus,
   TokenContents,
@@ -18,6 +18,7 @@ import { EXIT, note, printResult, table } from '../../terminal/output.js';
 import { Passwords, readPasswordFile } from '../../terminal/passwords.js';
 import { confirm } from '../../terminal/prompt.js';
 import { checkTokens } from '../../installation/softhsm/token-option.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 interface PinOptions extends SharedOptions {
   readonly pin?: string;
@@ -44,15 +45,12 @@ const usage = (message: string): KeyspanError => new KeyspanError('KeyspanUsage'
 const readPin = (pin: string | undefined, file: string | undefined): string | undefined =>
   file === undefined ? pin : readPasswordFile(file);
 
-/**
- * Says where applications find tokens when the installation has another profile.
- * @param home the option, which the advice repeats
- */
-function explainProfile({ settings, ephemeral }: InstallationStatus, home?: string): string {
+/** Says where applications find tokens when the installation has another profile. */
+function explainProfile({ settings, ephemeral }: InstallationStatus): string {
   const instead = settings?.['softhsm']
     ? 'With --softhsm, programs keep their tokens in their own directories: use softhsm2-util.'
     : 'In this profile each cluster is a token, as `keyspan pkcs11 show` shows.';
-  const restart = sh`keyspan restart --pkcs11-profile softhsm` + formatOptions({ home });
+  const restart = sh`keyspan restart --pkcs11-profile softhsm`;
   const remedy = ephemeral
     ? 'add --pkcs11-profile softhsm to the command that starts this temporary installation'
     : `run \`${restart}\``;
@@ -64,9 +62,10 @@ export async function listTokens(options: SharedOptions): Promise<number> {
   const status = await callOperator(home, 'Status');
   // tokens from an earlier start are kept in every profile
   const { tokens } = await callOperator(home, 'TokenList');
-  if (!status.tokens) note(explainProfile(status, options.home));
+  if (!status.tokens) note(addHome(explainProfile(status)));
   if (options.json || tokens.length > 0) return printResult(options, tokens, tokenTable(tokens));
-  if (status.tokens) note('There are no tokens yet. Create one with: keyspan token create LABEL');
+  if (status.tokens)
+    note(addHome('There are no tokens yet. Create one with: keyspan token create LABEL'));
   return EXIT.ok;
 }
 
@@ -74,7 +73,7 @@ export async function listTokens(options: SharedOptions): Promise<number> {
 export async function createToken({ label, ...options }: CreateOptions): Promise<number> {
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
-  if (!status.tokens) throw usage(explainProfile(status, options.home));
+  if (!status.tokens) throw usage(addHome(explainProfile(status)));
   const taken = new KeyspanError('KeyspanRefused', line`The token ${label} already exists.`);
   if (status.tokens.some((one) => one.label === label)) throw taken;
   const soPin = readPin(options.soPin, options.soPinFile);
@@ -147,7 +146,7 @@ export async function importKey(options: ImportOptions): Promise<number> {
   const { files, id, label = parse(files[0]).name } = options;
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
-  if (!status.tokens) throw usage(explainProfile(status, options.home));
+  if (!status.tokens) throw usage(addHome(explainProfile(status)));
   const token = await findToken(home, options.token);
   using passwords = new Passwords();
   const material = await readKeyFiles(

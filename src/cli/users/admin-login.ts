@@ -20,7 +20,7 @@ async function requireActive({ home, cluster: id }: ClusterOptions): Promise<voi
   const status = await callOperator(findHome(home), 'Status');
   const cluster = listClusters(status).find((one) => one.id === id);
   if (!cluster?.nextStep) return;
-  const message = `${id} is ${cluster.state}, not ACTIVE. keyspan status shows the next step.`;
+  const message = `${id} is ${cluster.state}, not ACTIVE. \`keyspan status\` shows the next step.`;
   throw new ServiceError('CloudHsmClusterNotActiveException', message);
 }
 
