@@ -1,5 +1,6 @@
 import type { Events } from '../audit/events.js';
-import type { ClockLosses, ClockStatus } from '../protocol/keyspan/operator.js';
+import type { ClockStatus } from '../protocol/keyspan/operator.js';
+import type { ClockEffects } from './clock-losses.js';
 import type { OperatorHandlers } from './server.js';
 
 /** The simulated clock, which the operator can move. */
@@ -21,7 +22,7 @@ export function clockHandlers(
   clock: AdjustableClock,
   events: Events,
   settled: () => Promise<void>,
-  watchLosses?: () => () => Promise<ClockLosses | undefined>,
+  watchLosses?: () => () => Promise<ClockEffects>,
 ) {
   async function move(
     change: () => Promise<ClockStatus>,
@@ -31,8 +32,7 @@ export function clockHandlers(
     const status = await change();
     events.operatorEvent(event);
     await settled();
-    const destroyed = await listLosses?.();
-    return { ...status, ...(destroyed && { destroyed }) };
+    return { ...status, ...(await listLosses?.()) };
   }
 
   return {

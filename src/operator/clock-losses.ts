@@ -2,7 +2,9 @@ import type { Kms } from '../aws/kms/kms.js';
 import { simulatedMs } from '../aws/kms/records/records.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
-import type { ClockLosses } from '../protocol/keyspan/operator.js';
+import type { ClockStatus } from '../protocol/keyspan/operator.js';
+
+export type ClockEffects = Pick<ClockStatus, 'destroyed' | 'postponed'>;
 
 interface LossParts {
   readonly kms: Kms;
@@ -13,9 +15,9 @@ interface LossParts {
 
 /**
  * Notes what a move of the clock could destroy, while its names can still be looked up.
- * @returns a function to call after the move, which lists what is gone, if anything is
+ * @returns a function to call after the move, which lists what is gone or due to go
  */
-export function watchLosses(parts: LossParts): () => Promise<ClockLosses | undefined> {
+export function watchLosses(parts: LossParts): () => Promise<ClockEffects> {
   const { inventory } = parts.kms;
   const startMs = parts.simulated();
   const earlierBackups = parts.backups.present();
@@ -30,11 +32,21 @@ export function watchLosses(parts: LossParts): () => Promise<ClockLosses | undef
     const deleted = ending.filter(({ goneAtMs }) => isPassed(goneAtMs));
     const expired = ending.filter((key) => isPassed(key.expiryMs) && !isPassed(key.goneAtMs));
     const backups = await parts.jobs.selectExpiring(earlierBackups);
-    if (deleted.length + expired.length + backups.length === 0) return undefined;
-    return {
+    const due = {
       keys: deleted.map(({ name }) => name),
       materials: expired.map(({ name }) => name),
+    };
+    const { isHeld } = parts.kms.jobs;
+    const destroyed = {
+      ...(isHeld ? { keys: [], materials: [] } : due),
       backups: backups.map(({ id }) => id),
+    };
+    return {
+      ...(hasAny(destroyed) && { destroyed }),
+      ...(isHeld && hasAny(due) && { postponed: due }),
     };
   };
 }
+
+const hasAny = (lists: Readonly<Record<string, readonly unknown[]>>): boolean =>
+  Object.values(lists).some((list) => list.length > 0);

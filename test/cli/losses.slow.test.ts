@@ -158,3 +158,28 @@ test('the advice before and after an adoption keeps the newer keys', async () =>
     await text('cluster check');
   });
 });
+
+test('on an old store, a move of the clock reports no key as destroyed', async () => {
+  const { up, run, text, createKey, save } = await openScene();
+  const works = await createKey('first');
+  await createKey('second');
+  await text('key delete first --days 7');
+  await text('key delete second --days 9');
+  const putOldBack = await save('store');
+  await createKey('newer');
+  await putOldBack();
+  await up();
+
+  const { said } = await run('clock advance 8d');
+  expect(said).toMatch(/alias\/first[^]*not been destroyed, because the store is an old copy/);
+  expect(said).not.toMatch(/are deleted|does not undo/);
+  const moved = JSON.parse(await text('clock advance 2d --json'));
+  expect(moved.destroyed?.keys ?? []).toEqual([]);
+  expect(moved.postponed.keys).toMatchObject([{ aliases: ['alias/second'] }]);
+
+  await text('clock reset --force');
+  await text('store adopt');
+  await text('key delete first --cancel');
+  await text('key enable first');
+  expect(await works()).toBe(true);
+});

@@ -95,7 +95,7 @@ const MENTIONS: Readonly<Record<string, string>> = {
   'operator/snapshots/installation-snapshots.ts': 'snapshot delete',
   // the text is in the command's help, or beside the button
   'cli/kms/key.ts': 'clock advance',
-  'cli/simulation/clock.ts': 'clock advance',
+  'cli/simulation/clock.ts': 'clock advance, clock reset',
   'console/pages/cluster/cluster-actions.ts': 'hsm wipe, cluster delete',
   // for what the same command has just created
   'cli/clusters/cluster-creation.ts': 'cluster delete',

@@ -6,6 +6,7 @@ import { callOperator, callLongRunning } from '../../installation/operator-clien
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult } from '../../terminal/output.js';
+import { addHome } from '../../terminal/advised-home.js';
 
 export function define(program: Command): void {
   const clock = program.add(
@@ -54,14 +55,26 @@ function show(options: SharedOptions, status: ClockStatus): number {
   // `civil` is the older name, which scripts may still read
   const code = printResult(options, { simulated: status.civil, ...status }, clockText(status));
   if (status.destroyed && !options.json) note(formatLosses(status.destroyed));
+  if (status.postponed && !options.json) note(formatPostponed(status.postponed));
   return code;
 }
 
+const nameKey = ({ arn, aliases }: ClockLosses['keys'][number]): string =>
+  aliases.length > 0 ? `${arn} (${aliases.join(', ')})` : arn;
+
+const list = (heading: string, names: readonly string[]): string[] =>
+  names.length > 0 ? [heading, ...names.map((name) => line`  ${name}`)] : [];
+
+function formatPostponed({ keys, materials }: Omit<ClockLosses, 'backups'>): string {
+  return [
+    ...list('These keys have reached their deletion date, and cannot be used:', keys.map(nameKey)),
+    ...list('Imported material of these keys has expired:', materials.map(nameKey)),
+    'They have not been destroyed, because the store is an old copy. Adopting it destroys them.',
+    addHome('To keep them, move the clock back first: keyspan clock reset --force'),
+  ].join('\n');
+}
+
 function formatLosses({ keys, materials, backups }: ClockLosses): string {
-  const nameKey = ({ arn, aliases }: ClockLosses['keys'][number]): string =>
-    aliases.length > 0 ? `${arn} (${aliases.join(', ')})` : arn;
-  const list = (heading: string, names: readonly string[]): string[] =>
-    names.length > 0 ? [heading, ...names.map((name) => line`  ${name}`)] : [];
   return [
     ...list('These keys have reached their deletion date, and are deleted:', keys.map(nameKey)),
     ...list('Imported material of these keys has expired:', materials.map(nameKey)),

@@ -262,6 +262,8 @@ export interface ClockStatus {
   readonly offsetMs: number;
   /** only after a move of the clock that has destroyed something */
   readonly destroyed?: ClockLosses;
+  /** what the move would have destroyed, if the store were not an old copy */
+  readonly postponed?: Omit<ClockLosses, 'backups'>;
 }
 
 export interface ClockLosses {

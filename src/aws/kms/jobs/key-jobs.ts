@@ -98,6 +98,11 @@ export class KeyJobs implements AsyncDisposable {
     });
   }
 
+  /** Whether due keys have to wait, because the store is an old copy. */
+  get isHeld(): boolean {
+    return this.#options.isHeld?.() ?? false;
+  }
+
   /** Lists the keys that are due first, in that order. */
   listDueKeys(limit: number): DueKey[] {
     const keys: DueKey[] = [];
@@ -112,7 +117,7 @@ export class KeyJobs implements AsyncDisposable {
    * @returns the delay until the next pass, in milliseconds
    */
   async run(): Promise<number> {
-    if (this.#options.isHeld?.()) return LIMITS.kms_jobs_retry_first_ms;
+    if (this.isHeld) return LIMITS.kms_jobs_retry_first_ms;
     const pass: JobPass = {
       last: undefined,
       inMs: LIMITS.kms_jobs_poll_ms,
