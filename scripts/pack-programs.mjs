@@ -24,7 +24,7 @@ export const PROGRAMS = [
   ['dist/hsm', 'install-worker.js', 'install-worker'],
   ['dist/hsm', 'heartbeat-worker.js', 'heartbeat-worker'],
   ['dist/store/sqlite', 'sqlite-worker.js', 'sqlite-worker'],
-  ['dist/hsm/token', 'examination/main.js', 'examination'],
+  ['dist/hsm', 'token/examination/main.js', 'examination'],
   ['dist/cli', '../installation/softhsm/delete-token.js', 'delete-token'],
   ['dist/cli', 'main.js', 'keyspan', { stages: CLI_STAGES }],
   ['dist/cli', '../cloudhsm-client/cli/main.js', 'cloudhsm-cli'],

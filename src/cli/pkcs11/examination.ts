@@ -39,7 +39,7 @@ export async function examine(
   variables: Variables = {},
 ): Promise<unknown> {
   await provideArtifact('binding');
-  const child = spawn(ownNode(), [packageFile('dist/hsm/token/examination.cjs')], {
+  const child = spawn(ownNode(), [packageFile('dist/hsm/examination.cjs')], {
     argv0: OWN_PROGRAM,
     env: { ...process.env, ...findDependencies(question.library), ...variables },
     // keep anything that the module prints out of our stdout
