@@ -21,6 +21,8 @@ export type Ec2Result = Readonly<Record<string, XmlValue>>;
 /** What an action gets besides its parameters. */
 export interface ActionContext {
   readonly network: Network;
+  /** the default cluster's resources, if it is in this account and region */
+  readonly clusterNetwork?: Network | undefined;
   /** the tags for the resources that the action creates */
   readonly tags: readonly Tag[];
   readonly vpcsPerRegion: number;
@@ -62,6 +64,13 @@ export const SWITCH = structure({ Value: required(BOOLEAN) });
 /** The ARN of a resource, or with the id `*` of any resource of a kind. */
 export const formatArn = ({ account, region }: Scope, id: string, kind = findKind(id)): string =>
   `arn:${getAwsPartition()}:ec2:${region}:${account}:${kind}/${id}`;
+
+/** The network in which a Describe… action looks for an id. */
+export const chooseNetwork = (
+  { network, clusterNetwork }: ActionContext,
+  kind: Kind,
+  id: string,
+): Network => (clusterNetwork?.find(kind, id) ? clusterNetwork : network);
 
 /** EC2 omits an empty list of tags. */
 export const describeTags = ({ tags }: Pick<Resource, 'tags'>): XmlValue =>

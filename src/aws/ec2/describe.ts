@@ -5,7 +5,13 @@ import { integer, list, type Fields, type ParamsOf } from '../../protocol/aws/sh
 import type { Kind } from '../../cluster/vpc/kinds.js';
 import type { Network } from '../../cluster/vpc/network.js';
 import type { Resource } from '../../cluster/vpc/records.js';
-import { TEXT, type ActionContext, type Ec2Action, type Ec2Result } from './action.js';
+import {
+  chooseNetwork,
+  TEXT,
+  type ActionContext,
+  type Ec2Action,
+  type Ec2Result,
+} from './action.js';
 import { FILTERS, filterTable, readFilters } from './filters.js';
 
 /** For actions whose MaxResults has no bounds in AWS's model. A page still has a maximum size. */
@@ -66,22 +72,28 @@ const COMMON = {
 export function describeAction<K extends Kind>(kind: K, description: Description<K>): Ec2Action {
   const { ids, names, element, describe } = description;
   const table = filterTable(`tag ${description.filters}`);
-  const byId = (network: Network, id: string): Resource<K> => network.require(kind, id);
-  const finders = Object.entries({ [ids]: byId, ...names });
-  const lists = Object.fromEntries(finders.map(([name]) => [name, list(TEXT)]));
+  const finders = Object.entries(names ?? {});
+  const lists = Object.fromEntries(
+    [ids, ...Object.keys(names ?? {})].map((name) => [name, list(TEXT)]),
+  );
   const run: Ec2Action<ParamsOf<typeof COMMON>>['run'] = (context, params) => {
     const { network } = context;
     const isWanted = readFilters(table, params.Filter);
     const given = params as Readonly<Record<string, readonly string[] | undefined>>;
-    const named = finders.flatMap(
-      ([name, find]) => given[name]?.map((one) => find(network, one)) ?? [],
-    );
+    const locate = (id: string): Network => chooseNetwork(context, kind, id);
+    const named = [
+      ...(given[ids] ?? []).map((id) => locate(id).require(kind, id)),
+      ...finders.flatMap(([name, find]) => given[name]?.map((one) => find(network, one)) ?? []),
+    ];
     if (named.length > 0 && params.MaxResults !== undefined) {
       const message = `The parameter MaxResults cannot be used with the parameter ${ids}`;
       throw new KeyspanError('InvalidParameterCombination', message);
     }
     const resources = named.length > 0 ? [...new Set(named)] : network.list(kind);
-    const described = resources.map((one): Positioned => [one.id, describe(one, network, context)]);
+    const described = resources.map((one): Positioned => [
+      one.id,
+      describe(one, locate(one.id), context),
+    ]);
     return paginate(
       element,
       described.filter(([, item]) => isWanted(item)),

@@ -6,6 +6,9 @@ import { invalidValue, parseEc2Request } from '../codecs/ec2-query.js';
 import { missingAction } from '../codecs/missing-action.js';
 import type { QueryParameters } from '../codecs/query.js';
 import { BOOLEAN, type ParamsOf } from '../../protocol/aws/shapes.js';
+import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
+import { deriveNetwork } from '../../cluster/vpc/default-cluster-network.js';
+import { findKind } from '../../cluster/vpc/kinds.js';
 import type { Network, Scope } from '../../cluster/vpc/network.js';
 import type { Networks } from '../../cluster/vpc/networks.js';
 import { authorize, type AccessParts } from '../../auth/policies/account-access.js';
@@ -63,6 +66,8 @@ export const EC2_ACTIONS: Ec2Actions = {
 
 export interface Ec2Options extends AccessParts, AuditOptions {
   readonly networks: () => Promise<Networks>;
+  /** describes the default cluster, if it is in this account and region */
+  readonly findDefaultCluster: (scope: Scope) => CloudHsmCluster | undefined;
   readonly vpcsPerRegion: number;
   readonly zonesWithoutCloudHsm: readonly string[];
   /** see `ActionContext` */
@@ -150,16 +155,30 @@ function attempt(options: Ec2Options, request: Request): Promise<Ec2Result> {
   });
 }
 
-async function run(
-  options: Ec2Options,
-  { name, action, params: { DryRun, ...params }, tags, caller, call, scope }: Request,
-): Promise<Ec2Result> {
+/** @throws KeyspanError OperationNotPermitted if an id is one of the default cluster's */
+function refuseClusterResources(clusterNetwork: Network, ids: readonly string[]): void {
+  for (const id of ids) {
+    const kind = findKind(id);
+    if (!kind || !clusterNetwork.find(kind, id)) continue;
+    const message = `${id} belongs to Keyspan's default cluster, and can only be described.`;
+    throw new KeyspanError('OperationNotPermitted', message);
+  }
+}
+
+async function run(options: Ec2Options, request: Request): Promise<Ec2Result> {
+  const { name, action, tags, caller, call, scope } = request;
+  const { DryRun, ...params } = request.params;
   const { vpcsPerRegion, zonesWithoutCloudHsm, keyStoreServices, simulated } = options;
   const settings = { vpcsPerRegion, zonesWithoutCloudHsm, keyStoreServices };
   const networks = await options.networks();
   const needsDefaultVpc = asksForDefaultVpc(name, params);
+  const cluster = options.findDefaultCluster(scope);
+  const clusterNetwork = cluster && deriveNetwork(scope, cluster);
   const work = (network: Network): Ec2Result => {
-    const context = { network, tags, ...settings, nowMs: simulated() };
+    if (clusterNetwork && !isReadOnly(name)) {
+      refuseClusterResources(clusterNetwork, listSubjects(request, network));
+    }
+    const context = { network, clusterNetwork, tags, ...settings, nowMs: simulated() };
     if (needsDefaultVpc) provideDefaultVpc(context);
     // the cast is safe, because the parameters were parsed with this action's fields
     return action.run(context, params as never, caller, call) ?? { return: true };

@@ -21,6 +21,7 @@ import {
 } from '../../cluster/vpc/security-groups.js';
 import {
   action,
+  chooseNetwork,
   describeTags,
   ID,
   requireOne,
@@ -167,9 +168,9 @@ export const VPC_ACTIONS: Ec2Actions = {
   DescribeVpcAttribute: action({
     request: { VpcId: ID, Attribute: required(oneOf(...ATTRIBUTES)) },
     access: { subjects: ({ VpcId }) => [VpcId] },
-    run: ({ network }, { VpcId, Attribute }) => ({
+    run: (context, { VpcId, Attribute }) => ({
       vpcId: VpcId,
-      [Attribute]: { value: network.require('vpc', VpcId)[Attribute] },
+      [Attribute]: { value: chooseNetwork(context, 'vpc', VpcId).require('vpc', VpcId)[Attribute] },
     }),
   }),
   ModifyVpcAttribute: action({

@@ -5,17 +5,30 @@ import type { Network } from './network.js';
 import type { GroupRule, NetworkInterface, SecurityGroup } from './records.js';
 import { addRule, createGroup, deleteGroup, listGroupUsers, listRules } from './security-groups.js';
 
-const HSM_TRAFFIC = { protocol: 'tcp', fromPort: 2223, toPort: 2225 } as const;
+export const HSM_TRAFFIC = { protocol: 'tcp', fromPort: 2223, toPort: 2225 } as const;
 const HSM_PORTS = [2223, 2224, 2225];
+
+export const describeClusterGroup = (
+  cluster: string,
+): Pick<SecurityGroup, 'name' | 'description' | 'cluster'> => ({
+  name: `cloudhsm-${cluster}-sg`,
+  description: `CloudHSM security group for ${cluster}`,
+  cluster,
+});
+
+export const describeHsmInterface = (
+  cluster: string,
+): Pick<NetworkInterface, 'description' | 'owner'> => ({
+  description: `CloudHSM managed interface for ${cluster}`,
+  owner: cluster,
+});
 
 /** Creates a cluster's group, whose members may reach each other on CloudHSM's ports. */
 export function createClusterGroup(
   network: Network,
   { cluster, vpcId }: { readonly cluster: string; readonly vpcId: string },
 ): SecurityGroup {
-  const name = `cloudhsm-${cluster}-sg`;
-  const description = `CloudHSM security group for ${cluster}`;
-  const group = createGroup(network, { vpcId, name, description, cluster });
+  const group = createGroup(network, { vpcId, ...describeClusterGroup(cluster) });
   for (const isEgress of [false, true]) {
     addRule(network, group, { ...HSM_TRAFFIC, isEgress, peer: group.id });
   }
@@ -46,8 +59,7 @@ export const createHsmInterface = (
     subnet: network.require('subnet', subnetId),
     addresses: [address],
     groupIds: [groupId],
-    description: `CloudHSM managed interface for ${cluster}`,
-    owner: cluster,
+    ...describeHsmInterface(cluster),
   });
 
 /** Whether a cluster's group still lets its members reach each other, in both directions. */

@@ -1,5 +1,5 @@
 import { toClusterView } from '../../cluster/clusters.js';
-import type { ClusterView } from '../../cluster/records/api-description.js';
+import { describeCluster, type ClusterView } from '../../cluster/records/api-description.js';
 import { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { operationsAt } from '../../aws/endpoint/audited-operations.js';
 import type { AwsServerOptions } from '../../aws/endpoint/server.js';
@@ -85,6 +85,11 @@ export function createEc2Service(options: AwsOptions): AwsService {
     const { ec2Service } = await import('../../aws/ec2/ec2.js');
     return ec2Service({
       networks: async () => (await hsms.networks.open()).networks,
+      findDefaultCluster: ({ account, region }) => {
+        const { own } = hsms.clusters;
+        const isHere = own?.record.account === account && own.record.region === region;
+        return isHere ? describeCluster(toClusterView(own), [], options.steady()) : undefined;
+      },
       finishDeletions: () => hsms.control.finishDeletions(),
       waits: options.waits,
       listSlowSteps: (id) => hsms.control.listSlowSteps((cluster) => usesNetwork(cluster, id)),
