@@ -13,6 +13,7 @@ import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 import { warnOfFipsMode } from '../installation/softhsm/fips-warning.js';
 import { describeTokenLosses, TOKEN_LOSS_REMEDY } from '../protocol/keyspan/token-loss.js';
+import { adviseOnAbsentHsms } from './absent-hsms.js';
 import { formatRemedy, formatTroubles } from './kms/trouble-text.js';
 import { addHome, addHomeToMessage } from '../terminal/advised-home.js';
 
@@ -52,6 +53,16 @@ export function formatOutage({ id, recovery }: ClusterStatus): string[] {
   if (!recovery) return [];
   const remedy = formatRemedy({ advice: recovery.text, commands: recovery.commands });
   return ['', line`${id} has no active HSM.`, ...remedy];
+}
+
+/** The trouble of a cluster without an active HSM has this advice already. */
+function formatAbsentHsms(status: InstallationStatus, cluster: ClusterStatus): string[] {
+  const { id } = cluster;
+  const isExplained = status.keyTroubles?.some(
+    (trouble) => trouble.cluster === id && trouble.cause === 'no-hsm',
+  );
+  const advice = isExplained ? undefined : adviseOnAbsentHsms(status, cluster);
+  return advice ? ['', line`Next step for ${id}: ${advice.reason}`, ...formatRemedy(advice)] : [];
 }
 
 const formatEni = ({ eniIp, privateIp = eniIp }: HsmStatus): string =>
@@ -139,6 +150,7 @@ export function statusText(status: InstallationStatus): string {
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
     ...[cluster ?? [], clusters].flat().filter(isUnexplained).flatMap(formatOutage),
+    ...[cluster ?? [], clusters].flat().flatMap((shown) => formatAbsentHsms(status, shown)),
     ...(tokens ? ['', tokenTable(tokens)] : []),
     ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
     ...(keyStores ?? []).flatMap((store) => describeTrouble(store)),

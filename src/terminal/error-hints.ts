@@ -50,6 +50,8 @@ const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'seed-needs-cluster': 'Remove the keys from the seed, or start without --no-cluster.',
   'no-default-cluster': 'Name a cluster with --cluster; `keyspan cluster list` shows them.',
   'cluster-state': SEE_NEXT_STEP,
+  'too-few-hsms':
+    '`keyspan status` shows how to bring HSMs back. If all are ACTIVE, see `keyspan logs`.',
   'stopped-service': 'Start its service with systemctl, or select another home with --home.',
   'not-keyspan':
     "Check the address in the client folder's installation.json, and what listens there.",

@@ -88,6 +88,7 @@ const MENTIONS: Readonly<Record<string, string>> = {
   'console/pages/clock/clock-page.tsx': 'clock advance, clock reset',
   'console/pages/keys/key-page.tsx': 'key delete',
   'console/pages/tokens/token-page.tsx': 'token delete',
+  'core/recovery/hsm-advice.ts': 'hsm wipe',
   'core/recovery/recovery-advice.ts': 'store adopt, hsm wipe',
   'daemon/home/authorities.ts': 'down --delete',
   'operator/diagnosis/remedies.ts': 'key delete, call Delete',

@@ -12,6 +12,7 @@ import { readPolicyFile } from '../files/policy-file.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { printResult } from '../../terminal/output.js';
+import { explainFailedCreation } from './creation-hint.js';
 import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
 import { findMembers, findRoot, type MemberOptions } from './key-settings.js';
 import { nameKey } from './key-text.js';
@@ -41,7 +42,13 @@ export async function createKey(given: CreateOptions): Promise<number> {
     XksKeyId: options.xksKey,
     ...(await findKeyStore(options)),
   };
-  const arn = await createNamedKey(describeCreator(options), params, [...new Set(options.alias)]);
+  const aliases = [...new Set(options.alias)];
+  const arn = await createNamedKey(describeCreator(options), params, aliases).catch(
+    async (error: unknown) => {
+      const place = { region: options.region, keyStore: params.CustomKeyStoreId };
+      throw withHint(error, await explainFailedCreation(error, { home: options.home, ...place }));
+    },
+  );
   return printKey(options, 'Created', await findKey({ ...options, key: arn }));
 }
 

@@ -28,6 +28,8 @@ type PlainKind =
   /** the request has come too early: its obstacle ends with a slow step that is in progress */
   | 'premature'
   | 'no-hsm-started'
+  /** a new key could not be stored on as many HSMs as the key-availability rule demands */
+  | 'too-few-hsms'
   /** systemd runs the installation, and it is not running */
   | 'stopped-service'
   /** a proxy has refused the tunnel */

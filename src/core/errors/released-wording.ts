@@ -23,6 +23,7 @@ const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
   ],
   [/^\w+Exception: .*external key/, { kind: 'proxy-failure', isUnreachable: false }],
   [/No HSM is active\. Try/, { kind: 'unusable-key', scope: 'cluster' }],
+  [/^KMSInternalException: The key could not be stored on enough/, { kind: 'too-few-hsms' }],
   [/^VaultUnavailable: the cluster's last HSM is/, toUnavailableDetail('last-hsm-leaving')],
   [/with your CloudHSM cluster/, { kind: 'unusable-key', scope: 'key-store' }],
   [/^KMSInvalidState.*cannot communicate/, { kind: 'key-store-outage' }],

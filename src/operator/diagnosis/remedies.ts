@@ -13,8 +13,9 @@ import {
 } from '../../cluster/keys/key-diagnosis.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
-import { findRevival, type AdviceStep } from '../../core/advice.js';
+import type { AdviceStep } from '../../core/advice.js';
 import { rootArn } from '../../core/arn.js';
+import { adviseOnHsms, type HsmAdvice } from '../../core/recovery/hsm-advice.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { sh } from '../../core/text/shell-words.js';
@@ -115,8 +116,14 @@ export function adviseOnOutage(cluster: ServedCluster): AdviceStep | undefined {
   return needsRecovery ? adviseOnPlan(plan, { cluster: cluster.id }) : undefined;
 }
 
+const adviseOnAbsent = (cluster: ServedCluster): HsmAdvice | undefined =>
+  adviseOnHsms(
+    cluster.id,
+    listAbsent(cluster).map(({ id, supervisor: { state } }) => ({ id, state })),
+  );
+
 function adviseOnNoHsm(cluster: ServedCluster): Remedy {
-  const advice = adviseOnOutage(cluster)?.text;
+  const advice = adviseOnOutage(cluster)?.text ?? adviseOnAbsent(cluster)?.advice;
   return { ...(advice && { advice }), commands: listRevivals(cluster, 1) };
 }
 
@@ -127,13 +134,10 @@ export function toRemedy(plan: RecoveryPlan, { id }: ServedCluster): Required<Re
 
 /** The commands that bring all HSMs of a cluster into service, in at least this many zones. */
 export function listRevivals(cluster: ServedCluster, zones: number): string[] {
-  // if the daemon is already trying to start an HSM, the list says what is in the way
-  const revive = ({ id, supervisor: { state } }: Member): string =>
-    findRevival({ id, state })?.command ?? sh`keyspan hsm list --cluster ${cluster.id}`;
   const usedZones = new Set(cluster.members.map(({ record }) => record.az));
   const length = Math.max(0, zones - usedZones.size);
   const additions = Array.from({ length }, () => sh`keyspan hsm add --cluster ${cluster.id}`);
-  const revivals = adviseOnOutage(cluster)?.commands ?? new Set(listAbsent(cluster).map(revive));
+  const revivals = (adviseOnOutage(cluster) ?? adviseOnAbsent(cluster))?.commands ?? [];
   return [...revivals, ...additions];
 }
 

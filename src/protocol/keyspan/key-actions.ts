@@ -222,7 +222,11 @@ export function listKeyNames({ keys, keyCount }: NamedKeys): string[] {
 }
 
 /** The reason and the way out in one line, for hints, the log and audit records. */
-export function summarizeTrouble({ reason, advice, commands }: KeyTrouble): string {
+export function summarizeTrouble({
+  reason,
+  advice,
+  commands,
+}: Remedy & Pick<KeyTrouble, 'reason'>): string {
   const steps = commands.map((command) => `\`${command}\``).join(', then ');
   return [reason, advice, steps && `Run ${steps}.`].filter(Boolean).join(' ');
 }

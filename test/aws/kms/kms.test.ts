@@ -82,7 +82,7 @@ describe('a vault error', () => {
     await using at = await KmsFixture.open();
     at.vault.failWith('VaultNotDurable');
     expect(await at.refused('CreateKey')).toBe(
-      'KMSInternalException: The key could not be stored on enough HSMs. Try again later.',
+      'KMSInternalException: The key could not be stored on enough HSMs.',
     );
     expect((await at.call('ListKeys')).Keys).toEqual([]);
   });

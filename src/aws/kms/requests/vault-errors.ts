@@ -89,7 +89,8 @@ function translate(
     case 'VaultNotDurable':
       return {
         code: 'KMSInternalException',
-        message: 'The key could not be stored on enough HSMs. Try again later.',
+        message: 'The key could not be stored on enough HSMs.',
+        detail: { kind: 'too-few-hsms' },
       };
     default:
       return { code: 'KMSInternalException', message: INTERNAL, ...describeCause(error) };

@@ -17,11 +17,7 @@ describe('toKmsError', () => {
       'ThrottlingException',
       'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.',
     ],
-    [
-      'VaultNotDurable',
-      'KMSInternalException',
-      'The key could not be stored on enough HSMs. Try again later.',
-    ],
+    ['VaultNotDurable', 'KMSInternalException', 'The key could not be stored on enough HSMs.'],
   ])('%s becomes %s', (code, answered, message) => {
     const error = toKmsError(new KeyspanError(code, 'private: 10.0.0.7'), context);
     expect(error).toMatchObject({ code: answered, message });

@@ -1,0 +1,70 @@
+// How to bring a cluster's HSMs back into service. The status and the hints under errors share it.
+import { findRevival } from '../advice.js';
+import { inlineSh, sh } from '../text/shell-words.js';
+
+export interface ObservedHsm {
+  readonly id: string;
+  readonly state: string;
+  /** the name of its machine, if that machine is down */
+  readonly downMachine?: string | undefined;
+}
+
+export interface HsmAdvice {
+  /** names each HSM that is out of service, with its state */
+  readonly reason: string;
+  /** absent if the commands are all that it takes */
+  readonly advice?: string;
+  readonly commands: readonly string[];
+}
+
+type Need = 'nothing' | 'revival' | 'machine' | 'time' | 'repair';
+
+const NEEDS: Readonly<Record<string, Need>> = {
+  ACTIVE: 'nothing',
+  DEGRADED: 'nothing',
+  KILLED: 'revival',
+  STOPPED: 'revival',
+  PAUSED: 'revival',
+  STARTING: 'time',
+  JOINING: 'time',
+  CATCHING_UP: 'time',
+  HUNG: 'time',
+  FAILED: 'repair',
+};
+
+function findNeed({ state, downMachine }: ObservedHsm): Need {
+  const need = NEEDS[state] ?? 'time';
+  return need !== 'nothing' && downMachine !== undefined ? 'machine' : need;
+}
+
+/** @returns undefined if every HSM is in service */
+export function adviseOnHsms(cluster: string, hsms: readonly ObservedHsm[]): HsmAdvice | undefined {
+  const needing = (need: Need): ObservedHsm[] => hsms.filter((hsm) => findNeed(hsm) === need);
+  const absent = hsms.filter((hsm) => findNeed(hsm) !== 'nothing');
+  if (absent.length === 0) return undefined;
+  const machines = new Set(needing('machine').map(({ downMachine }) => downMachine));
+  // an HSM that may still return may have keys that the others lack
+  const mayWipe = absent.length < hsms.length && absent.length === needing('repair').length;
+  const sentences = [
+    ...Array.from(machines, (name) => `Start Keyspan on the machine ${name}.`),
+    ...needing('time').map(({ id }) => `Wait until Keyspan has made ${id} ACTIVE.`),
+    ...needing('repair').map(adviseRepair),
+    ...(mayWipe ? absent.map(offerWipe) : []),
+  ];
+  const revivals = absent.flatMap((hsm) => findRevival(hsm)?.command ?? []);
+  const list = revivals.length < absent.length ? [sh`keyspan hsm list --cluster ${cluster}`] : [];
+  return {
+    reason: `${absent.map(({ id, state }) => `${id} is ${state}`).join(', ')}.`,
+    ...(sentences.length > 0 && { advice: sentences.join(' ') }),
+    commands: [...revivals, ...list],
+  };
+}
+
+const adviseRepair = ({ id }: ObservedHsm): string =>
+  `${id} cannot start, and the list of HSMs says why. ` +
+  'Remove the cause, and Keyspan starts it again.';
+
+const offerWipe = ({ id }: ObservedHsm): string =>
+  `If the token of ${id} is gone for good, ` +
+  `replace the HSM with ${inlineSh`keyspan hsm wipe ${id}`}. ` +
+  'That destroys its files, with any key that only they hold.';
