@@ -1,6 +1,7 @@
-import { generateKeyPair, sign, type KeyObject } from 'node:crypto';
+import { generateKeyPair, sign, type KeyObject, type X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
-import { contentOfPem } from '../../core/cryptography/der.js';
+import { contentOfPem, octetString } from '../../core/cryptography/der.js';
+import { computeKeyIdentifier } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
 import {
   describeKey,
@@ -13,6 +14,7 @@ import {
   basicConstraints,
   encodeName,
   keyUsages,
+  readExtensions,
   readSubject,
   writeCertificate,
   type Issuer,
@@ -29,15 +31,17 @@ const ROOT_HOURS = 30 * 365 * 24;
 const SIGNER_HOURS = 3;
 /** tolerance for clocks that are behind */
 const SKEW_MS = 300_000;
+const SPKI = { format: 'der', type: 'spki' } as const;
 
 /** Creates a P-384 key and its certificate. Without an issuer, it is a self-signed root. */
 async function certify(name: string, issuer?: Issuer): Promise<{ pem: string; key: KeyObject }> {
   const pair = await promisify(generateKeyPair)('ec', { namedCurve: 'P-384' });
   const subject = encodeName({ O: 'Keyspan (emulated)', CN: name });
+  const spki = pair.publicKey.export(SPKI);
   const pem = writeCertificate({
     subject,
-    spki: pair.publicKey.export({ format: 'der', type: 'spki' }),
-    issuer: issuer ?? { name: subject, key: pair.privateKey },
+    spki,
+    issuer: issuer ?? { name: subject, spki, key: pair.privateKey },
     notBeforeMs: Date.now() - SKEW_MS,
     notAfterMs: Date.now() + (issuer ? SIGNER_HOURS : ROOT_HOURS) * HOUR_MS,
     extensions: [basicConstraints(!issuer), keyUsages(issuer ? 'digitalSignature' : 'keyCertSign')],
@@ -49,6 +53,13 @@ async function certify(name: string, issuer?: Issuer): Promise<{ pem: string; ke
 export async function makeRoot(): Promise<string> {
   const { pem, key } = await certify('keyspan.nitro-enclaves');
   return pem + key.export({ format: 'pem', type: 'pkcs8' }).toString();
+}
+
+/** Whether a root has the key identifier that we would name. A user's own root may not. */
+function hasUsualIdentifier(root: X509Certificate): boolean {
+  const usual = octetString(computeKeyIdentifier(root.publicKey.export(SPKI)));
+  const extensions = readExtensions(root) ?? [];
+  return extensions.some(({ name, value }) => name === 'subjectKeyId' && value.equals(usual));
 }
 
 /** @throws KeyspanError KeyspanUsage */
@@ -65,7 +76,8 @@ function readRoot(root: KeyInput): Issuer & { readonly certificate: Uint8Array }
   const certificates = explainInput(() => readCertificates(root), refuse);
   const own = certificates.find((certificate) => certificate.checkPrivateKey(privateKey));
   if (!own) throw refuse('its key does not belong to its certificate');
-  return { name: readSubject(own), key: privateKey, certificate: own.raw };
+  const issuer = { name: readSubject(own), key: privateKey, certificate: own.raw };
+  return hasUsualIdentifier(own) ? { ...issuer, spki: own.publicKey.export(SPKI) } : issuer;
 }
 
 /** The fields of an attestation document that the enclave supplies. */
