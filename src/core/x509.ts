@@ -14,19 +14,15 @@ import { computeKeyIdentifier } from './cryptography/spki.js';
 import { parseIpAddress } from './text/ip-address.js';
 
 /**
- * Writes X.509 certificates (RFC 5280) and certificate requests (PKCS #10, RFC 2986). A new
- * installation needs ten of them before it is ready. A general-purpose library took a quarter of
- * the daemon's startup time to create them, because it models and parses all of ASN.1.
+ * Writes X.509 certificates (RFC 5280), signed with P-256 or P-384 keys. A new installation needs
+ * ten of them before it is ready. `@peculiar/x509` would add 0.3 seconds to that start, because it
+ * models and parses all of ASN.1.
  */
 const BOOLEAN_TRUE = Buffer.of(0x01, 0x01, 0xff);
 const ECDSA_SHA256 = sequence(objectId('2a8648ce3d040302'));
 const ECDSA_SHA384 = sequence(objectId('2a8648ce3d040303'));
-const RSA_SHA256 = sequence(objectId('2a864886f70d01010b'), Buffer.of(0x05, 0x00));
 
 const ATTRIBUTES = {
-  C: '550406',
-  ST: '550408',
-  L: '550407',
   O: '55040a',
   OU: '55040b',
   CN: '550403',
@@ -35,10 +31,10 @@ const ATTRIBUTES = {
 /** A distinguished name. Its attributes keep their order. */
 export type Name = Partial<Readonly<Record<keyof typeof ATTRIBUTES, string>>>;
 
-/** Encodes a name in DER. The country must be a PrintableString; all other attributes are UTF-8. */
+/** Encodes a name in DER, with each attribute in UTF-8. */
 export function encodeName(name: Name): Buffer {
   const parts = Object.entries(name).map(([attribute, text]) => {
-    const value = der(attribute === 'C' ? 0x13 : 0x0c, Buffer.from(text));
+    const value = der(0x0c, Buffer.from(text));
     return der(0x31, sequence(objectId(ATTRIBUTES[attribute as keyof Name]), value));
   });
   return sequence(...parts);
@@ -71,7 +67,9 @@ export const KEY_USAGES = {
   cRLSign: 0x02,
 } as const;
 
-export function keyUsages(...usages: readonly (keyof typeof KEY_USAGES)[]): Buffer {
+export type KeyUsage = keyof typeof KEY_USAGES;
+
+export function keyUsages(...usages: readonly KeyUsage[]): Buffer {
   const bits = usages.reduce((sum, usage) => sum | KEY_USAGES[usage], 0);
   const unused = 31 - Math.clz32(bits & -bits);
   return extension(EXTENSION_IDS.keyUsage, true, der(0x03, Buffer.of(unused, bits)));
@@ -103,12 +101,7 @@ function encodeTime(ms: number): Buffer {
 function chooseAlgorithm(key: KeyObject): { readonly hash: string; readonly id: Buffer } {
   if (key.asymmetricKeyDetails?.namedCurve === 'secp384r1')
     return { hash: 'sha384', id: ECDSA_SHA384 };
-  return { hash: 'sha256', id: key.asymmetricKeyType === 'ec' ? ECDSA_SHA256 : RSA_SHA256 };
-}
-
-function signedBy(key: KeyObject, content: Buffer): Buffer {
-  const { hash, id } = chooseAlgorithm(key);
-  return sequence(content, id, bitString(sign(hash, content, key)));
+  return { hash: 'sha256', id: ECDSA_SHA256 };
 }
 
 /** The issuer of a certificate: its private key, and its name and public key in DER. */
@@ -179,22 +172,17 @@ export function writeCertificate(options: {
   const serial = randomBytes(16);
   // make it positive, with no leading zero byte
   serial[0] = ((serial[0] ?? 0) & 0x3f) | 0x40;
+  const algorithm = chooseAlgorithm(issuer.key);
   const content = sequence(
     der(0xa0, der(0x02, Buffer.of(2))),
     der(0x02, serial),
-    chooseAlgorithm(issuer.key).id,
+    algorithm.id,
     issuer.name,
     sequence(encodeTime(notBeforeMs), encodeTime(notAfterMs)),
     subject,
     spki,
     der(0xa3, sequence(...extensions, ...(identifiers ?? []))),
   );
-  return encodePem('CERTIFICATE', signedBy(issuer.key, content));
+  const signature = bitString(sign(algorithm.hash, content, issuer.key));
+  return encodePem('CERTIFICATE', sequence(content, algorithm.id, signature));
 }
-
-/** @returns PEM */
-export const writeRequest = (subject: Uint8Array, spki: Uint8Array, key: KeyObject): string =>
-  encodePem(
-    'CERTIFICATE REQUEST',
-    signedBy(key, sequence(der(0x02, Buffer.of(0)), subject, spki, der(0xa0))),
-  );

@@ -6,13 +6,13 @@ import { isActivated } from '../cluster/records/cluster-states.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import { newPassword, type Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
-import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificates.js';
+import { signCsr } from '../cluster/trust/ceremony-certificates.js';
+import { certifyClient, privateKeyPem } from '../cluster/trust/certificates.js';
 import { OWN_CERTIFICATE_DAYS } from '../core/client-certificate-format.js';
 import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { Home } from '../core/home-paths.js';
 import { parsePrincipal } from '../auth/principal.js';
-import { basicConstraints, readSubject } from '../core/x509.js';
 import type { Store } from '../store/store.js';
 import type { OperatorHandlers } from './server.js';
 import { toCertificateRecord, CertificateRecords } from '../auth/callers/client-certificates.js';
@@ -54,9 +54,6 @@ export function certificateHandlers(home: Home, secrets: Secrets, events: Events
   } satisfies Partial<OperatorHandlers>;
 }
 
-/** as in the CloudHSM User Guide */
-const CLUSTER_CERTIFICATE_DAYS = 3652;
-
 /**
  * Supplies what an operator brings to a new cluster: its certificate, signed by the installation's
  * CA as `openssl x509 -req` would sign it, and a password for its admin.
@@ -69,16 +66,8 @@ export function csrHandlers(control: Pick<ControlPlane, 'find'>, secrets: Secret
         const message = `${cluster} has no CSR, because it is initialized or has no active HSM.`;
         throw new KeyspanError('KeyspanRefused', message, withKind('cluster-state'));
       }
-      // this certificate has the subject and the key of the CSR
-      const hsm = new X509Certificate(ceremony.hsmCertificate);
       const issuer = await secrets.authority('operator');
-      const signedCert = issue({
-        subject: readSubject(hsm),
-        spki: hsm.publicKey.export({ format: 'der', type: 'spki' }),
-        issuer,
-        days: CLUSTER_CERTIFICATE_DAYS,
-        extensions: [basicConstraints(false)],
-      });
+      const signedCert = await signCsr(ceremony, issuer);
       events.operatorEvent({ action: 'cert sign', target: cluster });
       return { signedCert, trustAnchor: issuer.certificate };
     },

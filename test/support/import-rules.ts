@@ -41,7 +41,10 @@ export const PROCESSES: ImportRulesByProcess = {
     auth: rule('core protocol store'),
     audit: rule('core', 'prom-client'),
     'cluster/supervision': rule('core protocol home'),
-    cluster: rule('core protocol store cluster/supervision audit'),
+    cluster: rule(
+      'core protocol store cluster/supervision audit',
+      '@peculiar/x509 reflect-metadata',
+    ),
     'aws/codecs': rule('core protocol'),
     'aws/endpoint': rule('core protocol aws/codecs auth audit'),
     'aws/kms': rule('core protocol aws/codecs store auth audit'),

@@ -34,7 +34,7 @@ export async function prepareClaim(cluster: RunningCluster, secrets: Secrets): P
     cluster.clusterKey(clusterKey),
   ]);
   try {
-    const ceremony = attest({ privateKey, hsm: founder, aws, manufacturer, hardware });
+    const ceremony = await attest({ privateKey, hsm: founder, aws, manufacturer, hardware });
     await cluster.changeRecord((record) =>
       record.clusterKey === clusterKey ? { ...record, ceremony } : record,
     );

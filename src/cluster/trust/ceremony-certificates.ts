@@ -1,14 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { assert } from '../../core/assert.js';
 import { deriveSpki } from '../../core/cryptography/spki.js';
-import {
-  authorityExtensions,
-  authorityNames,
-  issue,
-  parsePrivateKey,
-  type KeyAndCertificate,
-} from './certificates.js';
-import { basicConstraints, encodeName, keyUsages, writeRequest } from '../../core/x509.js';
+import { certify, writeRequest } from './ceremony-writer.js';
+import { AUTHORITY_USAGES, listClusterUsages, type KeyAndCertificate } from './certificates.js';
 
 /**
  * The certificates of a cluster before it is claimed. The hardware key has two certificates with
@@ -16,6 +10,9 @@ import { basicConstraints, encodeName, keyUsages, writeRequest } from '../../cor
  * both roots.
  */
 const DAYS = 3652 * 2;
+
+/** as in the CloudHSM User Guide */
+const CLUSTER_CERTIFICATE_DAYS = 3652;
 
 /** The fields of CloudHSM's Certificates object before initialization, in PEM. */
 export interface Attestation {
@@ -33,41 +30,40 @@ export interface Attestation {
  * @param options.hsm the HSM's name in the subject: `HSM:<hsm>:PARTN:1, for FIPS mode`
  * @param options.hardware issued by `manufacturer`
  */
-export function attest(options: {
+export async function attest(options: {
   readonly privateKey: Uint8Array;
   readonly hsm: string;
   readonly aws: KeyAndCertificate;
   readonly manufacturer: KeyAndCertificate;
   readonly hardware: KeyAndCertificate;
-}): Attestation {
-  const { hsm, aws, manufacturer, hardware } = options;
+}): Promise<Attestation> {
+  const { privateKey, hsm, aws, manufacturer, hardware } = options;
   const below = new X509Certificate(hardware.certificate);
   const isBelow = below.checkIssued(new X509Certificate(manufacturer.certificate));
   assert(isBelow, 'the manufacturer certified the hardware');
-  const certified = authorityNames.get(hardware.certificate);
-  const key = parsePrivateKey(options.privateKey);
-  const spki = deriveSpki(options.privateKey);
   const CN = `HSM:${hsm}:PARTN:1, for FIPS mode`;
-  const subject = encodeName({ C: 'US', ST: 'CA', O: 'Cavium', OU: 'N3FIPS', L: 'SanJose', CN });
-  const usages = keyUsages('digitalSignature', 'keyEncipherment');
+  const subject = { C: 'US', ST: 'CA', O: 'Cavium', OU: 'N3FIPS', L: 'SanJose', CN };
+  const csr = await writeRequest(subject, privateKey);
+  const usages = listClusterUsages(deriveSpki(privateKey));
   return {
-    csr: writeRequest(subject, spki, key),
+    csr,
     // certifies that this hardware generated the key
-    hsmCertificate: issue({
-      subject,
-      spki,
-      issuer: hardware,
-      days: DAYS,
-      extensions: [basicConstraints(false), usages],
-    }),
+    hsmCertificate: await certify(
+      { csr },
+      { issuer: hardware, days: DAYS, isAuthority: false, usages },
+    ),
     // the hardware's key and name, issued by the emulated AWS root
-    awsHardwareCertificate: issue({
-      subject: certified.name,
-      spki: certified.spki,
-      issuer: aws,
-      days: DAYS,
-      extensions: authorityExtensions(),
-    }),
+    awsHardwareCertificate: await certify(
+      { certificate: hardware.certificate },
+      { issuer: aws, days: DAYS, isAuthority: true, usages: AUTHORITY_USAGES },
+    ),
     manufacturerHardwareCertificate: hardware.certificate,
   };
 }
+
+/**
+ * Signs a cluster's CSR as its operator would.
+ * @returns PEM
+ */
+export const signCsr = ({ csr }: Attestation, issuer: KeyAndCertificate): Promise<string> =>
+  certify({ csr }, { issuer, days: CLUSTER_CERTIFICATE_DAYS, isAuthority: false, usages: [] });

@@ -6,6 +6,7 @@ import {
 } from 'node:crypto';
 import { BACKDATING_MS, KMS_ONLY_URI } from '../../core/client-certificate-format.js';
 import { DAY_MS } from '../../core/clock.js';
+import { importPublicKey } from '../../core/cryptography/spki.js';
 import { Memo } from '../../core/memo.js';
 import { BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
 import {
@@ -17,6 +18,7 @@ import {
   readSubject,
   writeCertificate,
   type Issuer,
+  type KeyUsage,
   type Name,
 } from '../../core/x509.js';
 
@@ -50,8 +52,8 @@ export const authorityNames = new Memo((certificate) => {
  * Issues an X.509 certificate that is valid from now.
  * @param options.issuer the issuing CA or, for a self-signed certificate, the subject's private key
  */
-export function issue(options: {
-  readonly subject: Name | Uint8Array;
+function issue(options: {
+  readonly subject: Name;
   readonly spki: Uint8Array;
   readonly issuer: KeyAndCertificate | KeyObject;
   readonly days: number;
@@ -60,8 +62,7 @@ export function issue(options: {
   readonly issuedAtMs?: number | undefined;
 }): string {
   const { spki, issuer, days, extensions } = options;
-  const subject =
-    options.subject instanceof Uint8Array ? options.subject : encodeName(options.subject);
+  const subject = encodeName(options.subject);
   const parent: Issuer =
     'certificate' in issuer
       ? { ...authorityNames.get(issuer.certificate), key: parsePrivateKey(issuer.privateKey) }
@@ -85,10 +86,18 @@ function newPair(): { key: KeyObject; spki: Buffer; privateKey: Uint8Array } {
   return { key, spki: publicKey.export(SPKI), privateKey };
 }
 
+export const AUTHORITY_USAGES: readonly KeyUsage[] = ['keyCertSign', 'cRLSign'];
+
 export const authorityExtensions = (): Buffer[] => [
   basicConstraints(true),
-  keyUsages('keyCertSign', 'cRLSign'),
+  keyUsages(...AUTHORITY_USAGES),
 ];
+
+/** The usages of a cluster's TLS key. Only an RSA key can encipher keys (RFC 8813, section 3). */
+export const listClusterUsages = (spki: Uint8Array): KeyUsage[] =>
+  importPublicKey(spki).asymmetricKeyType === 'rsa'
+    ? ['digitalSignature', 'keyEncipherment']
+    : ['digitalSignature'];
 
 /** Creates a certificate authority, self-signed or issued by `issuer`. */
 export function makeAuthority(commonName: string, issuer?: KeyAndCertificate): KeyAndCertificate {
@@ -159,7 +168,7 @@ export function certifyCluster(options: {
     days: 3652,
     extensions: [
       basicConstraints(false),
-      keyUsages('digitalSignature', 'keyEncipherment'),
+      keyUsages(...listClusterUsages(spki)),
       extendedKeyUsage('serverAuth'),
       alternativeNames('host', [...new Set([cluster, ...names])]),
     ],

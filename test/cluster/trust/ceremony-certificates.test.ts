@@ -29,7 +29,7 @@ beforeAll(async () => {
   aws = makeAuthority('Emulated AWS CloudHSM root');
   manufacturer = makeAuthority('Emulated manufacturer root');
   hardware = makeAuthority('Emulated hardware', manufacturer);
-  made = attest({ privateKey: newKey(), hsm: HSM, aws, manufacturer, hardware });
+  made = await attest({ privateKey: newKey(), hsm: HSM, aws, manufacturer, hardware });
   const files = {
     [`${ID}_ClusterCsr.csr`]: made.csr,
     [`${ID}_HsmCertificate.crt`]: made.hsmCertificate,

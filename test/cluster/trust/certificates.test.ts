@@ -82,6 +82,17 @@ describe("an HSM's certificate", () => {
 });
 
 describe("the cluster's certificate", () => {
+  test.each([
+    ['RSA', rsaPair(), 'Digital Signature, Key Encipherment'],
+    ['P-256', generateKeyPairSync('ec', { namedCurve: 'P-256' }), 'Digital Signature'],
+    ['P-384', generateKeyPairSync('ec', { namedCurve: 'P-384' }), 'Digital Signature'],
+    ['Ed25519', generateKeyPairSync('ed25519'), 'Digital Signature'],
+  ])('claims only the usages that a key of type %s has', (_, { publicKey }, usages) => {
+    const spki = publicKey.export({ format: 'der', type: 'spki' });
+    const certificate = certifyCluster({ operator, cluster: 'cluster-a', spki, names: [] });
+    expect(/X509v3 Key Usage: critical\s+(.*)/.exec(text(certificate))?.[1]).toBe(usages);
+  });
+
   test('can be verified by any client with customerCA.crt, including addresses', async () => {
     const privateKey = clusterKey();
     const cluster = 'cluster-abcdefghij2';
