@@ -63,7 +63,7 @@ const outdated = (id: string, when: string, sign: number): Clause => ({
 });
 
 /** A certificate with the same subject, from no CA. */
-function imitate({ cert }: NonNullable<Identity>): Identity {
+export function imitate({ cert }: NonNullable<Identity>): Identity {
   const { publicKey, privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const subject = readSubject(new X509Certificate(cert));
   const spki = publicKey.export({ format: 'der', type: 'spki' });

@@ -14,10 +14,13 @@ const PACKAGES = [
  * The path of a Python with current clients from PyPI, for slow tests. A distribution's packages
  * are years older: they lack AWS's new values, and accept keys that current parsers refuse.
  */
-export function currentPython(): string {
-  const prefix = installOnce(PACKAGES.join('+').replaceAll('==', '-'), (folder) => {
+export const currentPython = (): string => pythonWith(PACKAGES);
+
+/** The path of a Python that has these packages from PyPI, each given as `name==version`. */
+export function pythonWith(packages: readonly string[]): string {
+  const prefix = installOnce(packages.join('+').replaceAll('==', '-'), (folder) => {
     execFileSync(join(condaPackages('python=3.12'), 'bin/python'), ['-m', 'venv', folder]);
-    const install = ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...PACKAGES];
+    const install = ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...packages];
     execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
   });
   return join(prefix, 'bin/python');
