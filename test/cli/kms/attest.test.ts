@@ -1,11 +1,13 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { makeAttestation } from '../../../src/cli/kms/attest.js';
 import { verifyAttestation } from '../../../src/aws/kms/recipients/attestation.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { encodePem } from '../../../src/core/cryptography/der.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-attest-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -59,6 +61,26 @@ test('takes a key in DER, and a root whose key comes first', async () => {
   const spki = publicKey.export({ format: 'der', type: 'spki' });
   expect(Buffer.from(document.public_key ?? [])).toEqual(spki);
 });
+
+test.each(['hash', 'none', '0102030405'])(
+  'OpenSSL accepts the chain below a root with the key identifier %s',
+  async (identifier) => {
+    using openssl = new OpenSsl();
+    const request = ['req', '-x509', '-config', devNull, '-key', root, '-subj', '/CN=own'];
+    const extensions = [
+      'basicConstraints=critical,CA:TRUE',
+      `subjectKeyIdentifier=${identifier}`,
+      'authorityKeyIdentifier=none',
+    ];
+    const pem = openssl.run(...request, ...extensions.flatMap((one) => ['-addext', one]));
+    const ownKey = createPrivateKey(readFileSync(root)).export({ format: 'pem', type: 'pkcs8' });
+    await makeAttestation({ ...common, root: openssl.file(`${pem}${ownKey}`) });
+    const roots = [new X509Certificate(pem)];
+    const { document } = verifyAttestation(readFileSync(output), roots, Date.now());
+    const signer = openssl.file(encodePem('CERTIFICATE', document.certificate));
+    expect(openssl.succeeds('verify', '-CAfile', openssl.file(pem), signer)).toBe(true);
+  },
+);
 
 test('refuses a root certificate without its private key', async () => {
   const bare = join(folder, 'bare.pem');
