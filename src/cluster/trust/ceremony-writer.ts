@@ -52,6 +52,9 @@ export async function writeRequest(
   return `${request.toString('pem')}\n`;
 }
 
+const unite = (one: X509.KeyUsageFlags, other: X509.KeyUsageFlags): X509.KeyUsageFlags =>
+  one | other;
+
 interface Terms {
   readonly issuer: KeyAndCertificate;
   readonly days: number;
@@ -74,7 +77,7 @@ export async function certify(
       ? new x509.Pkcs10CertificateRequest(source.csr)
       : new x509.X509Certificate(source.certificate);
   const authority = new x509.X509Certificate(issuer.certificate);
-  const flags = usages.reduce((sum, usage) => sum | x509.KeyUsageFlags[usage], 0);
+  const flags = usages.map((usage): X509.KeyUsageFlags => x509.KeyUsageFlags[usage]);
   const now = Date.now();
   const certificate = await x509.X509CertificateGenerator.create({
     subject: subjectName,
@@ -85,7 +88,7 @@ export async function certify(
     notAfter: new Date(now + days * DAY_MS),
     extensions: [
       new x509.BasicConstraintsExtension(isAuthority, undefined, true),
-      ...(flags === 0 ? [] : [new x509.KeyUsagesExtension(flags, true)]),
+      ...(flags.length === 0 ? [] : [new x509.KeyUsagesExtension(flags.reduce(unite), true)]),
       await x509.SubjectKeyIdentifierExtension.create(publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(authority.publicKey),
     ],

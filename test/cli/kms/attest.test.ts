@@ -74,7 +74,7 @@ test.each(['hash', 'none', '0102030405'])(
     ];
     const pem = openssl.run(...request, ...extensions.flatMap((one) => ['-addext', one]));
     const ownKey = createPrivateKey(readFileSync(root)).export({ format: 'pem', type: 'pkcs8' });
-    await makeAttestation({ ...common, root: openssl.file(`${pem}${ownKey}`) });
+    await makeAttestation({ ...common, root: openssl.file(pem.toString() + ownKey.toString()) });
     const roots = [new X509Certificate(pem)];
     const { document } = verifyAttestation(readFileSync(output), roots, Date.now());
     const signer = openssl.file(encodePem('CERTIFICATE', document.certificate));
