@@ -20,8 +20,9 @@ import {
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { askForLost, isBackupOf } from './backup-questions.js';
+import { findObstacle, getQuietMs, holdsEveryKey, listRestoreSources } from './backup-rules.js';
 import { isInService } from '../keys/key-diagnosis.js';
-import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
+import { dueAt, isActivated } from '../records/cluster-states.js';
 import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
@@ -55,6 +56,7 @@ const retryMs = backoff({
  */
 export class BackupJobs implements AsyncDisposable {
   readonly #options: BackupJobsOptions;
+  readonly #write: typeof takeBackup;
   readonly #job = new BackgroundJob();
   readonly #turns = new KeyedQueue<ClusterId>({ waiting: 16, refusal: 'KeyspanRefused' });
   readonly #requested = new Set<ClusterId>();
@@ -63,8 +65,10 @@ export class BackupJobs implements AsyncDisposable {
   /** the growing back-off for each cluster whose last backup failed */
   readonly #retries = new Map<ClusterId, { readonly count: number; readonly until: Deadline }>();
 
-  constructor(options: BackupJobsOptions) {
+  /** @param write writes a backup's file with the help of the HSMs */
+  constructor(options: BackupJobsOptions, write = takeBackup) {
     this.#options = options;
+    this.#write = write;
   }
 
   start(): void {
@@ -154,10 +158,7 @@ export class BackupJobs implements AsyncDisposable {
   async #holdsAll({ id }: BackupRecord, { ledger }: RunningCluster): Promise<boolean> {
     const { keys } = await this.#options.backups.read(id);
     await ledger.refresh();
-    return [...ledger.all()].every(
-      ([key, { state, revision }]) =>
-        state !== 'live' || keys.get(key)?.entry.revision === revision,
-    );
+    return holdsEveryKey(keys, ledger.all());
   }
 
   /** @returns the delay until the next pass, in milliseconds */
@@ -239,7 +240,7 @@ export class BackupJobs implements AsyncDisposable {
           const { backupKey } = backups;
           const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, log, ...watch };
           await cluster.faults?.step('backup.begun');
-          omitted = await takeBackup({ ...what, source });
+          omitted = await this.#write({ ...what, source });
           await cluster.faults?.step('backup.written');
         }),
       dueAt('backup', steady(), timeScale),
@@ -260,13 +261,9 @@ export class BackupJobs implements AsyncDisposable {
    * The backups that clusters are being restored from or may roll back to, and those that may hold
    * a key that KMS's own clusters have lost.
    */
-  async #needed(): Promise<ReadonlySet<BackupId | null>> {
+  async #needed(): Promise<ReadonlySet<BackupId>> {
     const { clusters, steady } = this.#options;
-    const needed = clusters().flatMap(({ record }) => {
-      const mayRollBack = steady() < (record.rollbackUntilMs ?? 0);
-      const rollback = mayRollBack ? record.rollbackBackup : findPendingRollback(record);
-      return [record.restoreFrom, rollback ?? null];
-    });
+    const needed = clusters().flatMap(({ record }) => listRestoreSources(record, steady()));
     for (const cluster of clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
       needed.push(...(await this.#listLastCopies(cluster)));
     }
@@ -327,20 +324,7 @@ const refusal = ({ id }: RunningCluster, why: string): KeyspanError =>
     withKind('cluster-state'),
   );
 
-/** Says why a cluster cannot be backed up now, if it cannot. */
-function findObstacle({ record, members }: RunningCluster): string | undefined {
-  if (!isActivated(record) || record.certificate === null) return 'it is not active';
-  if (record.restoreFrom ?? findPendingRollback(record)) return 'it is still being restored';
-  return members.some(({ channel }) => channel) ? undefined : 'none of its HSMs is in service';
-}
-
-/**
- * Whether a cluster has been quiet long enough to back up. The wait differs while an HSM is
- * joining.
- */
+/** Whether a cluster has been quiet long enough to back up. */
 function isSettled({ members }: RunningCluster, changedAt: Deadline | undefined): boolean {
-  if (changedAt === undefined) return true;
-  const sinceMs = -remainingMs(changedAt);
-  const isJoining = members.some(({ record, channel }) => !record.joined && !channel);
-  return sinceMs >= (isJoining ? LIMITS.backup_joining_wait_ms : LIMITS.backup_quiet_ms);
+  return changedAt === undefined || -remainingMs(changedAt) >= getQuietMs(members);
 }

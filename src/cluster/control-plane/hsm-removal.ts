@@ -5,7 +5,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 import type { BackupJobs } from './backup-jobs.js';
-import { findPendingRollback, isActivated } from '../records/cluster-states.js';
+import { planRemoval } from './removal-plan.js';
+import { findPendingRollback } from '../records/cluster-states.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { unfounded } from '../records/new-cluster.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -61,19 +62,29 @@ async function removeNow(
   options: RemovalOptions,
 ): Promise<void> {
   const { membership, members, record } = cluster;
-  if (!isActivated(record)) return await removeFirst(cluster, id, options.store);
-  if (members.length > 1) return await membership.remove(id);
-  const { restoreFrom } = record;
-  // an HSM that never joined has no keys that the backup lacks
-  const isEmpty = !cluster.member(id).record.joined;
-  const save = async (): Promise<BackupId> => {
-    // a rollback cannot finish without an HSM, and no HSM can be added until it has
-    if (findPendingRollback(cluster.record)) {
-      throw new KeyspanError('KeyspanRefused', 'The cluster is being rolled back.');
-    }
-    return await options.jobs.takeComplete(cluster);
-  };
-  await membership.retire(id, isEmpty && restoreFrom ? async () => restoreFrom : save);
+  const leaving = cluster.member(id).record;
+  const plan = planRemoval({ cluster: record, leaving, hsmCount: members.length });
+  switch (plan.keysKeptBy) {
+    case 'nothing':
+      return await removeFirst(cluster, id, options.store);
+    case 'other-hsms':
+      return await membership.remove(id);
+    case 'source-backup':
+      return await membership.retire(id, async () => plan.backup);
+    case 'complete-backup':
+      return await membership.retire(id, () => takeLastBackup(cluster, options));
+  }
+}
+
+async function takeLastBackup(
+  cluster: RunningCluster,
+  { jobs }: RemovalOptions,
+): Promise<BackupId> {
+  // a rollback cannot finish without an HSM, and no HSM can be added until it has
+  if (findPendingRollback(cluster.record)) {
+    throw new KeyspanError('KeyspanRefused', 'The cluster is being rolled back.');
+  }
+  return await jobs.takeComplete(cluster);
 }
 
 /** Stores the reason for the HSM's StateMessage. */

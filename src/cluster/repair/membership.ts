@@ -15,13 +15,14 @@ import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
 import { emptiestAz, isZoneInRegion, newHsm, replacementFor } from '../records/new-hsm.js';
-import { countCopies, type Member } from '../records/member.js';
+import type { Member } from '../records/member.js';
 import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
 import { discardLost, examineForLost, type DiscardRequest } from './lost-keys.js';
 import type { KeyCopier } from './key-copier.js';
+import { findScarceKeys } from './scarce-keys.js';
 import type { TokenRepair } from './token-repair.js';
 
 export interface MembershipOptions extends ClusterState {
@@ -320,14 +321,9 @@ export class Membership {
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';
     const keys = [...ledger.all()].flatMap(([key]) => (isLive(key) ? key : []));
     const holdings = await Promise.all(sound.map((other) => copier.catchUp(other)));
-    // an offline HSM may lack new keys, so it does not lower the requirement
-    const needed = Math.min(record().availability, staying.length);
-    const isShort = (key: HsmKeyId): boolean =>
-      countCopies(
-        sound.filter((_, at) => holdings[at]?.has(key)),
-        staying,
-      ) < needed;
-    const scarce = keys.filter((key) => isShort(key) && isLive(key));
+    const held = new Map(sound.map((other, at) => [other, holdings[at]]));
+    const hsms = staying.map((other) => ({ machine: other.machine, held: held.get(other) }));
+    const scarce = findScarceKeys(keys, hsms, record().availability).filter(isLive);
     if (scarce.length === 0) return;
     const lost = await examineForLost(members(), copier);
     const short = scarce.filter((key) => !lost.has(key)).length;

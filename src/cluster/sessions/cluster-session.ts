@@ -18,6 +18,7 @@ import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome, UserTable } from './user-table.js';
 import { isRefusal, isUnanswered } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
+import { findPinnedHsm } from './session-keys.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 
 export interface ClusterSessionOptions extends SessionLoginsOptions {
@@ -271,16 +272,8 @@ export class ClusterSession extends SessionLogins {
   /** If the operation uses session keys, returns the only HSM that can run it. */
   #pinned(operation: HsmOperation, key?: HsmKeyId, second?: HsmKeyId): HsmId | undefined {
     if (this.sessionKeys.size === 0) return undefined;
-    // if the HSM with the session keys is not active, any other can search the cluster's keys
-    if (operation === 'key-find') {
-      const { hsm } = this.sessionKeys;
-      return hsm && this.logins.get(hsm)?.isActive ? hsm : undefined;
-    }
-    for (const id of [key, second]) {
-      const home = id && this.sessionKeys.get(id);
-      if (home !== undefined) return home;
-    }
-    return undefined;
+    const isActive = (hsm: HsmId): boolean => this.logins.get(hsm)?.isActive === true;
+    return findPinnedHsm(this.sessionKeys, { operation, keys: [key, second], isActive });
   }
 
   /** Deletes the approval's tokens on the other HSMs, so that it cannot be used again. */

@@ -1,0 +1,25 @@
+import type { HsmKeyId } from '../../core/ids.js';
+import { countCopies, type Member } from '../records/member.js';
+
+/** An HSM that stays in the cluster when another one leaves. */
+export interface StayingHsm extends Pick<Member, 'machine'> {
+  /** the keys that it has proved to hold; undefined if it is offline or its token is damaged */
+  readonly held: Pick<ReadonlySet<HsmKeyId>, 'has'> | undefined;
+}
+
+/**
+ * Selects the keys of which the remaining HSMs have too few copies.
+ * @param availability how many copies the cluster requires, provided that it has that many HSMs
+ */
+export function findScarceKeys(
+  keys: readonly HsmKeyId[],
+  staying: readonly StayingHsm[],
+  availability: number,
+): HsmKeyId[] {
+  // an offline HSM may lack new keys, so it does not lower the requirement
+  const needed = Math.min(availability, staying.length);
+  return keys.filter((key) => {
+    const holders = staying.filter(({ held }) => held?.has(key));
+    return countCopies(holders, staying) < needed;
+  });
+}
