@@ -2,6 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { STEP_TIMES_MS, type LifeStep } from '../../../src/cluster/records/cluster-states.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { awsRequest } from '../../support/aws/aws-request.js';
 import { CloudHsmAccount as Account, REGION, SUBNETS } from '../../support/aws/cloudhsm-account.js';
@@ -202,7 +203,8 @@ test('a cluster survives a restart of the daemon, which finishes pending work', 
 });
 
 test('a poller sees every state in order when steps take time', async () => {
-  await using account = await Account.open({ timeScale: 0.01 });
+  // steps take minutes and end when the clock is moved, so a slow poller cannot miss a state
+  await using account = await Account.open({ timeScale: 1 });
   const { ClusterId } = await account.create();
   const seen: string[] = [];
   const look = async (): Promise<sdk.Cluster> => {
@@ -211,16 +213,19 @@ test('a poller sees every state in order when steps take time', async () => {
     if (seen.at(-1) !== state) seen.push(state);
     return cluster;
   };
-  const until = (test: (cluster: sdk.Cluster) => boolean): Promise<true> =>
-    eventually(async () => (test(await look()) ? true : undefined), seen.join(', '));
-  await until(({ State }) => State === 'UNINITIALIZED');
+  const finish = async (step: LifeStep, isOver: (cluster: sdk.Cluster) => boolean) => {
+    await look();
+    await callOperator(account.daemon.home, 'ClockAdvance', { byMs: STEP_TIMES_MS[step] });
+    await eventually(async () => (isOver(await look()) ? true : undefined), `the end of ${step}`);
+  };
+  await finish('createCluster', ({ State }) => State === 'UNINITIALIZED');
   const { EniId, HsmId } = await account.createHsm(ClusterId);
   expect(EniId).toMatch(/^eni-/);
-  await until(({ Hsms }) => Hsms?.[0]?.State === 'ACTIVE');
+  await finish('createHsm', ({ Hsms }) => Hsms?.[0]?.State === 'ACTIVE');
   await account.deleteHsm(ClusterId, { HsmId });
-  await until(({ Hsms }) => Hsms?.length === 0);
+  await finish('deleteHsm', ({ Hsms }) => Hsms?.length === 0);
   await account.delete(ClusterId);
-  await until(({ State }) => State === undefined);
+  await finish('deleteCluster', ({ State }) => State === undefined);
   expect(seen).toEqual([
     'CREATE_IN_PROGRESS -',
     'UNINITIALIZED -',
