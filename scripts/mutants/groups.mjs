@@ -150,6 +150,51 @@ export const GROUPS = [
     ],
   },
   {
+    name: 'failover',
+    files: [
+      'src/cluster/sessions/cluster-session.ts',
+      'src/cluster/sessions/failed-attempts.ts',
+      'src/cluster/sessions/failures.ts',
+      'src/cluster/sessions/hsm-selection.ts',
+      'src/cluster/sessions/session-keys.ts',
+      'src/cluster/sessions/wait-for-hsm.ts',
+    ],
+    tests: [
+      'test/cluster/sessions/failures.test.ts',
+      'test/cluster/sessions/hsm-selection.test.ts',
+      'test/cluster/sessions/failover.test.ts',
+      'test/cluster/sessions/cluster-session.test.ts',
+    ],
+  },
+  {
+    name: 'backup-records',
+    files: ['src/cluster/backups/backup-record.ts'],
+    tests: ['test/cluster/backups/backup-record.test.ts'],
+  },
+  {
+    name: 'backup-jobs',
+    files: [
+      'src/cluster/control-plane/backup-jobs.ts',
+      'src/cluster/control-plane/backup-rules.ts',
+    ],
+    tests: [
+      'test/cluster/control-plane/backup-rules.test.ts',
+      'test/cluster/control-plane/backup-decisions.test.ts',
+    ],
+  },
+  {
+    name: 'hsm-removal',
+    files: [
+      'src/cluster/control-plane/hsm-removal.ts',
+      'src/cluster/control-plane/removal-plan.ts',
+      'src/cluster/repair/scarce-keys.ts',
+    ],
+    tests: [
+      'test/cluster/repair/scarce-keys.test.ts',
+      'test/cluster/control-plane/hsm-removal.test.ts',
+    ],
+  },
+  {
     name: 'recovery',
     files: ['src/core/recovery/recovery-rule.ts'],
     tests: ['test/core/recovery/recovery-rule.test.ts'],

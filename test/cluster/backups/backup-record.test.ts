@@ -96,6 +96,35 @@ describe('the backups of a cluster', () => {
     expect(excess(all, 0, ids)).toEqual([old, newer]);
   });
 
+  test('after the clock was moved back, a backup with an earlier date can be the latest', () => {
+    const [before, after] = [made(10, { rewoundMs: 1 }), made(5, { rewoundMs: 7 })];
+    expect(findLatestBackup(CLUSTER, [before, after])).toBe(after);
+    const deleted = made(0, { deleteMs: 10 });
+    expect(expired([deleted], 3, days(7), 6)).toEqual([]);
+    expect(expired([deleted], 3, days(7), 7)).toEqual([deleted]);
+    expect(describeBackup(deleted, [], 0, { rewoundMs: 7 }).DeleteTimestamp).toBe(0.003);
+  });
+
+  test('an imported one expires by the date of its import', () => {
+    const imported = made(0, { copiedMs: DAY_MS });
+    expect(expired([imported, made(1)], 8 * DAY_MS - 1, days(7))).toEqual([]);
+    expect(expired([imported, made(1)], 8 * DAY_MS, days(7))).toEqual([imported]);
+  });
+
+  test('each of two clusters keeps its latest, and has its own retention policy', () => {
+    const cluster = newClusterId();
+    const all = [made(0), made(1), made(2, { cluster }), made(3, { cluster })];
+    const getDays = (id: string): number => (id === cluster ? 7 : 9);
+    expect(expired(all, 8 * DAY_MS, getDays)).toEqual([all[2]]);
+    expect(expired(all, 10 * DAY_MS, getDays)).toEqual([all[0], all[2]]);
+  });
+
+  test('incomplete and deleted ones count toward the limit, but are not removed for it', () => {
+    const all = [made(1, { readyMs: null }), made(2, { deleteMs: 9 }), made(3), made(4)];
+    expect(excess(all, 3, new Set())).toEqual([all[2]]);
+    expect(excess(all, 5, new Set())).toEqual([]);
+  });
+
   test('an incomplete one does not expire', () => {
     expect(expired([made(0, { readyMs: null }), made(1)], 400 * DAY_MS, days(7))).toEqual([]);
   });

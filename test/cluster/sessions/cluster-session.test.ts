@@ -1,70 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
-import { KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
-import {
-  newBootId,
-  newHsmId,
-  newHsmKeyId,
-  type HsmId,
-  type HsmKeyId,
-} from '../../../src/core/ids.js';
+import type { KeyspanError } from '../../../src/core/errors.js';
+import { newBootId, newHsmKeyId, type HsmId, type HsmKeyId } from '../../../src/core/ids.js';
 import { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
-import { Member } from '../../../src/cluster/records/member.js';
-import type { Channel } from '../../../src/cluster/supervision/channel.js';
-import type { Supervisor } from '../../../src/cluster/supervision/supervisor.js';
+import { FakeHsm } from '../../support/cluster/fake-hsm.js';
 import { expectCode } from '../../support/machines/store-calls.js';
-
-/**
- * A fake HSM that responds as the test configures it, and records the requests that it receives.
- */
-class FakeHsm {
-  readonly member: Member;
-  readonly asked: string[] = [];
-  inflight = 0;
-  active = true;
-  /** the HSM is supposed to become active, and has not failed to start */
-  isExpected = false;
-  failure: ErrorCode | undefined;
-  loginFailure: ErrorCode | undefined;
-  /** the HSM has closed the login */
-  ended = false;
-  boot = newBootId();
-  readonly channel: Channel;
-  /** the channel that the HSM currently uses */
-  served: Channel;
-
-  constructor() {
-    const channel = {
-      peer: this,
-      request: ({ operation }: { operation: string }) => this.#answer(operation),
-    };
-    Object.defineProperty(channel, 'inflight', { get: () => this.inflight });
-    this.channel = channel as unknown as Channel;
-    this.served = this.channel;
-    const record = { id: newHsmId() } as Member['record'];
-    this.member = new Member(record, 1);
-    const supervisor = {};
-    Object.defineProperty(supervisor, 'channel', {
-      get: () => (this.active ? this.served : undefined),
-    });
-    Object.defineProperty(supervisor, 'isExpected', { get: () => this.isExpected });
-    this.member.supervisor = supervisor as Supervisor;
-  }
-
-  async #answer(operation: string): Promise<object> {
-    this.asked.push(operation);
-    const failure = operation === 'login' ? this.loginFailure : this.failure;
-    if (failure) throw new KeyspanError(failure);
-    if (operation === 'login') this.ended = false;
-    else if (this.ended) throw new KeyspanError('HsmNotLoggedIn');
-    return operation === 'login' ? { session: 7 } : { data: new Uint8Array(1) };
-  }
-
-  get work(): number {
-    return this.asked.filter((operation) => operation !== 'login').length;
-  }
-}
 
 let peers: [FakeHsm, FakeHsm, FakeHsm];
 let session: ClusterSession;

@@ -3,6 +3,7 @@ import type { HsmId } from '../../../src/core/ids.js';
 import {
   selectFreeHsm,
   selectHsm,
+  usesLeastBusyHsm,
   type Candidate,
 } from '../../../src/cluster/sessions/hsm-selection.js';
 
@@ -48,6 +49,18 @@ describe('selectHsm', () => {
     expect(selectHsm([late, later], later.id)).toBe(late);
   });
 
+  test('selects an HSM on another machine after a busy one, but before an unresponsive one', () => {
+    const far = { ...hsm('d'), isFar: true };
+    const late = { ...hsm('e'), isLate: true };
+    expect([selectHsm([far, a], undefined), selectHsm([a, far], undefined)]).toEqual([a, a]);
+    expect(selectHsm([far, late], undefined)).toBe(far);
+    expect(selectHsm([late, far], undefined)).toBe(far);
+  });
+
+  test('selects the first of two equally busy ones', () => {
+    expect(selectHsm([b, hsm('d', 2)], undefined)).toBe(b);
+  });
+
   test('never selects an inactive one, even if preferred', () => {
     const resting = hsm('d', 0, false);
     expect(selectHsm([a, resting, b], resting.id)).toBe(b);
@@ -62,4 +75,15 @@ test('selectFreeHsm prefers the HSM of the ENI among the least busy ones', () =>
   expect(selectFreeHsm([a, b, idle], b.id)).toBe(b);
   expect(selectFreeHsm([a, b, idle], b.id, set(b))).toBe(idle);
   expect(selectFreeHsm([], a.id)).toBeUndefined();
+});
+
+test.each([
+  ['encrypt', {}, false, false],
+  ['reencrypt', {}, false, false],
+  ['sign', {}, false, true],
+  ['sign', {}, true, true],
+  ['key-generate', { isSession: true }, false, true],
+  ['key-generate', { isSession: true }, true, false],
+] as const)('%s with %j, session keys %s: least busy HSM %s', (operation, fields, has, uses) => {
+  expect(usesLeastBusyHsm(operation, fields, has)).toBe(uses);
 });
