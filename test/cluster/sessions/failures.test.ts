@@ -13,6 +13,7 @@ test.each<[ErrorCode, ErrorCode]>([
   ['HsmCredentialsRefused', 'KeyspanConnection'],
   ['HsmUsageRefused', 'HsmKeyNotFound'],
   ['HsmDeviceError', 'KeyspanConnection'],
+  ['KeyspanConnection', 'VaultUnavailable'],
 ])('%s is more decisive than %s, whichever comes first', (code, other) => {
   const [one, two] = [failed(code), failed(other)];
   expect(moreDecisive(one, two)).toBe(one);
@@ -28,6 +29,7 @@ test('the later of two equally decisive errors is used', () => {
 test('only a decision by an HSM counts as a refusal', () => {
   const codes: ErrorCode[] = ['HsmKeyNotFound', 'HsmUsageRefused', 'HsmBusy', 'KeyspanConnection'];
   expect(codes.map((code) => isRefusal(failed(code)))).toEqual([true, true, false, false]);
+  expect(isRefusal(failed('HsmNotLoggedIn'))).toBe(true);
   expect(isRefusal(undefined)).toBe(false);
 });
 
