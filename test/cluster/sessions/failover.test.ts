@@ -94,6 +94,16 @@ describe('with a session key on HSM b', () => {
     expect([session.hsmsWith(KEYS.session), session.hsmsWith(KEYS.other)]).toEqual([[], [a.id]]);
   });
 
+  test('an operation with that key is not repeated', async () => {
+    b.failure = 'HsmBusy';
+    await route(a, 'sign', ['session']);
+    expect(hsms.map(({ work }) => work)).toEqual([0, 1, 0]);
+  });
+
+  test('a search on another HSM does not find that key', () => {
+    expect([a, b].map(({ id }) => session.sessionKeys.notOn(id))).toEqual([[KEYS.session], []]);
+  });
+
   test('an operation for b alone never fails over', async () => {
     const runOnB = () => refusedWith(session.runOn(b.id, 'random', { length: 1 }, callAt(a)));
     expect(await runOnB()).toBe('done');
@@ -156,6 +166,17 @@ describe('a failover', () => {
     expect(hsms.filter(({ work }) => work > 0)).toHaveLength(LIMITS.attempts_max);
   });
 
+  test.each([
+    ['HsmKeyNotFound', 'HsmKeyNotFound'],
+    ['KeyspanConnection', 'b'],
+  ] as const)('after %s, while HSM b is starting, ends with %s', async (failure, outcome) => {
+    a.failure = failure;
+    b.active = c.active = false;
+    b.isExpected = true;
+    setImmediate(() => (b.active = true));
+    expect(await route(a, 'random')).toBe(outcome);
+  });
+
   test('returns to an HSM that died during the request and has restarted', async () => {
     b.active = c.active = false;
     a.failure = 'KeyspanConnection';
@@ -214,6 +235,14 @@ test.each(['approval', 'payloadApproval', 'wrappingApproval'])(
     }
   },
 );
+
+test('an operation on each HSM can have its own fields and result on each', async () => {
+  for (const hsm of hsms) hsm.result = { from: hsm.id };
+  b.ended = true;
+  const outcomes = await session.runOnEach('random', (id) => ({ length: id === c.id ? 2 : 1 }));
+  expect(outcomes).toEqual(hsms.map(({ result }) => ({ status: 'fulfilled', value: result })));
+  expect(hsms.map(({ fields }) => fields.at(-1))).toEqual([1, 1, 2].map((length) => ({ length })));
+});
 
 describe('a change to a user', () => {
   let changes: { affected: AffectedUser; hung: boolean[] }[];
@@ -278,6 +307,13 @@ describe('a change to a user', () => {
 
   test('waits for an HSM that is starting', async () => {
     a.active = b.active = c.active = false;
+    b.isExpected = true;
+    setImmediate(() => (b.active = true));
+    expect(await change('user-create')).toEqual(['fulfilled']);
+  });
+
+  test('does not wait for it if another is active', async () => {
+    b.active = c.active = false;
     b.isExpected = true;
     setImmediate(() => (b.active = true));
     expect(await change('user-create')).toEqual(['fulfilled']);
