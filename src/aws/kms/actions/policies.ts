@@ -5,6 +5,7 @@ import { LIMITS } from '../../../core/limits.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { evaluate } from '../../../auth/policies/evaluate.js';
 import {
+  cachedPolicy,
   INVALID_PRINCIPALS,
   parsePolicy,
   parseSeededPolicy,
@@ -89,7 +90,9 @@ export function checkPolicy(
     const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
     throw new KeyspanError('LimitExceededException', message);
   }
-  const document = (options.isSeeded ? parseSeededPolicy : parsePolicy)(text, 'key');
+  const parse = options.isSeeded ? parseSeededPolicy : parsePolicy;
+  // the default policy is known to be valid, and all keys of an account share it
+  const document = options.isDefault ? cachedPolicy(text, 'key') : parse(text, 'key');
   const { key } = options;
   const names = listPrincipals(document);
   if (!options.isSeeded) {
