@@ -7,7 +7,7 @@ import { findMaskingKeys } from './token/keys/masking-keys.js';
 import { loadModuleProfile } from './token/softhsm.js';
 import { Token } from './token/token.js';
 import type { Settings } from './state/installer.js';
-import type { GenerateRsa } from './state/hsm.js';
+import type { GenerateRsa, UnmaskedKey } from './state/hsm.js';
 import type { MaskingContext } from './state/masking.js';
 import { writeCopy } from './state/write-copy.js';
 import { generateWrappedRsa } from './token/keys/key-generation.js';
@@ -20,17 +20,17 @@ const context: MaskingContext = { token, masking, cluster };
 
 interface Task {
   readonly id: number;
-  /** a masked key to write to the token */
-  readonly masked?: Uint8Array;
+  /** a key to write to the token */
+  readonly key?: UnmaskedKey;
   readonly make?: Parameters<GenerateRsa>[0];
   /** the deadline, in the process's monotonic time */
   readonly until: number;
 }
 
-parentPort?.on('message', ({ id, masked, make, until }: Task) => {
+parentPort?.on('message', ({ id, key, make, until }: Task) => {
   try {
     if (monotonicOfProcess() >= until) throw new KeyspanError('HsmDeadlineExceeded');
-    if (masked) parentPort?.postMessage({ id, result: writeCopy(context, masked) });
+    if (key) parentPort?.postMessage({ id, result: writeCopy(context, key) });
     if (make)
       parentPort?.postMessage({ id, result: generateWrappedRsa(token, masking.wrap, make) });
   } catch (error) {

@@ -12,7 +12,7 @@ import { hasWorkingIdentity } from '../token/cryptography/identity.js';
 import { findMaskingKeys, type MaskingKeys } from '../token/keys/masking-keys.js';
 import type { JoinKey } from '../token/keys/masking-transport.js';
 import { destroyObject, listAllData } from '../token/objects.js';
-import type { Token } from '../token/token.js';
+import type { Handle, Token } from '../token/token.js';
 import { TokenFiles } from '../token/token-files.js';
 import type { HsmAuditLog } from './audit-log.js';
 import type { newClusterKey } from './cluster-key.js';
@@ -30,6 +30,7 @@ import {
   decodeUserRecord,
   encodeUserRecord,
   type KeyRecord,
+  type MaskedObject,
   type UserRecord,
 } from '../authority/records.js';
 import { SessionKeys } from './session-keys.js';
@@ -67,15 +68,20 @@ const MASKING_KEYS = 'masking keys';
 const OWN_KEYS = 4;
 
 /**
- * Writes a masked key to the token, in another thread.
+ * Writes a key to the token, possibly in another thread.
  * @throws HsmDeadlineExceeded if the deadline passes before the write starts
  */
-export type Install = (masked: Uint8Array, deadline: Deadline) => Promise<Installed>;
+export type Install = (key: UnmaskedKey, deadline: Deadline) => Promise<Installed>;
+
+/** The parts of a masked object that `unmask` has authenticated. The key is still wrapped. */
+export type UnmaskedKey = Pick<MaskedObject, 'record' | 'blob'>;
 
 export interface Installed {
   readonly handle: Uint8Array;
-  readonly record: Uint8Array;
+  /** computed with the token object */
   readonly proof: Uint8Array;
+  /** a working copy, which the receiver must keep or destroy */
+  readonly hot?: Handle;
 }
 
 /**
@@ -165,8 +171,8 @@ export class Hsm {
     this.tokens = new QuorumTokens({ identity, now });
     this.token = options.token;
     this.passwords = new Passwords(options.passwordCost);
-    this.install = (masked, deadline) => {
-      const write = (): Promise<Installed> => options.install(masked, deadline);
+    this.install = (key, deadline) => {
+      const write = (): Promise<Installed> => options.install(key, deadline);
       const written = this.#files?.whileWriting(write) ?? write();
       return this.token.flusher?.trackWrite(written) ?? written;
     };

@@ -7,9 +7,9 @@ import { KeyspanError, isErrorCode } from '../../core/errors.js';
 import type { ErrorDetail } from '../../core/errors/detail.js';
 import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Install, Installed, WrappedRsa, GenerateRsa } from './hsm.js';
+import type { Install, Installed, UnmaskedKey, WrappedRsa, GenerateRsa } from './hsm.js';
 import type { MaskingContext } from './masking.js';
-import { writeCopy } from './write-copy.js';
+import { writeCopyForUse } from './write-copy.js';
 
 type Result = Installed | WrappedRsa;
 
@@ -113,19 +113,21 @@ export class Installer {
     this.#masking = masking;
   }
 
-  readonly install: Install = async (masked, deadline) => {
-    if (!this.#writing.isReady) return this.#writeHere(masked);
-    // copied, because the frame's memory is reused and a view would transfer the whole chunk
-    const work = { masked: Uint8Array.from(masked) };
-    return (await this.#writing.request(work, deadline)) as Installed;
+  readonly install: Install = async (key, deadline) => {
+    if (!this.#writing.isReady) return this.#writeHere(key);
+    return (await this.#writing.request({ key }, deadline)) as Installed;
   };
 
   readonly generateRsa: GenerateRsa = async (make, deadline) =>
     (await this.#generating.request({ make }, deadline)) as WrappedRsa;
 
-  #writeHere(masked: Uint8Array): Installed {
+  /**
+   * Only these first keys get a working copy at once. Thousands of keys that may never be used
+   * would cost 9 KiB each on every HSM.
+   */
+  #writeHere(key: UnmaskedKey): Installed {
     const begin = monotonicOfProcess();
-    const installed = writeCopy(this.#masking(), masked);
+    const installed = writeCopyForUse(this.#masking(), key);
     this.#writingMs += monotonicOfProcess() - begin;
     if (this.#writingMs > WRITING_BEFORE_THREAD_MS) this.#writing.start();
     return installed;

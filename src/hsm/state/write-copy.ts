@@ -1,38 +1,55 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { unwrapToToken } from '../token/keys/wrapping.js';
+import { AES_256 } from '../token/key-kind.js';
+import { storeWorkingCopy, unwrapToToken, unwrapWorkingCopy } from '../token/keys/wrapping.js';
 import { destroyObject } from '../token/objects.js';
 import type { Handle, Token } from '../token/token.js';
-import type { KeyRecord } from '../authority/records.js';
-import type { Installed } from './hsm.js';
-import { unmask, type MaskingContext } from './masking.js';
+import { decodeKeyRecord, type KeyRecord } from '../authority/records.js';
+import type { Installed, UnmaskedKey } from './hsm.js';
+import type { MaskingContext } from './masking.js';
 import { getKeyKind, proveCopy } from './proofs.js';
 
 /**
- * Unwraps a masked key onto the token and verifies the copy's proof, which takes milliseconds. A
- * copy that fails is destroyed.
+ * Unwraps a key onto the token and verifies the copy's proof, which takes milliseconds. A copy that
+ * fails is destroyed.
  */
-export function writeCopy(context: MaskingContext, masked: Uint8Array): Installed {
-  const { token } = context;
-  const { object, record } = unmask(context, masked);
+export function writeCopy({ token, masking }: MaskingContext, key: UnmaskedKey): Installed {
+  const record = decodeKeyRecord(key.record);
   const kind = getKeyKind(record);
   if (!kind)
     throw new KeyspanError(
       'HsmBadRecord',
       'this kind of key cannot be stored as a key object on the token',
     );
-  const named = { recordBytes: object.record, label: record.label };
-  const handle = unwrapToToken(token, context.masking.wrap, object.blob, named, kind);
-  const proof = proveOrDestroy(token, handle, record);
-  if (equalConstantTime(proof, record.proof)) return { handle, record: object.record, proof };
-  destroyObject(token, handle);
-  throw new KeyspanError('HsmKeyUnproven');
+  const named = { recordBytes: key.record, label: record.label };
+  const handle = unwrapToToken(token, masking.wrap, key.blob, named, kind);
+  return { handle, proof: proveOrDestroy(token, handle, record) };
 }
 
-/** Computes the proof of a copy, and destroys the copy if that fails. */
+/**
+ * Like `writeCopy`. For a symmetric KMS key, it also returns the object in memory from which the
+ * token's copy was made, so that the key's first use need not make a working copy.
+ */
+export function writeCopyForUse(context: MaskingContext, key: UnmaskedKey): Installed {
+  const record = decodeKeyRecord(key.record);
+  if (record.kind !== 'aes-256') return writeCopy(context, key);
+  const { token, masking } = context;
+  const hot = unwrapWorkingCopy(token, masking.wrap, key.blob, AES_256);
+  try {
+    const handle = storeWorkingCopy(token, hot, { recordBytes: key.record, label: record.label });
+    return { handle, proof: proveOrDestroy(token, handle, record), hot };
+  } catch (error) {
+    destroyObject(token, hot);
+    throw error;
+  }
+}
+
+/** Computes a token object's proof, and destroys the object unless it matches the record. */
 function proveOrDestroy(token: Token, handle: Handle, record: KeyRecord): Buffer {
   try {
-    return proveCopy(token, handle, record);
+    const proof = proveCopy(token, handle, record);
+    if (!equalConstantTime(proof, record.proof)) throw new KeyspanError('HsmKeyUnproven');
+    return proof;
   } catch (error) {
     destroyObject(token, handle);
     throw error;

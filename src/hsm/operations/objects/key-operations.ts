@@ -21,7 +21,7 @@ import { findHeld } from '../../state/held-keys.js';
 import { isSealed, type SealedKey } from '../../state/sealed-keys.js';
 import type { Keyring } from '../../state/keyring.js';
 import { toKeyNote, type KeyNote } from '../../state/manifest.js';
-import type { Hsm } from '../../state/hsm.js';
+import type { Hsm, UnmaskedKey } from '../../state/hsm.js';
 import { mask, openSecret, sealSecret, unmask } from '../../state/masking.js';
 import { proveSecret } from '../../state/proofs.js';
 import { decodeKeyRecord, type KeyRecord } from '../../authority/records.js';
@@ -127,6 +127,8 @@ export async function insert(
   const deadline = deadlineIn(timeoutMs);
   const { object, record } = unmask(hsm.masking, fields.masked);
   enforce(checkTransfer(session, record));
+  // copied, because the frame's memory is reused and a view would send a thread the whole chunk
+  const key = { record: Uint8Array.from(object.record), blob: Uint8Array.from(object.blob) };
   // there must be no await between this check and adding the `installing` entry below
   while (hsm.installing.has(record.id)) await hsm.installing.get(record.id);
   checkDeadline(deadline);
@@ -136,7 +138,7 @@ export async function insert(
     return { keyId: record.id, revision: record.revision, proof: record.proof };
   }
   if (isSealed(record)) return insertSealed(hsm, record, object.blob);
-  const work = install(hsm, fields.masked, deadline);
+  const work = install(hsm, key, deadline);
   const settled = work
     .then(ignoreOutcome, ignoreOutcome)
     .finally(() => hsm.installing.delete(record.id));
@@ -148,13 +150,15 @@ const ignoreOutcome = (): void => undefined;
 
 async function install(
   hsm: Hsm,
-  masked: Uint8Array,
+  key: UnmaskedKey,
   deadline: Deadline,
 ): Promise<HsmResults['insert']> {
-  const installed = await hsm.install(masked, deadline);
-  const record = decodeKeyRecord(installed.record);
-  hsm.member.keyring.add(record, Buffer.from(installed.handle), 'good');
-  return { keyId: record.id, revision: record.revision, proof: installed.proof };
+  const { handle, proof, hot } = await hsm.install(key, deadline);
+  const record = decodeKeyRecord(key.record);
+  const { keyring } = hsm.member;
+  const entry = keyring.add(record, Buffer.from(handle), 'good');
+  if (hot) keyring.adoptCopy(entry, hot);
+  return { keyId: record.id, revision: record.revision, proof };
 }
 
 function confirmExisting(hsm: Hsm, known: KeyRecord, record: KeyRecord): HsmResults['insert'] {
