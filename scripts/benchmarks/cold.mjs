@@ -113,6 +113,9 @@ const startInPython =
       PATH: process.env.PATH,
       HOME: dirname(folder),
       TMPDIR: folder,
+      // the network namespace does not hide Docker's socket, and MiniStack removes containers
+      DOCKER_HOST: `unix://${join(folder, 'no-docker')}`,
+      AWS_EC2_METADATA_DISABLED: 'true',
       ...toVariables(port),
     };
     return spawn(python, ['-m', module], { env, cwd: folder, stdio: 'ignore' });
