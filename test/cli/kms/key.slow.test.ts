@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { formatKeyTable } from '../../../src/cli/kms/key-text.js';
+import { keyspan } from '../../support/daemon/command.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { policy } from '../../support/aws/principals-fixture.js';
 import { query } from '../../support/aws/query-client.js';
@@ -17,6 +18,22 @@ test('an empty list says how to create a key', async () => {
   const stderr = expect.stringContaining('keyspan key create');
   expect(await run('key list')).toEqual({ code: 0, stdout: '', stderr });
   expect(await run('key list --json')).toEqual({ code: 0, stdout: '[]\n', stderr: '' });
+});
+
+test('a command gives Node.js no CA, with which it would parse its public roots', async () => {
+  const spy = join(home, 'spy.cjs');
+  writeFileSync(
+    spy,
+    `const tls = require('node:tls');
+    const { connect } = tls;
+    tls.connect = (options) => {
+      console.error(JSON.stringify(options.ca));
+      return connect(options);
+    };`,
+  );
+  const env = { NODE_OPTIONS: `--require ${spy}` };
+  const outcome = await keyspan(['call', 'ListKeys'], { home, env });
+  expect(outcome).toMatchObject({ code: 0, stderr: '[]\n' });
 });
 
 describe('key create', () => {
