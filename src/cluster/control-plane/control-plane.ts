@@ -1,9 +1,9 @@
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { isClusterId, type BackupId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import { claim, isCsrPending, prepareClaim, type Claim } from './claiming.js';
+import { prepareClaim, type Claim } from './claiming.js';
 import {
   dueAt,
   findPendingRollback,
@@ -19,11 +19,11 @@ import { createHsm } from './create-hsm.js';
 import { checkClusterDeletion, checkHsmDeletion } from './deletion-rules.js';
 import { removeHsmWhenDue } from './hsm-removal.js';
 import type { ControlPlaneOptions, CreationContext } from './options.js';
-import { wrongState } from './refusals.js';
+import { initializeCluster } from './initialization.js';
 import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clusters.js';
 import { changeHsmType } from './migration.js';
 import { finishRollback } from './rollback.js';
-import { markPremature, waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
+import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
 import { listHsmSteps } from './hsm-steps.js';
 import { readSourceBackup } from './source-backup.js';
 
@@ -72,23 +72,7 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async initialize(cluster: RunningCluster, signed: Claim): Promise<void> {
-    const { steady, timeScale } = this.#options;
-    const nowMs = steady();
-    const { record } = cluster;
-    const state = shownState(record, nowMs);
-    const isEarly = isCsrPending(cluster, nowMs);
-    const markIfEarly = (error: unknown): unknown =>
-      isEarly && isKeyspanError(error) ? markPremature(error) : error;
-    if (state !== 'UNINITIALIZED') throw markIfEarly(wrongState(record, state));
-    const dueMs = dueAt('initialize', nowMs, timeScale);
-    const initialized = (now: ClusterRecord): ClusterRecord => ({
-      ...now,
-      state: 'INITIALIZE_IN_PROGRESS',
-      dueMs,
-    });
-    await claim(cluster, signed, initialized, this.#options.simulated()).catch((error: unknown) => {
-      throw markIfEarly(error);
-    });
+    await initializeCluster(cluster, signed, this.#options);
     this.#options.claimed(cluster.id);
   }
 
