@@ -11,19 +11,12 @@ import { Runner } from '../runner/runner.js';
 import { readDrillBaseline } from './baseline.js';
 import type { ObservedRun } from './observed-run.js';
 import { findObstacle } from './obstacles.js';
+import { judgeDrill } from './outcome.js';
 import { validateDrillPlan, type DrillPlan } from './plan.js';
 import { clearProgress, showNormalRun } from './progress.js';
 import { formatJunit, formatReport } from './report-text.js';
 import { RowCollector } from './row-collector.js';
-import {
-  hasFailed,
-  isNewFailure,
-  showsNothing,
-  summarizeRun,
-  toSavedReport,
-  type DrillReport,
-  type DrillRow,
-} from './rows.js';
+import { summarizeRun, toSavedReport, type DrillReport } from './rows.js';
 import { runNormally, type Drill } from './runs.js';
 import { scheduleRuns } from './schedule.js';
 
@@ -66,17 +59,19 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
 
   const collector = new RowCollector(drill, normal, schedule);
   await collector.collect();
-  const rows = collector.rows
-    .map((row) => (drill.strict ? requireResult(row) : row))
-    .map((row): DrillRow => (hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row));
   const { stopped } = collector;
   const interrupted = runner.signal.aborted;
   const isComplete = !stopped && !interrupted;
+  const { rows, passed } = judgeDrill(collector.rows, {
+    strict: drill.strict,
+    isAccepted,
+    isComplete,
+  });
   return {
     ...report,
     ...schedule.untested,
     gaps: [...report.gaps, ...collector.gaps],
-    passed: isComplete && allowsPass(rows),
+    passed,
     stopped,
     ...(interrupted && { interrupted }),
     rows,
@@ -97,18 +92,6 @@ function startReport(command: readonly string[], normal: ObservedRun): DrillRepo
     notApplicable: [],
     notHit: [],
   };
-}
-
-/** `--strict` fails a row that was not reached or is inconclusive. */
-function requireResult(row: DrillRow): DrillRow {
-  return showsNothing(row) && !hasFailed(row) ? { ...row, required: true } : row;
-}
-
-function allowsPass(rows: readonly DrillRow[]): boolean {
-  if (rows.some(isNewFailure)) return false;
-  // an inconclusive row with probes has still shown that the server answers
-  if (rows.some(({ result, probes }) => result === 'inconclusive' && probes)) return true;
-  return !rows.every(showsNothing);
 }
 
 async function reportOnRole({ record, code }: ObservedRun, { home }: Installation): Promise<void> {

@@ -7,7 +7,8 @@ import { listLastLines } from '../runner/output-log.js';
 import { FAILURES } from './failures.js';
 import { formatLaterCalls } from './later-calls.js';
 import { formatCall, formatResult } from './row-text.js';
-import { describeLastingError, hasFailed, nameCall, type DrillRow } from './rows.js';
+import { hasFailed } from './outcome.js';
+import { describeLastingError, nameCall, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
 import { hasNotRecovered } from './verdict.js';
 

@@ -12,6 +12,7 @@ import { advise, warnOfSecondKey } from './advice.js';
 import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
+import { hasFailed } from './outcome.js';
 import type { Probes } from './probing.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
@@ -169,20 +170,6 @@ function warnOfLastingError(verdict: Verdict, { isJava = false }): string | unde
   return text && `The program kept up with the normal run, but ${text}`;
 }
 
-export function hasFailed({ run, result, required, probes }: DrillRow): boolean {
-  if (required) return true;
-  if (result !== 'not reached') return result === 'failed' || result === 'hung';
-  // a command that fails before the failure is injected must not look good
-  if (probes && probes.failed > 0) return true;
-  return run !== undefined && run.code !== 0;
-}
-
-export const showsNothing = ({ result }: DrillRow): boolean =>
-  result === 'not reached' || result === 'inconclusive';
-
 /** Whether the report explains a row, even if it has passed. */
 export const needsAttention = (row: DrillRow): boolean =>
   hasFailed(row) || row.unfinished === true || hasNotRecovered(row.recovery);
-
-/** Whether a row fails the drill. */
-export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;

@@ -1,0 +1,47 @@
+// Decides from its rows whether a drill has passed. Pure.
+import type { DrillRow } from './rows.js';
+
+interface Demands {
+  readonly strict: boolean | undefined;
+  /** whether the baseline has the same failure */
+  readonly isAccepted: (row: DrillRow) => boolean;
+  /** false if the drill was stopped or interrupted */
+  readonly isComplete: boolean;
+}
+
+/** @returns also the rows, marked as required or accepted */
+export function judgeDrill(
+  collected: readonly DrillRow[],
+  { strict, isAccepted, isComplete }: Demands,
+): { rows: DrillRow[]; passed: boolean } {
+  const rows = collected
+    .map((row) => (strict ? requireResult(row) : row))
+    .map((row): DrillRow => (hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row));
+  return { rows, passed: isComplete && allowsPass(rows) };
+}
+
+/** `--strict` fails a row that was not reached or is inconclusive. */
+function requireResult(row: DrillRow): DrillRow {
+  return showsNothing(row) && !hasFailed(row) ? { ...row, required: true } : row;
+}
+
+function allowsPass(rows: readonly DrillRow[]): boolean {
+  if (rows.some(isNewFailure)) return false;
+  // an inconclusive row with probes has still shown that the server answers
+  if (rows.some(({ result, probes }) => result === 'inconclusive' && probes)) return true;
+  return !rows.every(showsNothing);
+}
+
+export function hasFailed({ run, result, required, probes }: DrillRow): boolean {
+  if (required) return true;
+  if (result !== 'not reached') return result === 'failed' || result === 'hung';
+  // a command that fails before the failure is injected must not look good
+  if (probes && probes.failed > 0) return true;
+  return run !== undefined && run.code !== 0;
+}
+
+export const showsNothing = ({ result }: DrillRow): boolean =>
+  result === 'not reached' || result === 'inconclusive';
+
+/** Whether a row fails the drill. */
+export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;
