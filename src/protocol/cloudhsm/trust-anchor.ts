@@ -279,10 +279,18 @@ function checkSigned(
     refuse("The public key of SignedCert does not match the cluster's CSR.");
   }
   const by = lowercaseName(issuer.name);
-  if (!namesIssuer(signed, issuer)) {
+  // `namesIssuer` also compares key identifiers, so it fails for a namesake with another key
+  const isNamed = namesIssuer(signed, issuer);
+  if (!isNamed && signed.x509.issuer !== issuer.x509.subject) {
     refuse(`SignedCert was not issued by ${by}: it names another issuer.`);
   }
   if (!isSignedBy(signed, issuer)) {
     refuse(`SignedCert was not signed with the key of ${by}.`);
+  }
+  if (!isNamed) {
+    refuse(
+      `SignedCert was signed with the key of ${by}, but its extensions do not fit that ` +
+        'certificate. Check its Authority Key Identifier.',
+    );
   }
 }
