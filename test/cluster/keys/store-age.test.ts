@@ -176,6 +176,43 @@ test('a repair waits for starting HSMs, but not forever', async () => {
   await age.settled();
 });
 
+describe.each([0, 1, 2])('if only HSM %i of three', (odd) => {
+  /** The store was opened at revision 1, and has had four commits since. */
+  async function compareThree(changes: Partial<RememberingToken>): Promise<void> {
+    restart(1);
+    for (const key of ['a', 'b', 'c', 'd', 'e']) await write(key);
+    for (const at of [0, 1, 2]) {
+      token = new RememberingToken();
+      Object.assign(token, { store: store.id, stamp: 1 }, at === odd && changes);
+      await compare();
+    }
+  }
+
+  test.each([
+    [{ stamp: 0 }, false],
+    [{ stamp: 2 }, true],
+    [{ stamp: 6 }, true],
+    [{ recordStamp: 2 }, false],
+    [{ recordStamp: 3 }, true],
+    [{ store: null }, false],
+    [{ store: 'another' }, true],
+  ])('has %j, the store is behind: %s', async (changes, isBehind) => {
+    await compareThree(changes);
+    expect(age.isBehind).toBe(isBehind);
+  });
+
+  test.each(['stamp', 'recordStamp'])(
+    'has an adoption in its %s, the next follows it',
+    async (field) => {
+      adoption = 2;
+      const stamp = age.watermarkAt(1);
+      adoption = 0;
+      await compareThree({ [field]: stamp });
+      expect(age.nextAdoption()).toBe(3);
+    },
+  );
+});
+
 describe('with several machines', () => {
   /** Elects a leader after some writes that are no leader's, such as those of leases. */
   async function elect(): Promise<Term> {
