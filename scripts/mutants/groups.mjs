@@ -1,5 +1,6 @@
-// The files that decide who gets in, who may use a key, which certificates are trusted, and when a
-// key is safe, lost or deleted. Only a group's own tests run against its mutants, in this order.
+// The files that decide who gets in, who may use a key, which certificates are trusted, when a key
+// is safe, lost or deleted, and whether a verdict is a pass. Only a group's own tests run against
+// its mutants, in this order.
 export const GROUPS = [
   {
     name: 'callers',
@@ -146,6 +147,7 @@ export const GROUPS = [
     files: ['src/protocol/cloudhsm/trust-anchor.ts'],
     tests: [
       'test/protocol/cloudhsm/mtls-anchor.test.ts',
+      'test/protocol/cloudhsm/claim-chain.test.ts',
       'test/protocol/cloudhsm/trust-anchor.test.ts',
     ],
   },
@@ -217,5 +219,54 @@ export const GROUPS = [
       'test/cluster/keys/store-age.test.ts',
       'test/cluster/control-plane/deletion-rules.test.ts',
     ],
+  },
+  {
+    name: 'initialization',
+    files: ['src/cluster/control-plane/initialization.ts', 'src/cluster/control-plane/claiming.ts'],
+    tests: [
+      'test/cluster/control-plane/initialization.test.ts',
+      'test/cluster/control-plane/claiming.test.ts',
+    ],
+  },
+  {
+    name: 'signatures',
+    files: [
+      'src/auth/callers/sigv4.ts',
+      'src/auth/callers/presigned.ts',
+      'src/protocol/aws/canonical-request.ts',
+    ],
+    tests: [
+      'test/protocol/aws/canonical-request.test.ts',
+      'test/auth/callers/signature-rules.test.ts',
+      'test/auth/callers/presigned.test.ts',
+      'test/auth/callers/sigv4.test.ts',
+    ],
+  },
+  {
+    name: 'verdicts',
+    files: [
+      'src/verdicts/analysis/evidence.ts',
+      'src/verdicts/check/verdict.ts',
+      'src/verdicts/drill/verdict.ts',
+      'src/verdicts/drill/outcome.ts',
+      'src/verdicts/permissions/learn.ts',
+      'src/verdicts/permissions/expected-denials.ts',
+      'src/verdicts/xks-check/judge.ts',
+      'src/verdicts/xks-check/outcomes.ts',
+    ],
+    tests: [
+      'test/verdicts/check/verdict.test.ts',
+      'test/verdicts/drill/verdict.test.ts',
+      'test/verdicts/permissions/verdict.test.ts',
+      'test/verdicts/xks-check/judge.test.ts',
+      'test/verdicts/check/summary-text.test.ts',
+      'test/verdicts/check/report-markup.test.ts',
+      'test/verdicts/drill/symptoms.test.ts',
+    ],
+  },
+  {
+    name: 'review',
+    files: ['src/verdicts/review/review.ts'],
+    tests: ['test/verdicts/review/verdict.test.ts', 'test/verdicts/review/review.test.ts'],
   },
 ];
