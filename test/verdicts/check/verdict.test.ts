@@ -1,6 +1,7 @@
 // Whether `keyspan check` passes a record.
 import { expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
+import { explainMissingEvidence, formatFailures } from '../../../src/verdicts/analysis/evidence.js';
 import type { Baseline } from '../../../src/verdicts/check/baseline.js';
 import {
   findObstacle,
@@ -170,6 +171,29 @@ test.each<[string, Changes, Partial<Demands>?]>([
   ['a program follows the set-up', { calls: { programs: { 'softhsm2-util': 1, app: 1 } } }],
 ])('there is enough evidence if %s', (_, changes, demands) => {
   expect(isClean(judge(changes, demands))).toBe(true);
+});
+
+test.each([
+  [{ callCount: 1 }, undefined],
+  [{ callCount: 0 }, 'No call reached Keyspan'],
+  [{ callCount: 2, drill: { programs: ['keyspan', 'app'] } }, undefined],
+  [{ callCount: 2, drill: { programs: ['keyspan'] } }, 'Only set-up commands'],
+])('the record %j of a drill or a role lacks evidence: %s', (fields, words) => {
+  const requests = { requests: 0, setUpRequests: 0, findings: [], notes: [] };
+  const missing = explainMissingEvidence({ requests, ...fields } as never, {});
+  expect(missing).toEqual(words && expect.stringContaining(words));
+});
+
+test('failed requests are added up, and the most frequent come first', () => {
+  const failed = ['Sign', 'Verify', 'Verify'].map((action) => ({
+    action,
+    error: 'Denied',
+    count: 1,
+  }));
+  expect(formatFailures({ failures: failed } as never)).toEqual([
+    'Failed requests: Verify Denied (2), Sign Denied (1)',
+  ]);
+  expect(formatFailures({})).toEqual([]);
 });
 
 test('the list of waste is full with accepted and fresh notes together', () => {

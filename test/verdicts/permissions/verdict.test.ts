@@ -1,5 +1,6 @@
 // What `keyspan permissions` concludes from the runs of a command.
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { ALLOW_EVERYTHING } from '../../../src/protocol/keyspan/role-actions.js';
 import { compareWithRole } from '../../../src/verdicts/permissions/compare.js';
 import { learnPolicy } from '../../../src/verdicts/permissions/learn.js';
 import type { RecordedRuns } from '../../../src/verdicts/permissions/recorded-runs.js';
@@ -54,7 +55,8 @@ test("the printed policy has the role's needs in both runs, and is the one prove
   const { code, stdout, stderr, policies } = await play(learnPolicy, script);
   expect(code).toBe(0);
   expect(JSON.parse(stdout).Statement).toMatchObject([{ Action: [SIGN, VERIFY] }]);
-  expect(policies[2]).toEqual(JSON.parse(stdout));
+  const everything = JSON.parse(ALLOW_EVERYTHING);
+  expect(policies).toEqual([everything, everything, JSON.parse(stdout)]);
   expect(stderr).toContain('passed with only this policy');
   expect(stderr).toMatch(/kms:Encrypt/);
   expect(stderr).not.toMatch(/not proved|passed anyway/);

@@ -1,6 +1,7 @@
 // Whether `keyspan cluster review` passes a cluster.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { DAY_MS } from '../../../src/core/clock.js';
+import { REVIEW_RULES } from '../../../src/verdicts/review/review.js';
 import {
   admin,
   BACKUP,
@@ -82,6 +83,7 @@ test('an unknown value leaves a rule in doubt, and hides none of its findings', 
 test.each<[object, RegExp[]]>([
   [withCluster({ State: 'UNINITIALIZED' }), [/^hsm-identity, because/, /^invalid-claim, because/]],
   [withCluster({ State: 'INITIALIZED' }), []],
+  [{ backups: { Backups: [] } }, []],
   [withCluster({ State: 'DELETE_IN_PROGRESS' }), [/not DELETE_IN_PROGRESS/]],
   [
     { ...withBackupIn('CREATE_IN_PROGRESS'), ...withCluster({ CreateTimestamp: NOW / 1_000 }) },
@@ -112,4 +114,35 @@ test('ages go by the date of the files, unless they describe something newer', a
 test("an active cluster's claim cannot be verified", async () => {
   const plan = { certificates: { signedCert: '' } };
   await expect(review({}, plan)).rejects.toThrow('only for an UNINITIALIZED cluster');
+});
+
+function replaceAdviceRule() {
+  const judge = vi.spyOn(REVIEW_RULES['certificate-expiry'], 'judge');
+  onTestFinished(() => judge.mockRestore());
+  return judge;
+}
+
+test("a rule's second issue can make a fault of its advice", async () => {
+  const issue = { text: '', repair: () => undefined };
+  replaceAdviceRule().mockReturnValue([issue, { ...issue, isFault: true }]);
+  const { rules, findings, passed } = await review({}, { production: false });
+  expect(rules.find(({ id }) => id === 'certificate-expiry')?.result).toBe('fault');
+  expect([passed, ...findings.map(({ fails }) => fails)]).toEqual([false, true, false]);
+});
+
+test('a bug in a rule ends the review', async () => {
+  const bug = new TypeError('a bug');
+  replaceAdviceRule().mockImplementation(() => {
+    throw bug;
+  });
+  await expect(review({})).rejects.toBe(bug);
+});
+
+test('a rule does not pass if the last user cannot be read', async () => {
+  const { rules, passed } = await review(withUsers({ username: 5 }), { production: false });
+  expect(rules.find(({ id }) => id === 'user-locked')).toMatchObject({
+    result: 'not checked',
+    reason: expect.stringContaining('user list'),
+  });
+  expect(passed).toBe(false);
 });
