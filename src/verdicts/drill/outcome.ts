@@ -1,5 +1,6 @@
 // Decides from its rows whether a drill has passed. Pure.
 import type { DrillRow } from './rows.js';
+import { hasNotRecovered } from './verdict.js';
 
 interface Demands {
   readonly strict: boolean | undefined;
@@ -45,3 +46,7 @@ export const showsNothing = ({ result }: DrillRow): boolean =>
 
 /** Whether a row fails the drill. */
 export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;
+
+/** Whether the report explains a row, even if it has passed. */
+export const needsAttention = (row: DrillRow): boolean =>
+  hasFailed(row) || row.unfinished === true || hasNotRecovered(row.recovery);

@@ -5,8 +5,8 @@ import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { formatDetails, formatOutput } from './row-finding.js';
 import { formatCall, formatPlace, formatResult } from './row-text.js';
-import { isNewFailure, showsNothing } from './outcome.js';
-import { needsAttention, type DrillReport, type DrillRow } from './rows.js';
+import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
+import type { DrillReport, DrillRow } from './rows.js';
 import { hasNotRecovered } from './verdict.js';
 
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';

@@ -6,8 +6,8 @@ import { explainLostDaemon } from '../runner/lost-daemon.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';
 import { formatRepetition } from './plan.js';
 import { showRun } from './progress.js';
-import { hasFailed } from './outcome.js';
-import { describeFailure, judgeRun, needsAttention, type DrillRow } from './rows.js';
+import { hasFailed, needsAttention } from './outcome.js';
+import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
 import { nameOwnCall, type Schedule } from './schedule.js';
 

@@ -1,5 +1,6 @@
 // The cells of a row in a drill's table. Scripts search for their words.
-import { nameCall, needsAttention, type DrillRow } from './rows.js';
+import { needsAttention } from './outcome.js';
+import { nameCall, type DrillRow } from './rows.js';
 
 export const formatCall = ({ injected, java }: DrillRow): string =>
   nameCall(injected?.call ?? '', { isJava: java });

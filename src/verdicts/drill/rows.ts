@@ -12,7 +12,6 @@ import { advise, warnOfSecondKey } from './advice.js';
 import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
-import { hasFailed } from './outcome.js';
 import type { Probes } from './probing.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
@@ -169,7 +168,3 @@ function warnOfLastingError(verdict: Verdict, { isJava = false }): string | unde
   const text = describeLastingError(verdict, { isJava });
   return text && `The program kept up with the normal run, but ${text}`;
 }
-
-/** Whether the report explains a row, even if it has passed. */
-export const needsAttention = (row: DrillRow): boolean =>
-  hasFailed(row) || row.unfinished === true || hasNotRecovered(row.recovery);

@@ -1,6 +1,6 @@
 // What one run of a drill has shown, and whether the rows together are a pass.
 import { describe, expect, test } from 'vitest';
-import { judgeDrill } from '../../../src/verdicts/drill/outcome.js';
+import { judgeDrill, needsAttention } from '../../../src/verdicts/drill/outcome.js';
 import { findRecovery, findVerdict } from '../../../src/verdicts/drill/verdict.js';
 
 const call = 'kms:Sign';
@@ -176,4 +176,13 @@ describe('a drill', () => {
     ]);
     expect(judgeRows(['unreached, known']).rows).toEqual([ROWS['unreached, known']]);
   });
+});
+
+test.each([
+  [{ result: 'passed', ...RECOVERED }, false],
+  [{ result: 'passed', ...STUCK }, true],
+  [{ result: 'passed', unfinished: true }, true],
+  [{ result: 'failed', accepted: true }, true],
+])('the report explains the row %j: %s', (row, isExplained) => {
+  expect(needsAttention(row as never)).toBe(isExplained);
 });
