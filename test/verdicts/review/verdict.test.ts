@@ -146,3 +146,12 @@ test('a rule does not pass if the last user cannot be read', async () => {
   });
   expect(passed).toBe(false);
 });
+
+test('a rule that finds nothing among the readable users has not passed', async () => {
+  replaceAdviceRule().mockImplementation(({ evidence }) => {
+    evidence.find('users');
+    return [];
+  });
+  const { rules } = await review(withUsers({ username: 5 }));
+  expect(rules.find(({ id }) => id === 'certificate-expiry')?.result).toBe('not checked');
+});
