@@ -76,9 +76,10 @@ function detectFormat(file: Uint8Array, spec: SecretKeySpec): MaterialFormat {
   const format = isHexSecret(text) ? 'hex' : 'base64';
   // a mistake would have changed the length, which is fixed for AES
   if (!mistake || (spec === 'AES_256' && hasSecretLength(secret, spec))) return format;
-  const override = `Correct the file. If all of it is the secret in ${format}, add --format ${format}`;
+  const override = `If all of the file is the secret in ${format}, add --format ${format}`;
   const isPrefixed = format === 'base64' && decodeAs(file, 'hex');
-  throw new InputError(`${mistake}. ${isPrefixed ? PREFIX_ADVICE : override}`);
+  const advice = isPrefixed ? PREFIX_ADVICE : `Correct that. ${override}`;
+  throw new InputError(`${mistake}. ${advice}`);
 }
 
 const PREFIX_ADVICE = "For a secret, add --format hex. For a wallet's key, give its --spec";
