@@ -7,6 +7,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { Unchecked, UnknownValue } from './evidence.js';
 import { countByZone, countSurvivors, findExpiry, parseCertificates, type Case } from './case.js';
+import { findAuthorities } from './authorities.js';
 import { buildChain } from './chain.js';
 import { expiresSoon, listExpiries } from './expiry.js';
 import {
@@ -111,9 +112,13 @@ async function* judgeClaim(given: Case): AsyncIterable<Issue> {
   }
 }
 
-function* judgeExpiry({ cluster, certificates, atMs }: Case): Iterable<Issue> {
+function* judgeExpiry(given: Case): Iterable<Issue> {
+  const { cluster, certificates, atMs } = given;
   const own = cluster.Certificates?.ClusterCertificate ?? certificates.signedCert;
-  const chains = { signedCert: own, trustAnchor: certificates.trustAnchor };
+  const chains = {
+    signedCert: own,
+    trustAnchor: certificates.trustAnchor ?? findAuthorities(given),
+  };
   for (const { about, text, hasExpired } of listExpiries(chains, atMs)) {
     yield { about, text, isFault: hasExpired, repair: replaceCertificate };
   }
@@ -206,11 +211,11 @@ export const CLUSTER_RULES = {
     hasFaults: true,
     title: 'a certificate that expires within a year',
     problem: 'A certificate of the cluster has expired, or expires within a year',
-    expectation: "The cluster's certificate is valid for another year",
+    expectation: "The cluster's certificate, and its CAs in the evidence, last another year",
     harm: 'A cluster is initialized only once, so its certificate cannot be replaced afterwards.',
     example:
       'the review gives advice if a certificate expires in 200 days, and reports a fault if it ' +
-      'has expired.',
+      'has expired. See also [Certificates](#certificates).',
     source: 'inferred. It is not known what AWS does when the certificate expires',
     exempt: unlessHsms,
     judge: judgeExpiry,
