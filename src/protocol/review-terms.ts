@@ -61,14 +61,14 @@ function shorten(findings: readonly Headline[]): readonly Headline[] {
   return [...findings.slice(0, FINDINGS_SHOWN_MAX), { ...next, text }];
 }
 
-/** The findings that no baseline accepts, and then what the results do not show. */
+/** What the results do not show comes first, so that no list of findings can bury it. */
 export function listHeadlines({ findings, rules }: Review): Headline[] {
   const open = findings.filter(({ accepted }) => !accepted);
   const ids = new Set(open.map(({ rule }) => rule));
   const notes = rules.flatMap(({ id, caveat }): Headline[] =>
     caveat === undefined ? [] : [{ kind: 'note', rule: id, text: caveat }],
   );
-  return [...[...ids].flatMap((id) => shorten(open.filter(({ rule }) => rule === id))), ...notes];
+  return [...notes, ...[...ids].flatMap((id) => shorten(open.filter(({ rule }) => rule === id)))];
 }
 
 /** Says how to collect the cluster's keys, if the review lacks them. */

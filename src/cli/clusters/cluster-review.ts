@@ -14,7 +14,8 @@ import type { NamedCertificates } from '../../verdicts/review/case.js';
 import { writeOutputFile, requireDistinct } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, printResult } from '../../terminal/output.js';
-import { formatCommands, listInputs, readFolder, saveFolder } from './review-evidence.js';
+import { formatCommands } from './collecting-script.js';
+import { listInputs, readFolder, saveFolder } from './review-evidence.js';
 import { formatJunit, formatReview } from '../../verdicts/review-report.js';
 import {
   addTextToJobSummary,

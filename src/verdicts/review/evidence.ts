@@ -32,7 +32,14 @@ export const isOtherUser =
     isOther(user['username'], ...names);
 
 /** These have no pages, so a second one is from another time or another cluster. */
-const UNPAGED: readonly OutputName[] = ['users', 'quorums', 'anchors', 'enforcement', 'trials'];
+const UNPAGED: readonly OutputName[] = [
+  'users',
+  'quorums',
+  'anchors',
+  'enforcement',
+  'trials',
+  'collectedTrials',
+];
 
 export class Evidence {
   /** the files and items that could not be used, and the lists that are incomplete */

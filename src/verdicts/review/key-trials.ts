@@ -4,11 +4,31 @@ import { count } from '../analysis/record-text.js';
 import type { Case } from './case.js';
 import { isOther, Unchecked } from './evidence.js';
 import type { Item } from './outputs.js';
+import { examineFailedKey } from './remedies/failed-key.js';
 import { recoverMaterial } from './remedies/lost-material.js';
 import type { Issue } from './rule.js';
 import { findOwnStore, type Store } from './stores.js';
 
-type TriedKey = Item<'trials'>['Keys'][number];
+type TriedKey = Item<'trials' | 'collectedTrials'>['Keys'][number];
+
+interface Trial {
+  readonly keys: readonly TriedKey[];
+  /** why the account's keys could not be listed */
+  readonly listErrorCode: string | undefined;
+}
+
+/** If both scripts have a result for a key, the one that is later in this list counts. */
+const RESULTS: readonly TriedKey['Result'][] = [
+  'undescribed',
+  'skipped',
+  'working',
+  'untried',
+  'failed',
+  'missing',
+];
+
+const DENIED = 'AccessDeniedException';
+const isDenied = (code: string | undefined): boolean => code === DENIED;
 
 const MISSING_MATERIAL = {
   problem: 'The cluster lacks the material of a KMS key in its key store',
@@ -17,60 +37,124 @@ const MISSING_MATERIAL = {
     'the last cluster or backup that has it.',
 };
 
-/**
- * A trial from before the store has moved says nothing about this cluster.
- * @returns undefined without a trial. Keys that are pending deletion have been given up
- */
-function findTriedKeys({ evidence }: Case, store: Store): TriedKey[] | undefined {
-  const { CustomKeyStoreId, CloudHsmClusterId } = store;
-  const trial = evidence
-    .listKnown('trials', (unread) => isOther(unread['CustomKeyStoreId'], CustomKeyStoreId))
+const FAILED_KEY = {
+  problem: "A KMS key in the cluster's key store does not work",
+  harm:
+    'Nothing that such a key has encrypted can be decrypted now. The cluster may lack its ' +
+    'material, which is lost for good with the last cluster or backup that has it.',
+};
+
+/** A trial from before the store has moved says nothing about this cluster. */
+function findOutput<N extends 'trials' | 'collectedTrials'>(
+  { evidence }: Case,
+  name: N,
+  { CustomKeyStoreId, CloudHsmClusterId }: Store,
+): Item<N> | undefined {
+  return evidence
+    .listKnown(name, (unread) => isOther(unread['CustomKeyStoreId'], CustomKeyStoreId))
     .filter((candidate) => candidate.CustomKeyStoreId === CustomKeyStoreId)
     .find((candidate) => candidate.CloudHsmClusterId === CloudHsmClusterId);
-  return trial?.Keys.filter(({ Reason }) => Reason !== 'PendingDeletion');
 }
 
-const isUntried = ({ Result }: TriedKey): boolean => Result === 'untried';
-const isDisabled = (key: TriedKey): boolean => isUntried(key) && key.Reason === 'Disabled';
+/** @returns undefined without a trial. Keys that are pending deletion have been given up */
+function findTrial(given: Case, store: Store): Trial | undefined {
+  const compared = findOutput(given, 'trials', store);
+  const collected = findOutput(given, 'collectedTrials', store);
+  if (!compared && !collected) return undefined;
+  const byArn = new Map<string, TriedKey>();
+  for (const key of [...(compared?.Keys ?? []), ...(collected?.Keys ?? [])]) {
+    const other = byArn.get(key.KeyArn) ?? key;
+    if (RESULTS.indexOf(key.Result) >= RESULTS.indexOf(other.Result)) byArn.set(key.KeyArn, key);
+  }
+  return {
+    keys: [...byArn.values()].filter(({ Reason }) => Reason !== 'PendingDeletion'),
+    listErrorCode: compared ? undefined : collected?.ListError,
+  };
+}
 
 /** Each key is an issue, so that a baseline which accepts one loss does not hide the next. */
-export function* judgeMaterial(given: Case, store: Store): Iterable<Issue> {
-  for (const { KeyArn, Result } of findTriedKeys(given, store) ?? []) {
-    if (Result !== 'missing') continue;
-    yield {
-      about: `the material of ${lastPart(KeyArn)}`,
-      text: `The cluster lacks the material of ${KeyArn}.`,
-      wording: MISSING_MATERIAL,
-      repair: recoverMaterial,
-    };
+export function* judgeTriedKeys(given: Case, store: Store): Iterable<Issue> {
+  for (const { KeyArn, Result, Reason = 'no reason' } of findTrial(given, store)?.keys ?? []) {
+    if (Result === 'missing') {
+      yield {
+        about: `the material of ${lastPart(KeyArn)}`,
+        text: `The cluster lacks the material of ${KeyArn}.`,
+        wording: MISSING_MATERIAL,
+        repair: recoverMaterial,
+      };
+    } else if (Result === 'failed') {
+      yield {
+        about: `the trial of ${lastPart(KeyArn)}`,
+        text: `The KMS key ${KeyArn} does not work (${Reason}).`,
+        wording: FAILED_KEY,
+        repair: (plan) => examineFailedKey(plan, KeyArn),
+      };
+    }
   }
 }
 
 /** Only Keyspan's own diagnosis gives this reason. */
 export const isLoginRefused = (given: Case, store: Store): boolean =>
-  findTriedKeys(given, store)?.some(({ Reason }) => Reason === 'login-refused') ?? false;
+  findTrial(given, store)?.keys.some(({ Reason }) => Reason === 'login-refused') ?? false;
+
+/** Whether the trial has left a key open for a reason that nobody chose, such as throttling. */
+const isInconclusive = ({ Result, Reason }: TriedKey): boolean =>
+  (Result === 'untried' && Reason !== 'Disabled') ||
+  (Result === 'undescribed' && !isDenied(Reason));
+
+const joinReasons = (keys: readonly TriedKey[]): string =>
+  [...new Set(keys.map(({ Reason = 'no reason' }) => Reason))].join(', ');
 
 /** @throws Unchecked if the trial has not shown a key working that should work */
 export function requireTried(given: Case, store: Store): void {
-  const keys = findTriedKeys(given, store) ?? [];
-  const untried = keys.filter((key) => isUntried(key) && !isDisabled(key));
-  if (untried.length === 0) return;
-  const reasons = new Set(untried.map(({ Reason = 'no reason' }) => Reason));
-  const which = count(untried.length, 'KMS key');
-  throw new Unchecked(`${which} could not be tried (${[...reasons].join(', ')})`);
+  const { keys = [], listErrorCode } = findTrial(given, store) ?? {};
+  if (listErrorCode !== undefined && !isDenied(listErrorCode)) {
+    throw new Unchecked(`the KMS keys could not be listed (${listErrorCode})`);
+  }
+  const open = keys.filter(isInconclusive);
+  if (open.length === 0) return;
+  throw new Unchecked(`${count(open.length, 'KMS key')} could not be tried (${joinReasons(open)})`);
 }
 
-/** The trial is optional, and a key may be disabled on purpose, so neither fails `--strict`. */
+const REASON_WORDS = new Map([
+  ['Disabled', 'disabled'],
+  [DENIED, 'with access denied'],
+  ['TRY_KEYS', 'because of TRY_KEYS=no'],
+]);
+
+function countByReason(keys: readonly TriedKey[]): string {
+  const counts = new Map<string, number>();
+  for (const { Reason = 'no reason' } of keys) counts.set(Reason, (counts.get(Reason) ?? 0) + 1);
+  return [...counts]
+    .map(([reason, total]) => `${total} ${REASON_WORDS.get(reason) ?? `with ${reason}`}`)
+    .join(', ');
+}
+
+/** A key that could not be described may be outside the store, so it is counted separately. */
+function* describeGaps({ keys }: Trial): Iterable<string> {
+  const untried = keys.filter(({ Result }) => Result === 'untried' || Result === 'skipped');
+  if (untried.length > 0) {
+    const verb = untried.length === 1 ? 'was' : 'were';
+    yield `${count(untried.length, 'KMS key')} ${verb} not tried: ${countByReason(untried)}.`;
+  }
+  const undescribed = keys.filter(({ Result }) => Result === 'undescribed');
+  if (undescribed.length > 0) {
+    yield (
+      `${count(undescribed.length, 'KMS key')} of the account could not be described or tried ` +
+      `(${joinReasons(undescribed)}), and may be in the key store.`
+    );
+  }
+}
+
+/** Says how many keys were not tried, or that the evidence does not give their number. */
 export function describeUntriedKeys(given: Case): string | undefined {
   const store = findOwnStore(given);
   if (!store) return undefined;
-  const keys = findTriedKeys(given, store);
-  if (!keys) {
-    return (
-      `The KMS keys of ${store.CustomKeyStoreId} were not tried on this cluster. Add the ` +
-      'key-trials.json that "compare-clusters.sh --try" writes.'
-    );
-  }
-  const { length } = keys.filter(isDisabled);
-  return length > 0 ? `The trial has left out ${count(length, 'disabled KMS key')}.` : undefined;
+  const trial = findTrial(given, store);
+  const id = store.CustomKeyStoreId;
+  const none = `The KMS keys of ${id} were not tried, and their number is unknown.`;
+  if (!trial) return `${none} Collect the evidence again, with a new script from --commands.`;
+  if (trial.listErrorCode !== undefined)
+    return `${none} ListKeys has failed with ${trial.listErrorCode}.`;
+  return [...describeGaps(trial)].join(' ') || undefined;
 }

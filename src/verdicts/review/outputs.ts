@@ -223,6 +223,9 @@ const listedCluster: Schema<Infer<typeof knownOfListed> & { readonly showsSource
 ) => ({ ...knownOfListed(value), showsSource: Object.hasOwn(value as object, 'SourceBackupId') });
 
 /** Only a code is read as the reason, because an error's text may quote a secret. */
+const reason = optional(text({ max: 64, pattern: /^[\w.-]+$/ }));
+
+/** From `compare-clusters.sh` or the daemon, which can see whether a key's material is missing. */
 const trial = open({
   CustomKeyStoreId: word,
   CloudHsmClusterId: text({ max: 1_024, pattern: /^cluster-/ }),
@@ -230,7 +233,22 @@ const trial = open({
     open({
       KeyArn: word,
       Result: oneOf('working', 'missing', 'untried'),
-      Reason: optional(text({ max: 64, pattern: /^[\w.-]+$/ })),
+      Reason: reason,
+    }),
+  ),
+});
+
+/** From the collecting script, which sees only what KMS answers. */
+const collectedTrial = open({
+  CustomKeyStoreId: word,
+  CloudHsmClusterId: text({ max: 1_024, pattern: /^cluster-/ }),
+  /** why ListKeys has failed */
+  ListError: reason,
+  Keys: all(
+    open({
+      KeyArn: word,
+      Result: oneOf('working', 'failed', 'untried', 'skipped', 'undescribed'),
+      Reason: reason,
     }),
   ),
 });
@@ -259,6 +277,7 @@ export const OUTPUTS = {
   routeTables: output('describe-route-tables', 'RouteTables', routeTable),
   keyStores: output('describe-custom-key-stores', 'CustomKeyStores', keyStore),
   trials: output('the trial of the KMS keys', 'KeyStoreTrials', trial),
+  collectedTrials: output("the script's trial of the KMS keys", 'CollectedTrials', collectedTrial),
   users: output('user list', 'users', user),
   quorums: output(
     'list-quorum-values',

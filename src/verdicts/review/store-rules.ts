@@ -10,7 +10,7 @@ import {
   type Case,
 } from './case.js';
 import { isOtherUser, Unchecked } from './evidence.js';
-import { describeUntriedKeys, isLoginRefused, judgeMaterial, requireTried } from './key-trials.js';
+import { describeUntriedKeys, isLoginRefused, judgeTriedKeys, requireTried } from './key-trials.js';
 import { listDeletedSubnets, listFullSubnets, listLostRules, needGroup } from './network.js';
 import { REGION_QUERY } from './outputs.js';
 import { repairKeyStore } from './remedies/key-store.js';
@@ -70,7 +70,7 @@ function* judgeOwnStore(given: Case, store: Store): Iterable<Issue> {
     const text = 'The key store is CONNECTED, but the HSMs refuse its login as kmsuser.';
     yield { about: 'login', text, repair: renewPassword };
   }
-  yield* judgeMaterial(given, store);
+  yield* judgeTriedKeys(given, store);
   const { ConnectionState: state } = store;
   if (state !== 'CONNECTED' && state !== 'FAILED') {
     throw new Unchecked(

@@ -1,5 +1,7 @@
 // What the review makes of the trial of a key store's KMS keys.
+import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
 import { formatJunit, formatReview } from '../../../src/verdicts/review-report.js';
 import { BACKUP, ID, NOW, review } from '../../support/review/saved-outputs.js';
@@ -18,7 +20,16 @@ function tried(keys: object[], more = {}) {
 const reviewWith = (changes: Record<string, unknown>, plan = {}) =>
   review(changeOutputs(changes), plan);
 const findRule = ({ rules }: Review) => rules.find(({ id }) => id === 'key-store-unfit');
-const NOT_TRIED = expect.stringContaining('were not tried');
+const NOT_TRIED = expect.stringContaining('were not tried, and their number is unknown');
+const ONE_UNTRIED = expect.stringContaining('1 KMS key was not tried');
+
+const DENIED = 'AccessDeniedException';
+const FAILED = { Result: 'failed', Reason: 'KMSInvalidStateException' };
+const skipped = (Reason: string) => ({ Result: 'skipped', Reason });
+const undescribed = (Reason: string) => ({ Result: 'undescribed', Reason });
+const collected = (keys: object[], more = {}) => ({
+  collected: { CollectedTrials: tried(keys, more).trials.KeyStoreTrials },
+});
 
 test.each<[string, Record<string, unknown>, string, unknown]>([
   ['no trial', {}, 'passed', NOT_TRIED],
@@ -27,9 +38,9 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
   ['missing material', tried([WORKING, MISSING]), 'fault', undefined],
   ['a disabled key', tried([untried('Disabled')]), 'passed', expect.stringContaining('1 disabled')],
   ['a key that is pending deletion', tried([untried('PendingDeletion')]), 'passed', undefined],
-  ['a denied key', tried([WORKING, untried('AccessDeniedException')]), 'not checked', undefined],
-  ['a disconnection during the trial', tried([untried('Unavailable')]), 'not checked', undefined],
-  ['a refused login', tried([untried('login-refused')]), 'fault', undefined],
+  ['a denied key', tried([WORKING, untried('AccessDeniedException')]), 'not checked', ONE_UNTRIED],
+  ['a disconnection during the trial', tried([untried('Unavailable')]), 'not checked', ONE_UNTRIED],
+  ['a refused login', tried([untried('login-refused')]), 'fault', ONE_UNTRIED],
   [
     'a trial before a move',
     tried([WORKING], { CloudHsmClusterId: 'cluster-b' }),
@@ -37,6 +48,41 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
     NOT_TRIED,
   ],
   ["another store's trial", tried([MISSING], { CustomKeyStoreId: 'cks-2' }), 'passed', NOT_TRIED],
+  ['collected keys that work', collected([WORKING, WORKING]), 'passed', undefined],
+  ['a collected key that fails', collected([WORKING, FAILED]), 'fault', undefined],
+  ['a throttled key', collected([untried('ThrottlingException')]), 'not checked', ONE_UNTRIED],
+  [
+    'keys that the script has skipped',
+    collected([DENIED, 'Disabled', DENIED, 'PendingDeletion'].map(skipped)),
+    'passed',
+    '3 KMS keys were not tried: 2 with access denied, 1 disabled.',
+  ],
+  [
+    'keys that may not be described',
+    collected([skipped('TRY_KEYS'), undescribed(DENIED), undescribed(DENIED)]),
+    'passed',
+    expect.stringMatching(/^1 KMS key was not tried.* 2 KMS keys of the account .* may be in/),
+  ],
+  [
+    'a throttled description',
+    collected([undescribed('ThrottlingException')]),
+    'not checked',
+    expect.any(String),
+  ],
+  ['a denied list', collected([], { ListError: DENIED }), 'passed', NOT_TRIED],
+  ['a failed list', collected([], { ListError: 'UnknownError' }), 'not checked', NOT_TRIED],
+  [
+    'a key that only one script may use',
+    { ...tried([WORKING]), ...collected([skipped(DENIED)]) },
+    'passed',
+    undefined,
+  ],
+  [
+    'a key that fails in one of two trials',
+    { ...tried([WORKING]), ...collected([FAILED]) },
+    'fault',
+    undefined,
+  ],
 ])('the rule about the key store, with %s', async (_, changes, result, caveat) => {
   const usual = await reviewWith(changes);
   expect(findRule(usual)).toMatchObject({ result, caveat });
@@ -59,6 +105,25 @@ test.each([{ Result: 'hunter2' }, untried('the password hunter2 is wrong')])(
     expect(JSON.stringify(result)).not.toContain('hunter2');
   },
 );
+
+test('the number of untried keys comes before all findings', async () => {
+  const result = await reviewWith(collected([FAILED, FAILED, skipped(DENIED), skipped(DENIED)]));
+  expect(result.findings).toHaveLength(2);
+  expect(formatReview(result).split('\n')[1]).toContain('2 KMS keys were not tried');
+});
+
+test("the trial of 0.11.0's compare-clusters.sh is read", async () => {
+  const trials = readFileSync(packageFile('test/vectors/key-trials-0.11.0.json'), 'utf8');
+  const [{ CustomKeyStoreId, CloudHsmClusterId, Keys }] = JSON.parse(trials).KeyStoreTrials;
+  const outputs = JSON.stringify(changeOutputs({}))
+    .replaceAll(STORE, CustomKeyStoreId)
+    .replaceAll(ID, CloudHsmClusterId);
+  const result = await review({ ...JSON.parse(outputs), trials });
+  const [, id] = Keys.find(({ Result }) => Result === 'missing').KeyArn.split('/');
+  expect(result.problems).toEqual([]);
+  expect(result.findings).toMatchObject([{ subject: `key-store-unfit: the material of ${id}` }]);
+  expect(findRule(result).caveat).toBe('1 KMS key was not tried: 1 disabled.');
+});
 
 test('two different trials are refused', async () => {
   const both = { ...tried([WORKING]), older: tried([MISSING]).trials };

@@ -15,12 +15,13 @@ export const ReviewButton = ({ cluster }: { cluster: string }) => (
   </ActionButton>
 );
 
-/** Only a review that has checked every applicable rule is green. */
+/** Only a review that has checked every applicable rule, and has no note, is green. */
 function chooseTone({ passed, findings, problems, rules }: Review): Tone {
   if (!passed) return 'bad';
   if (findings.length > 0 || problems.length > 0) return 'warn';
   const hasPasses = rules.some(({ result }) => result === 'passed');
-  return hasPasses && !rules.some(isUnchecked) ? 'yes' : 'off';
+  const hasGaps = rules.some((rule) => isUnchecked(rule) || rule.caveat !== undefined);
+  return hasPasses && !hasGaps ? 'yes' : 'off';
 }
 
 export function Headlines(review: Review) {

@@ -7,15 +7,18 @@ import { Obstacle, type Plan } from './plan.js';
 /** `key list` shows ten keys by default, and a cluster can have this many. */
 export const LIST_ALL_KEYS = 'key list --verbose --max-items 16666';
 
+/** An output that one command prints. */
+type Lookup = Exclude<OutputName, 'collectedTrials'>;
+
 /** The outputs that the review lacks, and on which some remedy depends. */
-function listMissing({ given }: Plan): OutputName[] {
+function listMissing({ given }: Plan): Lookup[] {
   const { evidence, cluster } = given;
   const hasMtls = cluster.HsmType !== 'hsm1.medium';
   const mayEnforce = hasMtls && evidence.find('anchors')?.length !== 0;
-  const ofHsms: OutputName[] = ['users', 'quorums'];
+  const ofHsms: Lookup[] = ['users', 'quorums'];
   if (hasMtls) ofHsms.push('anchors');
   if (mayEnforce) ofHsms.push('enforcement');
-  const names: OutputName[] = ['backups', 'subnets', 'routeTables', 'keyStores'];
+  const names: Lookup[] = ['backups', 'subnets', 'routeTables', 'keyStores'];
   if (cluster.Hsms.length > 0) names.push(...ofHsms);
   const missing = names.filter((name) => !evidence.find(name));
   // EC2 does not know the made-up subnets that a cluster in Keyspan may have
@@ -23,11 +26,11 @@ function listMissing({ given }: Plan): OutputName[] {
   return hasGroup ? missing : ['groups', ...missing];
 }
 
-export const lacksAny = (plan: Plan, ...names: readonly OutputName[]): boolean =>
+export const lacksAny = (plan: Plan, ...names: readonly Lookup[]): boolean =>
   listMissing(plan).some((name) => names.includes(name));
 
-export function formatLookup(plan: Plan, name: OutputName): string {
-  const commands: Record<OutputName, string> = {
+export function formatLookup(plan: Plan, name: Lookup): string {
+  const commands: Record<Lookup, string> = {
     clusters: plan.aws(sh`cloudhsmv2 describe-clusters --filters clusterIds=${plan.clusterId}`),
     region: plan.aws(sh`cloudhsmv2 describe-clusters --query ${REGION_QUERY}`),
     backups: plan.aws('cloudhsmv2 describe-backups'),
@@ -50,7 +53,7 @@ export function formatLookup(plan: Plan, name: OutputName): string {
  * is enough.
  * @param renewed an output that is needed again, even if the evidence has it
  */
-export const needsLookup = (what: string, renewed?: OutputName): Obstacle =>
+export const needsLookup = (what: string, renewed?: Lookup): Obstacle =>
   new Obstacle((plan) => {
     const names = new Set([...(renewed ? [renewed] : []), ...listMissing(plan)]);
     const unasked = [...names].filter((name) => plan.begin(`look up ${name}`));
