@@ -11,12 +11,17 @@
 #
 # Export PASSWORD_OF_NAME for an admin and for each crypto-user, with the name in capitals. If a user has another password in the
 # new cluster, also export NEW_PASSWORD_OF_NAME. The first wrong password stops the script. It never logs in as kmsuser.
+#
+# Any state that the script does not know to be sound means no. Name what is intended in ACCEPT, separated by spaces: KMS keys' ids or
+# ARNs, users' names, keys' references and HSMs' ids. Accepting a KMS key waives its trial, but never missing material. Accepting a
+# user does not accept that user's keys. A name that matches nothing is an error.
 set -Eeuo pipefail
 export AWS_PAGER=
 unset CLOUDHSM_ROLE CLOUDHSM_PIN
 # in seconds, for each call of aws or cloudhsm-cli
 CALL_TIMEOUT=${CALL_TIMEOUT:-300}
 PAGE_SIZE=${PAGE_SIZE:-100}
+ACCEPT=${ACCEPT:-}
 
 stop() {
   printf '%s\n' "$@" 'Stopped without an answer.' >&2
@@ -30,6 +35,63 @@ object() {
   ANSWER=no
 }
 
+# Definitions for jq. "word" keeps an odd or missing value from shifting the columns of a line. "printable" escapes the characters
+# with which a label could control the terminal, or reorder a line.
+DEFINITIONS='
+  def word: if type == "string" and test("\\A[A-Za-z0-9_().-]+\\z") then . else "unknown" end;
+  def hex: (if . >= 16 then . / 16 | floor | hex else "" end) + "0123456789abcdef"[. % 16 : . % 16 + 1];
+  def printable: if test("\\A[ -~]*\\z") then . else
+    explode | map(if [.] | implode | test("[\\p{C}\\p{Zl}\\p{Zp}]") then "\\u{\(hex)}" else [.] | implode end) | join("") end;
+'
+
+# What the operator accepts
+
+# For each name of ACCEPT, in lower case: unmatched, matched or used
+declare -A ACCEPTED=()
+read_accepted() {
+  local name
+  read -ra ACCEPTED_NAMES <<< "${ACCEPT//[$'\r\n']/ }"
+  for name in "${ACCEPTED_NAMES[@]}"; do
+    [[ $name =~ ^[A-Za-z0-9_:/-]+$ ]] || stop "ACCEPT must have only names, separated by spaces, but has $(printf %q "$name")."
+    ACCEPTED[${name,,}]=unmatched
+  done
+}
+# mark NAME STATUS: fails unless ACCEPT has the name. A KMS key's ARN also stands for its id.
+mark() {
+  local name names=("${1,,}") status=1
+  if [[ $1 == arn:*:key/?* ]]; then names+=("${names[0]#*:key/}"); fi
+  for name in "${names[@]}"; do
+    [[ -n ${ACCEPTED[$name]:-} ]] || continue
+    [[ ${ACCEPTED[$name]} == used ]] || ACCEPTED[$name]=$2
+    status=0
+  done
+  return "$status"
+}
+is_accepted() { mark "$1" matched; }
+# note_name NAME: notes that something has this name
+note_name() { mark "$1" matched || true; }
+# object_unless_accepted NAME HEADING TEXT
+object_unless_accepted() {
+  if mark "$1" used; then
+    echo "Accepted (${2,}): $3"
+    EXCEPTION=', apart from what you have accepted'
+  else
+    object "$2: $3"
+    COULD_ACCEPT=yes
+  fi
+}
+check_accepted() {
+  local name unmatched=() seen='no KMS key, user, key or HSM that the script has seen'
+  for name in "${ACCEPTED_NAMES[@]}"; do
+    case ${ACCEPTED[${name,,}]} in
+      unmatched) unmatched+=("$name") ;;
+      matched) echo "Note: accepting $name has changed nothing." ;;
+    esac
+  done
+  [[ $QUESTION == go ]] || seen+='. It sees the old cluster, and the keys of applications, only when it compares two clusters'
+  ((${#unmatched[@]} == 0)) || stop "Correct or remove these names in ACCEPT: ${unmatched[*]}" "They match $seen."
+}
+
 # Calling AWS's tools
 
 # attempt COMMAND…: leaves the command's output in $WORK/output, and its errors in $WORK/errors
@@ -39,7 +101,7 @@ attempt() {
   ((status != 124)) || stop "$1 $2 $3 did not answer within $CALL_TIMEOUT seconds."
   return "$status"
 }
-stop_after_call() { stop "$(cat "$WORK/output" "$WORK/errors")" "$@"; }
+stop_after_call() { stop "$(jq -Rr "$DEFINITIONS printable" "$WORK/output" "$WORK/errors")" "$@"; }
 # Older versions of the AWS CLI ignore these two variables.
 attempt_aws() {
   attempt aws "$@" --output json ${AWS_REGION:+--region "$AWS_REGION"} ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}
@@ -56,26 +118,55 @@ call_hsm_as() {
     "cloudhsm-cli $4 $5 has failed for $3 in $1." \
     "If the login has failed, check $variable before you try again, because wrong passwords lock a user."
 }
-# read_output FILTER: unlike plain jq, it fails if the output is empty
-read_output() { jq -rn "input | $1" "$WORK/output"; }
+# read_output FILTER [OPTION…]: unlike plain jq, it fails if the output is empty
+read_output() { jq -rn "${@:2}" "$DEFINITIONS input | $1" "$WORK/output"; }
+
+# Clusters and their HSMs
+
+# read_cluster CLUSTER: writes $WORK/CLUSTER.state, with "STATE HSM_TYPE", and $WORK/CLUSTER.hsms, with lines of "ID STATE"
+read_cluster() {
+  local id
+  call_aws cloudhsmv2 describe-clusters --filters clusterIds="$1"
+  read_output '.Clusters[] | select(.ClusterId == $id) | "\(.State | word) \(.HsmType | word)"' --arg id "$1" > "$WORK/$1.state"
+  read_output '.Clusters[] | select(.ClusterId == $id) | .Hsms[] | "\(.HsmId | word) \(.State | word)"' --arg id "$1" > "$WORK/$1.hsms"
+  while read -r id _; do note_name "$id"; done < "$WORK/$1.hsms"
+  if grep -q ' ACTIVE$' "$WORK/$1.hsms"; then read_users "$1"; fi
+}
+# AWS does not synchronize users, so an HSM that is out of service may have users and keys that the others lack, or lack theirs.
+check_hsms() {
+  local cluster_state id state
+  read -r cluster_state _ < "$WORK/$1.state"
+  while read -r id state; do
+    if [[ $state == ACTIVE ]]; then continue; fi
+    object_unless_accepted "$id" 'Not seen' "the users and keys on $id of $1, whose state is $state."
+    # This HSM explains the cluster's state, so accepting it is enough.
+    if [[ $cluster_state == DEGRADED ]]; then cluster_state=ACTIVE; fi
+  done < "$WORK/$1.hsms"
+  [[ $cluster_state == ACTIVE ]] || object "Unsound: $1, whose state is $cluster_state. It must be ACTIVE."
+}
 
 # Users
 
-# read_cluster CLUSTER: if the cluster has an active HSM, writes $WORK/CLUSTER.users, with lines of "NAME ROLE STATE"
-read_cluster() {
-  call_aws cloudhsmv2 describe-clusters --filters clusterIds="$1"
-  read_output '.Clusters[] | select(any(.Hsms[]; .State == "ACTIVE")) | .HsmType' > "$WORK/$1.type"
-  [[ -s $WORK/$1.type ]] || return 0
+# read_users CLUSTER: writes $WORK/CLUSTER.users, with lines of "NAME ROLE STATE"
+read_users() {
+  local name
   call_hsm user list --cluster-id "$1"
-  read_output '.data.users[] | select(.role | startswith("internal") | not) | [
-    (.username | if test("^[A-Za-z0-9_]+$") then . else error("unexpected user name") end),
-    .role,
-    if (.locked | tostring) != "false" then "is locked"
-    elif .role == "inconsistent" or ."cluster-coverage" == "inconsistent" then "is inconsistent"
-    elif any(.mfa[]?; .status != "disabled") then "needs a second factor"
+  read_output '.data.users[] | select(.role != "internal(APPLIANCE_USER)")
+    | (.locked | tostring) as $locked | (.mfa | if type == "array" then map(.status) else [null] end) as $factors | [
+    (.username | if test("\\A[A-Za-z0-9_]+\\z") then . else error("unexpected user name") end),
+    (.role | word),
+    if any(.role, ."cluster-coverage", $factors[]; . == "inconsistent") then "is inconsistent"
+    elif .role == "unactivated-admin" then "is not activated"
+    elif [.role] - ["admin", "crypto-user"] != [] then "has an unknown role"
+    elif ."cluster-coverage" != "full" then "has an unknown cluster-coverage"
+    elif $factors - ["enabled", "disabled"] != [] then "has an unknown value for mfa"
+    elif $locked == "true" or $locked == "inconsistent" then "is locked"
+    elif $locked != "false" then "has an unknown value for locked"
+    elif any($factors[]; . == "enabled") then "needs a second factor"
     else "ready" end
   ] | join(" ")' > "$WORK/$1.users"
   [[ -s $WORK/$1.users ]] || stop "user list shows no user in $1."
+  while read -r name _; do note_name "$name"; done < "$WORK/$1.users"
 }
 is_running() { [[ -e $WORK/$1.users ]]; }
 # has_user CLUSTER NAME ROLE
@@ -122,7 +213,7 @@ advise_copy() {
 advise_user() {
   local quorum
   call_hsm quorum token-sign list-quorum-values --cluster-id "$NEW"
-  quorum=$(read_output .data.user)
+  quorum=$(read_output '.data.user | tostring | word')
   if [[ $quorum != 1 ]]; then
     echo "  Run user create with --approval in $NEW, whose quorum value is $quorum. user replicate has no such option."
   elif [[ -n $OLD_ADMIN && -n $NEW_ADMIN && $3 == ready ]]; then
@@ -135,23 +226,41 @@ compare_users() {
   local name role state
   while read -r name role state; do
     if has_user "$NEW" "$name" "$role"; then continue; fi
-    object "Missing: the $role $name."
-    advise_user "$name" "$role" "$state"
+    object_unless_accepted "$name" Missing "the $role $name."
+    is_accepted "$name" || advise_user "$name" "$role" "$state"
   done < "$WORK/$OLD.users"
   while read -r name role _; do
     has_user "$OLD" "$name" "$role" || echo "Only in the new cluster: the $role $name."
   done < "$WORK/$NEW.users"
 }
+# A lock in the old cluster hides only a crypto-user's keys, which compare_keys reports. An admin who is locked in both has lost nothing.
+check_users() {
+  local name role state
+  while read -r name role state; do
+    case $state in
+      ready | 'needs a second factor') continue ;;
+      'is locked') if [[ $1 == "$OLD" ]] || grep -qix "$name admin is locked" "$WORK/$OLD.users"; then continue; fi ;;
+    esac
+    object_unless_accepted "$name" Unsound "the user $name, who $state in $1."
+  done < "$WORK/$1.users"
+}
+# Only an admin can unlock another, so this cannot be accepted.
+check_new_admins() {
+  grep -qxE '[^ ]+ admin (ready|needs a second factor)' "$WORK/$NEW.users" ||
+    object "Unsound: $NEW, where no admin is known to be able to log in. AWS cannot unlock an admin."
+  # The new cluster has the passwords of its backup. With a key store, list_material logs in anyway.
+  if [[ -n $NEW_ADMIN && -z $STORE ]]; then call_hsm_as "$NEW" admin "$NEW_ADMIN" key list --max-items 1; fi
+}
 
 # The keys of applications
 
-# list_keys CLUSTER ROLE USER [OPTION…]: writes the keys of all pages to $WORK/CLUSTER.keys, as one array
+# list_keys CLUSTER ROLE USER: writes the keys of all pages to $WORK/CLUSTER.keys, as one array
 list_keys() {
   local token='' page
   : > "$WORK/pages"
   # A cluster has at most 16,666 keys.
   for ((page = 0; page * PAGE_SIZE < 20000; page++)); do
-    call_hsm_as "$1" "$2" "$3" key list "${@:4}" --max-items "$PAGE_SIZE" ${token:+--starting-token "$token"}
+    call_hsm_as "$1" "$2" "$3" key list --verbose --max-items "$PAGE_SIZE" ${token:+--starting-token "$token"}
     cat "$WORK/output" >> "$WORK/pages"
     token=$(read_output '.data.next_token // ""')
     [[ -n $token ]] || break
@@ -159,23 +268,36 @@ list_keys() {
   jq -es '([.[].data.matched_keys[]] | unique_by(."key-reference")) as $keys
     | select(all(.[]; .data.total_key_count == ($keys | length))) | $keys' "$WORK/pages" > "$WORK/$1.keys" ||
     stop "The pages of key list for $3 in $1 do not add up to total_key_count. Stop all changes to keys, and try again."
+  jq -e 'all(.[]."key-reference"; type == "string" and test("\\A0x[0-9A-Fa-f]+\\z"))' "$WORK/$1.keys" > /dev/null ||
+    stop "key list shows a key without a valid reference for $3 in $1."
 }
 # Labels are not unique, and two clusters can give one reference to different keys. So a key must keep both its reference and
 # its attributes, which include its check value and its public key. Prints lines of "VERDICT REFERENCE DESCRIPTION".
 match_keys() {
-  jq -rn --arg user "${1,,}" --slurpfile old "$WORK/$OLD.keys" --slurpfile new "$WORK/$NEW.keys" '
-    def owned: map(select(any(."key-info"."key-owners"[]; .username | ascii_downcase == $user)));
-    def by_reference: owned | map({key: ."key-reference", value: .}) | from_entries;
+  jq -rn --arg user "${1,,}" --slurpfile old "$WORK/$OLD.keys" --slurpfile new "$WORK/$NEW.keys" "$DEFINITIONS"'
+    def owners: [."key-info"."key-owners"[]?.username | strings | ascii_downcase];
+    def by_reference: map(select(owners | . == [] or any(. == $user)) | {key: ."key-reference", value: .}) | from_entries;
     def traits: .attributes + {"shared-users": [."key-info"."shared-users"[]?.username] | sort};
     def name: "\(."key-reference") \(.attributes["label"] | tojson) of \($user)";
+    def is_covered: type == "array" and all(."key-coverage" == "full" and (.username | type) == "string");
+    def unsound_fields: [
+      (select(owners == []) | "key-owners"),
+      (."key-info" | select(."cluster-coverage" != "full") | "cluster-coverage"),
+      (("key-owners", "shared-users") as $field | select(."key-info"[$field] | is_covered | not) | $field),
+      (("label", "class", "key-type", "check-value") as $field | select(.attributes[$field] == null) | $field),
+      (.attributes, ."key-info"."key-quorum-values" | objects | to_entries[] | select(.value == "inconsistent") | .key)
+    ] | unique | join(", ");
+    def differences($copy): traits as $first | ($copy | traits) as $second
+      | $first + $second | keys | map(select($first[.] != $second[.])) | join(", ");
     ($old[0] | by_reference) as $originals | ($new[0] | by_reference) as $copies
     | ($originals[] | $copies[."key-reference"] as $copy
       | if $copy == null then "missing \(name)"
-        else [(traits | to_entries[] | select(.value != ($copy | traits)[.key]) | .key),
-              ($copy."key-info" | select(."cluster-coverage" != "full") | "cluster-coverage")] as $differences
-          | if $differences == [] then "same \(name)" else "different \(name), in \($differences | join(", "))" end
-        end),
-      ($copies[] | select($originals[."key-reference"] == null) | "added \(name)")'
+        elif unsound_fields != "" then "unsound \(name), in \(unsound_fields) of the original"
+        elif ($copy | unsound_fields) != "" then "unsound \(name), in \($copy | unsound_fields) of the copy"
+        elif differences($copy) != "" then "different \(name), in \(differences($copy))"
+        else "same \(name)" end),
+      ($copies[] | select($originals[."key-reference"] == null) | "added \(name)")
+    | printable'
 }
 compare_keys() {
   local user=$1 obstacle verdict reference description same=0
@@ -185,18 +307,19 @@ compare_keys() {
     object "Not seen: the keys of $user, because $obstacle."
     return
   fi
-  list_keys "$OLD" crypto-user "$user" --verbose
+  list_keys "$OLD" crypto-user "$user"
   echo '[]' > "$WORK/$NEW.keys"
-  if has_user "$NEW" "$user" crypto-user; then list_keys "$NEW" crypto-user "$user" --verbose; fi
+  if has_user "$NEW" "$user" crypto-user; then list_keys "$NEW" crypto-user "$user"; fi
   match_keys "$user" > "$WORK/verdicts"
   while read -r verdict reference description; do
+    note_name "$reference"
     case $verdict in
       same) same=$((same + 1)) ;;
       added) echo "Only in the new cluster: the key $reference $description." ;;
-      different) object "Different: the key $reference $description." ;;
+      different | unsound) object_unless_accepted "$reference" "${verdict^}" "the key $reference $description." ;;
       *)
-        object "Missing: the key $reference $description."
-        advise_copy crypto-user "$user" "$user" key replicate --filter "key-reference=$reference"
+        object_unless_accepted "$reference" Missing "the key $reference $description."
+        is_accepted "$reference" || advise_copy crypto-user "$user" "$user" key replicate --filter "key-reference=$reference"
         ;;
     esac
   done < "$WORK/verdicts"
@@ -208,6 +331,10 @@ compare_clusters() {
     object "Not seen: the users and keys of $OLD, which has no active HSM or is not in this region. Keep its backups."
     return
   fi
+  check_hsms "$OLD"
+  check_users "$OLD"
+  check_users "$NEW"
+  check_new_admins
   compare_users
   while read -r name role _; do
     if [[ $role != admin && ${name,,} != kmsuser ]]; then compare_keys "$name"; fi
@@ -220,21 +347,27 @@ compare_clusters() {
 find_store() {
   local named=$STORE found
   call_aws kms describe-custom-key-stores
-  found=$(jq -rn --arg store "$named" --arg old "$OLD" --arg new "$NEW" 'input | .CustomKeyStores[]
+  found=$(jq -rn --arg store "$named" --arg old "$OLD" --arg new "$NEW" "$DEFINITIONS"'input | .CustomKeyStores[]
     | select(.CustomKeyStoreId == $store or .CloudHsmClusterId == $old or .CloudHsmClusterId == $new)
-    | "\(.CustomKeyStoreId) \(.CloudHsmClusterId) \(.ConnectionState)"' "$WORK/output")
+    | "\(.CustomKeyStoreId | word) \(.CloudHsmClusterId | word) \(.ConnectionState | word)"' "$WORK/output")
   [[ $found != *$'\n'* ]] || stop 'These clusters have different key stores:' "$found"
   read -r STORE STORE_CLUSTER STORE_STATE <<< "$found"
   [[ -z $named || $STORE == "$named" ]] || stop "The key store $named was not found."
+  [[ $STORE != unknown ]] || stop 'describe-custom-key-stores shows a key store without an id.'
 }
-# Writes $WORK/kms-keys, with lines of "ARN STATE". A key that may not be described could be in the store too.
+# Writes $WORK/kms-keys, with lines of "ARN STATE". A key that could be in the store has the reason for the doubt as its state.
 list_kms_keys() {
   local arn
   call_aws kms list-keys
-  read_output '.Keys[].KeyArn' > "$WORK/arns"
+  read_output 'if .Truncated or .NextToken then error("incomplete list of KMS keys") else .Keys[].KeyArn end
+    | if test("\\Aarn:[A-Za-z0-9:/-]+\\z") then . else error("unexpected ARN") end' > "$WORK/arns"
   while read -r arn; do
+    note_name "$arn"
     if attempt_aws kms describe-key --key-id "$arn"; then
-      read_output ".KeyMetadata | select(.CustomKeyStoreId == \"$STORE\") | .Arn + \" \" + .KeyState"
+      read_output '.KeyMetadata
+        | if .CustomKeyStoreId == $store then "\($arn) \(.KeyState | word)"
+          elif (.CustomKeyStoreId | word | startswith("cks-")) or .Origin == "AWS_KMS" or .Origin == "EXTERNAL" then empty
+          else "\($arn) UnknownKeyStore" end' --arg store "$STORE" --arg arn "$arn"
     elif [[ $(aws_error_code) == AccessDeniedException ]]; then
       echo "$arn AccessDeniedException"
     else
@@ -242,13 +375,15 @@ list_kms_keys() {
     fi
   done < "$WORK/arns" > "$WORK/kms-keys"
 }
-# list_material CLUSTER ADMIN: writes $WORK/CLUSTER.material, with lines of "ARN REFERENCE", unless ADMIN is empty.
+# is_in_doubt STATE: whether it is unknown if the key is in the store
+is_in_doubt() { [[ $1 == AccessDeniedException || $1 == UnknownKeyStore ]]; }
+# list_material CLUSTER ADMIN: writes $WORK/CLUSTER.material, with lines of "ARN REFERENCE COVERAGE", unless ADMIN is empty.
 # KMS labels each key's material with its ARN. AWS's page on filters requires a crypto-user, so this lists all keys.
 list_material() {
   [[ -n $2 ]] || return 0
   list_keys "$1" admin "$2"
-  jq -r '.[] | select(.attributes["label"] // "" | test("^arn:[a-z-]+:kms:[!-~]+$")) | .attributes["label"] + " " + ."key-reference"' \
-    "$WORK/$1.keys" > "$WORK/$1.material"
+  jq -r "$DEFINITIONS"'.[] | select(.attributes["label"] // "" | test("\\Aarn:[a-z-]+:kms:[A-Za-z0-9:/-]+\\z"))
+    | "\(.attributes["label"]) \(."key-reference") \(."key-info"."cluster-coverage" | word)"' "$WORK/$1.keys" > "$WORK/$1.material"
 }
 is_listed() { [[ -e $WORK/$1.material ]]; }
 # find_material CLUSTER ARN: prints the references that have this label
@@ -268,11 +403,33 @@ report_missing_material() {
     advise_copy admin "$OLD_ADMIN" "$NEW_ADMIN" key replicate --filter "key-reference=$reference"
   done
 }
+# check_key_material ARN STATE: a key that has not been seen working needs this check, even if it is accepted
+check_key_material() {
+  if ! is_listed "$NEW"; then
+    object "Not seen: the material of $1. Export the password of an admin of $NEW who is unlocked and has no second factor."
+  elif ! lacks_material "$1"; then
+    return 0
+  elif ! is_in_doubt "$2" || [[ -n $(find_material "$OLD" "$1") ]]; then
+    report_missing_material "$1"
+  elif [[ $QUESTION == go ]] && ! is_listed "$OLD"; then
+    object "Not seen: whether $OLD has material of $1. Export the password of one of its admins, or get permission to describe the key."
+  fi
+}
+check_material_coverage() {
+  local arn reference coverage
+  is_listed "$NEW" || return 0
+  while read -r arn reference coverage; do
+    if [[ $coverage != full ]] && grep -q "^$arn " "$WORK/kms-keys"; then
+      object "Unsound: the material $reference of $arn, whose cluster-coverage in $NEW is $coverage."
+    fi
+  done < "$WORK/$NEW.material"
+}
 # try_kms_key ARN STATE: adds a line of "ARN RESULT [REASON]" to $WORK/trials
 try_kms_key() {
   local arn=$1 reason=$2
   if [[ $reason == Enabled ]]; then
-    if attempt_aws kms generate-data-key-without-plaintext --key-id "$arn" --key-spec AES_256 && grep -q CiphertextBlob "$WORK/output"; then
+    if attempt_aws kms generate-data-key-without-plaintext --key-id "$arn" --key-spec AES_256 &&
+      grep -q '"CiphertextBlob": *"[^"]' "$WORK/output"; then
       echo "$arn working" >> "$WORK/trials"
       return
     fi
@@ -284,9 +441,9 @@ try_kms_key() {
     echo "$arn missing" >> "$WORK/trials"
   else
     echo "$arn untried $reason" >> "$WORK/trials"
-    object "Not seen working: $arn ($reason)."
+    object_unless_accepted "$arn" 'Not seen working' "$arn ($reason)."
   fi
-  if [[ $2 != AccessDeniedException ]] && lacks_material "$arn"; then report_missing_material "$arn"; fi
+  check_key_material "$arn" "$2"
 }
 try_kms_keys() {
   local arn state
@@ -301,22 +458,28 @@ check_material() {
   local arn state
   is_listed "$NEW" || object "Not seen: the material in $NEW. Export the password of an unlocked admin who has no second factor."
   while read -r arn state; do
-    if ! lacks_material "$arn"; then
-      [[ $state == Enabled || $state == Unavailable ]] || echo "Note: $arn cannot be tried ($state)."
-    elif [[ $state == AccessDeniedException ]]; then
-      object "Not seen: whether $arn is in the store ($state)."
-    else
-      report_missing_material "$arn"
+    if is_listed "$NEW"; then check_key_material "$arn" "$state"; fi
+    if is_in_doubt "$state" && lacks_material "$arn"; then
+      object_unless_accepted "$arn" 'Not seen' "whether $arn is in the store ($state)."
+    elif is_in_doubt "$state" || [[ $state == Disabled || $state == PendingDeletion ]]; then
+      echo "Note: $arn cannot be tried ($state)."
+    elif [[ $state != Enabled && $state != Unavailable ]]; then
+      object_unless_accepted "$arn" Unsound "$arn, whose state is $state."
     fi
   done < "$WORK/kms-keys"
 }
+# A move starts by disconnecting the store, which repairs a failed connection too.
+check_store_state() {
+  [[ $STORE_CLUSTER == cluster-* && $STORE_STATE =~ ^(CONNECTED|DISCONNECTED|FAILED)$ ]] ||
+    object "Unsound: $STORE, whose state is $STORE_STATE and whose cluster is $STORE_CLUSTER."
+}
 check_kms_user() {
   grep -qix 'kmsuser crypto-user ready' "$WORK/$NEW.users" ||
-    object "KMS could not log in to $NEW, whose kmsuser is missing, locked or inconsistent, or needs a second factor."
+    object "KMS could not log in to $NEW, whose kmsuser is missing, locked, inconsistent or in an unknown state, or needs a second factor."
 }
 check_enforcement() {
   local level
-  [[ -n $NEW_ADMIN && $(< "$WORK/$NEW.type") != hsm1.medium ]] || return 0
+  [[ -n $NEW_ADMIN && $(< "$WORK/$NEW.state") != *' hsm1.medium' ]] || return 0
   call_hsm_as "$NEW" admin "$NEW_ADMIN" cluster mtls get-enforcement
   level=$(read_output '.data."mtls-enforcement-level"')
   [[ $level == none ]] || object "$NEW enforces mutual TLS, which KMS cannot use. Have the user admin set the level to none."
@@ -331,8 +494,10 @@ check_without_store() {
     object "Not seen: the keys of kmsuser. Export the password of an admin of $OLD, or name the key store."
     return
   fi
+  if [[ -s $WORK/$OLD.material ]]; then list_material "$NEW" "$NEW_ADMIN"; fi
   while read -r arn _; do
-    object "Not seen working: $arn, whose material $OLD has. Name its key store as the third argument."
+    object_unless_accepted "$arn" 'Not seen working' "$arn, whose material $OLD has. Name its key store as the third argument."
+    if is_accepted "$arn"; then check_key_material "$arn" unknown; fi
   done < "$WORK/$OLD.material"
 }
 check_store() {
@@ -342,9 +507,13 @@ check_store() {
   if [[ ! -s $WORK/kms-keys && -s $WORK/$NEW.material ]]; then
     object "Not seen: any KMS key of $STORE, although $NEW has the material of some."
   fi
-  if [[ $QUESTION == move ]]; then
-    check_material
+  if [[ $QUESTION != try ]]; then
+    check_material_coverage
     check_kms_user
+  fi
+  if [[ $QUESTION == move ]]; then
+    check_store_state
+    check_material
     check_enforcement
   elif [[ $STORE_CLUSTER == "$NEW" && $STORE_STATE == CONNECTED ]]; then
     try_kms_keys
@@ -363,13 +532,14 @@ print_commands() {
 }
 print_answer() {
   echo
+  [[ -z $COULD_ACCEPT ]] || echo 'If you know that a KMS key, user, key or HSM above is no loss, name it in the variable ACCEPT.'
   [[ $QUESTION != go ]] || echo "AWS's CLI cannot list stored certificates. If you use certificate storage, compare those with PKCS #11."
   case $QUESTION-$ANSWER in
-    go-yes) echo "Yes: $OLD may go, because $NEW lacks nothing that was compared. Keep its last backup." ;;
+    go-yes) echo "Yes: $OLD may go, because $NEW lacks nothing that was compared$EXCEPTION. Keep its last backup." ;;
     go-no) echo "No: keep $OLD." ;;
-    move-yes) echo "Yes: $STORE may move to $NEW." ;;
+    move-yes) echo "Yes: $STORE may move to $NEW$EXCEPTION." ;;
     move-no) echo "No: do not move $STORE to $NEW." ;;
-    try-yes) echo "Yes: every KMS key of $STORE works on $NEW." ;;
+    try-yes) echo "Yes: every KMS key of $STORE works on $NEW$EXCEPTION." ;;
     try-no) echo "No: not every KMS key of $STORE was seen working on $NEW." ;;
   esac
 }
@@ -399,17 +569,22 @@ done
 WORK=$(mktemp -d)
 trap 'rm -rf "$WORK"' EXIT
 ANSWER=yes
+EXCEPTION=''
+COULD_ACCEPT=''
 # A review must not take the result of an earlier run for that of this one.
 [[ $QUESTION == move ]] || rm -f key-trials.json
 
+read_accepted
 read_cluster "$NEW"
 is_running "$NEW" || stop "$NEW has no active HSM, or is not in this region."
 if [[ $QUESTION == go ]]; then read_cluster "$OLD"; fi
 OLD_ADMIN=$(find_admin "$OLD")
 NEW_ADMIN=$(find_admin "$NEW")
 find_store
+if [[ $QUESTION != try ]]; then check_hsms "$NEW"; fi
 if [[ $QUESTION == go ]]; then compare_clusters; fi
 if [[ -n $STORE ]]; then check_store; else check_without_store; fi
+check_accepted
 print_commands
 print_answer
 [[ $ANSWER == yes ]] || exit 1
