@@ -254,13 +254,13 @@ check_new_admins() {
 
 # The keys of applications
 
-# list_keys CLUSTER ROLE USER: writes the keys of all pages to $WORK/CLUSTER.keys, as one array
+# list_keys CLUSTER ROLE USER [OPTION…]: writes the keys of all pages to $WORK/CLUSTER.keys, as one array
 list_keys() {
   local token='' page
   : > "$WORK/pages"
   # A cluster has at most 16,666 keys.
   for ((page = 0; page * PAGE_SIZE < 20000; page++)); do
-    call_hsm_as "$1" "$2" "$3" key list --verbose --max-items "$PAGE_SIZE" ${token:+--starting-token "$token"}
+    call_hsm_as "$1" "$2" "$3" key list "${@:4}" --max-items "$PAGE_SIZE" ${token:+--starting-token "$token"}
     cat "$WORK/output" >> "$WORK/pages"
     token=$(read_output '.data.next_token // ""')
     [[ -n $token ]] || break
@@ -307,9 +307,9 @@ compare_keys() {
     object "Not seen: the keys of $user, because $obstacle."
     return
   fi
-  list_keys "$OLD" crypto-user "$user"
+  list_keys "$OLD" crypto-user "$user" --verbose
   echo '[]' > "$WORK/$NEW.keys"
-  if has_user "$NEW" "$user" crypto-user; then list_keys "$NEW" crypto-user "$user"; fi
+  if has_user "$NEW" "$user" crypto-user; then list_keys "$NEW" crypto-user "$user" --verbose; fi
   match_keys "$user" > "$WORK/verdicts"
   while read -r verdict reference description; do
     note_name "$reference"
@@ -377,13 +377,13 @@ list_kms_keys() {
 }
 # is_in_doubt STATE: whether it is unknown if the key is in the store
 is_in_doubt() { [[ $1 == AccessDeniedException || $1 == UnknownKeyStore ]]; }
-# list_material CLUSTER ADMIN: writes $WORK/CLUSTER.material, with lines of "ARN REFERENCE COVERAGE", unless ADMIN is empty.
+# list_material CLUSTER ADMIN: writes $WORK/CLUSTER.material, with lines of "ARN REFERENCE", unless ADMIN is empty.
 # KMS labels each key's material with its ARN. AWS's page on filters requires a crypto-user, so this lists all keys.
 list_material() {
   [[ -n $2 ]] || return 0
   list_keys "$1" admin "$2"
-  jq -r "$DEFINITIONS"'.[] | select(.attributes["label"] // "" | test("\\Aarn:[a-z-]+:kms:[A-Za-z0-9:/-]+\\z"))
-    | "\(.attributes["label"]) \(."key-reference") \(."key-info"."cluster-coverage" | word)"' "$WORK/$1.keys" > "$WORK/$1.material"
+  jq -r '.[] | select(.attributes["label"] // "" | test("\\Aarn:[a-z-]+:kms:[A-Za-z0-9:/-]+\\z"))
+    | "\(.attributes["label"]) \(."key-reference")"' "$WORK/$1.keys" > "$WORK/$1.material"
 }
 is_listed() { [[ -e $WORK/$1.material ]]; }
 # find_material CLUSTER ARN: prints the references that have this label
@@ -414,15 +414,6 @@ check_key_material() {
   elif [[ $QUESTION == go ]] && ! is_listed "$OLD"; then
     object "Not seen: whether $OLD has material of $1. Export the password of one of its admins, or get permission to describe the key."
   fi
-}
-check_material_coverage() {
-  local arn reference coverage
-  is_listed "$NEW" || return 0
-  while read -r arn reference coverage; do
-    if [[ $coverage != full ]] && grep -q "^$arn " "$WORK/kms-keys"; then
-      object "Unsound: the material $reference of $arn, whose cluster-coverage in $NEW is $coverage."
-    fi
-  done < "$WORK/$NEW.material"
 }
 # try_kms_key ARN STATE: adds a line of "ARN RESULT [REASON]" to $WORK/trials
 try_kms_key() {
@@ -507,10 +498,7 @@ check_store() {
   if [[ ! -s $WORK/kms-keys && -s $WORK/$NEW.material ]]; then
     object "Not seen: any KMS key of $STORE, although $NEW has the material of some."
   fi
-  if [[ $QUESTION != try ]]; then
-    check_material_coverage
-    check_kms_user
-  fi
+  if [[ $QUESTION != try ]]; then check_kms_user; fi
   if [[ $QUESTION == move ]]; then
     check_store_state
     check_material

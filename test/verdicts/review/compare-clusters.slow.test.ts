@@ -1,140 +1,11 @@
 // @module-tag aws-cli
 // @module-tag jq
 // docs/compare-clusters.sh, while a cluster is replaced by hand with one from an older backup.
-import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../../src/core/package-file.js';
-import { REGION } from '../../support/aws/cloudhsm-account.js';
-import { PASSWORD } from '../../support/review/remedy-script.js';
-import { AS_ADMIN, ReviewedCluster } from '../../support/review/reviewed-cluster.js';
+import { quoteForScript } from '../../../src/core/text/shell-words.js';
+import { Clusters, expectAnswer, PASSWORDS } from '../../support/review/compared-clusters.js';
+import { ReviewedCluster } from '../../support/review/reviewed-cluster.js';
 import { MANY_STEPS, step } from '../../support/step.js';
-
-/**
- * Stands in front of both tools. It logs each call, and runs BREAKAGE in place of those that match
- * BROKEN. With REPLAY, it repeats the last answers, which is much quicker.
- */
-const SHIM = String.raw`#!/bin/bash
-call="$(basename "$0") $* as $CLOUDHSM_PIN"
-echo "$call" >> calls
-saved=shims/$(md5sum <<< "$call" | cut -c 1-32)
-if [ -n "$BROKEN" ] && [[ $call == *"$BROKEN"* ]]; then eval "$BREAKAGE"; fi
-[ -z "$REPLAY" ] || exec cat "$saved"
-set -o pipefail
-PATH=$REAL_PATH "$(basename "$0")" "$@" | tee "$saved"
-`;
-
-const PASSWORDS = Object.fromEntries(
-  ['ADMIN', 'ORDERS', 'ERIN', 'KMSUSER'].map((name) => [`PASSWORD_OF_${name}`, PASSWORD]),
-);
-
-interface Outcome {
-  readonly code: unknown;
-  readonly output: string;
-  readonly calls: string[];
-}
-
-/** Two related clusters. The key store starts on the old one. */
-class Clusters {
-  readonly old: ReviewedCluster;
-  newId = '';
-
-  constructor(old: ReviewedCluster) {
-    this.old = old;
-    mkdirSync(join(old.folder, 'shims'));
-    for (const name of ['aws', 'cloudhsm-cli']) {
-      writeFileSync(join(old.folder, 'shims', name), SHIM, { mode: 0o755 });
-    }
-  }
-
-  /** @returns the reference of the private key */
-  async createPair(owner: string, label: string, cluster = this.old.id): Promise<string> {
-    const { hsms } = this.old;
-    const login = { cluster, username: owner, role: 'crypto-user', password: PASSWORD };
-    const session = await hsms.logIn(login as never);
-    const { privateKey } = await hsms.ask('KeyGeneratePair', {
-      session,
-      spec: { type: 'ec', curve: 'secp256r1' },
-      publicKey: { label },
-      privateKey: { label },
-    });
-    await hsms.ask('UserLogout', { session });
-    return privateKey['key-reference'];
-  }
-
-  async createKmsKey(): Promise<string> {
-    const params = { ...this.old.store, Origin: 'AWS_CLOUDHSM' };
-    return (await this.old.kms('CreateKey', params)).KeyMetadata.Arn;
-  }
-
-  async restore(SourceBackupId: string): Promise<void> {
-    const { account, variables } = this.old;
-    const SubnetIds = [variables.SUBNET_A, variables.SUBNET_B];
-    this.newId = (await account.create({ SourceBackupId, SubnetIds })).ClusterId;
-    for (const [at, zone] of ['a', 'b'].entries()) {
-      await account.createHsm(this.newId, { AvailabilityZone: REGION + zone });
-      await account.active(this.newId, at + 1);
-    }
-    await this.old.shell(`configure-cli add-cluster --cluster-id ${this.newId} \
-      --region ${REGION} --hsm-ca-cert ca.crt`);
-  }
-
-  async moveStore(): Promise<void> {
-    const { old, newId } = this;
-    await old.shell(`${AS_ADMIN} user change-password --username kmsuser --role crypto-user \
-      --password ${PASSWORD} --cluster-id ${newId}`);
-    await old.switchStore('Disconnect');
-    const changes = { CloudHsmClusterId: newId, KeyStorePassword: PASSWORD };
-    await old.kms('UpdateCustomKeyStore', { ...old.store, ...changes });
-    expect(await old.switchStore('Connect')).toBe('CONNECTED');
-  }
-
-  async deleteOldHsms(): Promise<void> {
-    const { account, id } = this.old;
-    for (const [at, { HsmId }] of (await account.active(id, 2)).entries()) {
-      await account.deleteHsm(id, { HsmId });
-      const count = async () => (await account.cluster(id)).Hsms.length;
-      await expect.poll(count, { timeout: 60_000 }).toBe(1 - at);
-    }
-  }
-
-  compare = (variables = {}): Promise<Outcome> => this.run([this.old.id, this.newId], variables);
-
-  checkMove = (variables = {}): Promise<Outcome> =>
-    this.run(['--before-move', this.newId, this.old.store.CustomKeyStoreId], variables);
-
-  tryKeys = (variables = {}): Promise<Outcome> => this.run(['--try', this.newId], variables);
-
-  async run(words: readonly string[], variables = {}): Promise<Outcome> {
-    const { folder: cwd, variables: usual } = this.old;
-    const paths = { PATH: `${cwd}/shims:${usual.PATH}`, REAL_PATH: usual.PATH };
-    const env = { ...process.env, ...usual, ...paths, ...PASSWORDS, PAGE_SIZE: '10', ...variables };
-    const script = [packageFile('docs/compare-clusters.sh'), ...words];
-    writeFileSync(join(cwd, 'calls'), '');
-    const { code, output } = await new Promise<Omit<Outcome, 'calls'>>((resolve) => {
-      execFile('bash', script, { cwd, env }, (error, stdout, stderr) =>
-        resolve({ code: error ? error.code : 0, output: stdout + stderr }),
-      );
-    });
-    const calls = readFileSync(join(cwd, 'calls'), 'utf8').split('\n').filter(Boolean);
-    expect(calls.filter((call) => /as kmsuser|--filter /.test(call))).toEqual([]);
-    expect(output).not.toContain(PASSWORD);
-    return { code, output, calls };
-  }
-
-  readTrials(): object[] {
-    const text = readFileSync(join(this.old.folder, 'key-trials.json'), 'utf8');
-    const [{ Keys, ...place }] = JSON.parse(text).KeyStoreTrials;
-    expect(place).toEqual({ ...this.old.store, CloudHsmClusterId: this.newId });
-    return Keys;
-  }
-}
-
-function expectAnswer({ code, output }: Outcome, wanted: number, ...parts: string[]): void {
-  expect(code, output).toBe(wanted);
-  for (const part of parts) expect(output).toContain(part);
-}
 
 const refuse = (code: string) => `echo 'An error occurred (${code}) when calling' >&2; exit 254`;
 const answerWith = (data: object) => `echo '${JSON.stringify({ error_code: 0, data })}'; exit`;
@@ -155,6 +26,227 @@ const BREAKAGES: readonly (readonly [string, string, number])[] = [
   ['generate-data-key', 'exit', 2],
   ['generate-data-key', refuse('KMSInvalidStateException'), 1],
 ];
+
+/** Replays the saved answers. Each edit is a pattern of a call, and a filter for its answer. */
+function vary(edits: Record<string, string>, ...accepted: string[]) {
+  const lines = Object.entries(edits).map(([pattern, filter]) => {
+    const parts = pattern.split('*').map(quoteForScript).join('*');
+    return `[[ $call != *${parts}* ]] || exec jq ${quoteForScript(filter)} "$saved"`;
+  });
+  return { REPLAY: 'yes', BROKEN: ' ', BREAKAGE: lines.join('\n'), ACCEPT: accepted.join(' ') };
+}
+
+/** A filter that damages an HSM, an admin or a key, and what the script must say about it. */
+type Damage = readonly [filter: string, reason: string];
+
+const HSM_DAMAGE: readonly Damage[] = [
+  ...['DEGRADED', 'CREATE_IN_PROGRESS', 'DELETE_IN_PROGRESS', 'NOVEL'].map((state): Damage => [
+    `.State = "${state}"`,
+    state,
+  ]),
+  ['.State = "NOT ACTIVE"', 'unknown'],
+  ['del(.State)', 'unknown'],
+];
+
+const USER_DAMAGE: readonly Damage[] = [
+  ['."cluster-coverage" = "inconsistent"', 'is inconsistent'],
+  ['."cluster-coverage" = "novel"', 'unknown cluster-coverage'],
+  ['del(."cluster-coverage")', 'unknown cluster-coverage'],
+  ['.locked = "novel"', 'unknown value for locked'],
+  ['del(.locked)', 'unknown value for locked'],
+  ['.mfa = [{status: "inconsistent"}]', 'is inconsistent'],
+  ['.mfa = [{status: "novel"}]', 'unknown value for mfa'],
+  ['.mfa = [{}]', 'unknown value for mfa'],
+  ['del(.mfa)', 'unknown value for mfa'],
+];
+
+const ROLE_DAMAGE: readonly Damage[] = [
+  ['.role = "inconsistent"', 'is inconsistent'],
+  ['.role = "unactivated-admin"', 'is not activated'],
+  ['.role = "internal(NOVEL)"', 'unknown role'],
+  ['del(.role)', 'unknown role'],
+];
+
+const KEY_DAMAGE: readonly Damage[] = [
+  ['."key-info"."cluster-coverage" = "inconsistent"', 'cluster-coverage'],
+  ['."key-info"."cluster-coverage" = "novel"', 'cluster-coverage'],
+  ['del(."key-info"."cluster-coverage")', 'cluster-coverage'],
+  ['."key-info"."key-owners"[0]."key-coverage" = "inconsistent"', 'key-owners'],
+  ['del(."key-info"."key-owners"[0]."key-coverage")', 'key-owners'],
+  ['."key-info"."key-owners" = []', 'key-owners'],
+  ['."key-info"."shared-users" = [{username: "x", "key-coverage": "novel"}]', 'shared-users'],
+  ['del(."key-info"."shared-users")', 'shared-users'],
+  ['."key-info"."key-quorum-values"."use-key-quorum-value" = "inconsistent"', 'use-key-quorum'],
+  ['del(."key-info")', 'key-owners'],
+  ['.attributes.sign = "inconsistent"', 'sign'],
+  ['del(.attributes."check-value")', 'check-value'],
+  ['del(.attributes)', 'label'],
+];
+
+/** Where a list is in an answer, which item is copied, and the field with an item's name. */
+const LISTS = {
+  hsms: { path: '.Clusters[0].Hsms', original: 'true', field: '.HsmId', prefix: 'hsm-copy' },
+  admins: { path: '.data.users', original: '.role == "admin"', field: '.username', prefix: 'user' },
+  keys: {
+    path: '.data.matched_keys',
+    original: '.attributes["label"] == "erins"',
+    field: '."key-reference"',
+    prefix: '0xc0',
+  },
+};
+
+/** Copies of an item, one for each row, so that one run judges a whole table. */
+class Copies {
+  readonly names: string[];
+  readonly #list: (typeof LISTS)['hsms'];
+  readonly #rows: readonly Damage[];
+
+  constructor(list: keyof typeof LISTS, rows: readonly Damage[]) {
+    this.#list = LISTS[list];
+    this.#rows = rows;
+    this.names = rows.map((_, at) => `${this.#list.prefix}${100 + at}`);
+  }
+
+  /** @returns the filter that adds the copies to the list */
+  add(isDamaged: boolean): string {
+    const { path, original, field } = this.#list;
+    const copies = this.#rows.map(
+      ([filter], at) => `(${field} = "${this.names[at]}" | ${isDamaged ? filter : '.'})`,
+    );
+    return `${path} |= . + [map(select(${original}))[0] | ${copies.join(', ')}]`;
+  }
+
+  expectEach(output: string, heading: string): void {
+    for (const [at, [filter, reason]] of this.#rows.entries()) {
+      const line = new RegExp(`^${heading}: .*${this.names[at]}.*${reason}`, 'm');
+      expect(output, filter).toMatch(line);
+    }
+  }
+}
+
+const editUser = (name: string, filter: string) =>
+  `(.data.users[] | select(.username == "${name}")) |= (${filter})`;
+const dropUser = (name: string) => `del(.data.users[] | select(.username == "${name}"))`;
+const editKeys = (filter: string) =>
+  `${filter} | .data.total_key_count = (.data.matched_keys | length)`;
+const LOCK = '.locked = "true"';
+
+/** Damages each field of a complete copy, first in one cluster and then in the other. */
+async function varyFields(clusters: Clusters): Promise<void> {
+  const { old, newId, compare, checkMove } = clusters;
+  const hsms = new Copies('hsms', HSM_DAMAGE);
+  const users = new Copies('admins', USER_DAMAGE);
+  const keys = new Copies('keys', KEY_DAMAGE);
+  for (const [damaged, other] of [
+    [old.id, newId],
+    [newId, old.id],
+  ]) {
+    await step(`the HSMs, admins and keys of ${damaged === newId ? 'NEW' : 'OLD'}`, async () => {
+      const edits = {
+        [`describe-clusters*${damaged}`]: `${hsms.add(true)} | .Clusters[0].State = "DEGRADED"`,
+        [`user list*${damaged}`]: users.add(true),
+        [`user list*${other}`]: users.add(false),
+        [`${damaged} as erin`]: editKeys(keys.add(true)),
+        [`${other} as erin`]: editKeys(keys.add(false)),
+      };
+      const refused = await compare(vary(edits));
+      expectAnswer(refused, 1);
+      hsms.expectEach(refused.output, 'Not seen');
+      for (const copies of [users, keys]) copies.expectEach(refused.output, 'Unsound');
+
+      const accepted = await compare(vary(edits, ...hsms.names, ...users.names, ...keys.names));
+      expectAnswer(accepted, 0, 'apart from what you have accepted');
+      for (const copies of [hsms, users, keys]) copies.expectEach(accepted.output, 'Accepted .*');
+    });
+  }
+
+  await step('roles', async () => {
+    const roles = new Copies('admins', ROLE_DAMAGE);
+    const outcome = await compare(vary({ 'user list': roles.add(true) }, roles.names[0]));
+    expectAnswer(outcome, 1, ...roles.names.map((name) => `Not seen: the keys of ${name}`));
+    roles.expectEach(outcome.output, '(?:Unsound|Accepted .*)');
+  });
+
+  const oldUsers = `user list*${old.id}`;
+  const newUsers = `user list*${newId}`;
+  const addCarol = (filter: string) =>
+    `.data.users |= . + [.[] | select(.role == "admin") | .username = "carol" | ${filter}]`;
+  const secondFactor = editUser('admin', '.mfa = [{status: "enabled"}]');
+  const rows = [
+    [compare, { [oldUsers]: editUser('admin', LOCK), [newUsers]: secondFactor }, 0, 'may go'],
+    [compare, { 'user list': addCarol(LOCK) }, 0, 'may go'],
+    [compare, { [oldUsers]: addCarol('.'), [newUsers]: addCarol(LOCK) }, 1, 'carol, who is locked'],
+    [compare, { 'user list': editUser('admin', LOCK) }, 1, 'no admin is known'],
+    [compare, { [newUsers]: editUser('kmsuser', LOCK) }, 1, 'KMS could not log in'],
+    [compare, { [`describe-clusters*${old.id}`]: '.Clusters[0].State = "DEGRADED"' }, 1, 'ACTIVE'],
+    [compare, { 'as erin': 'del(.data.matched_keys[0]."key-reference")' }, 2, 'valid reference'],
+    [checkMove, { 'describe-clusters': 'del(.Clusters[0].State)' }, 1, 'state is unknown'],
+    [checkMove, { 'describe-clusters': '.Clusters[0].Hsms[0].State = "NOVEL"' }, 1, 'NOVEL'],
+    [checkMove, { 'key-stores': '.CustomKeyStores[0].ConnectionState = "NOVEL"' }, 1, 'NOVEL'],
+    [checkMove, { 'describe-key': '.KeyMetadata.KeyState = "NOVEL"' }, 1, 'NOVEL'],
+    [checkMove, { enforcement: '.data = {}' }, 1, 'mutual TLS'],
+    [clusters.tryKeys, { 'describe-key': 'del(.KeyMetadata.KeyState)' }, 1, '(unknown)'],
+    [clusters.tryKeys, { 'describe-key': 'del(.KeyMetadata.CustomKeyStoreId)' }, 1, 'UnknownKey'],
+    [clusters.tryKeys, { 'generate-data-key': '.CiphertextBlob = null' }, 2, 'has failed'],
+    [clusters.tryKeys, { 'list-keys': '.Truncated = true' }, 2, 'incomplete'],
+  ] as const;
+  for (const [ask, edits, code, part] of rows) {
+    await step(JSON.stringify(edits), async () => expectAnswer(await ask(vary(edits)), code, part));
+  }
+}
+
+/** @param erins the reference of one of the two keys of erin */
+async function varyAccepted(clusters: Clusters, arn: string, erins: string): Promise<void> {
+  const { old, newId, compare } = clusters;
+  const [, id] = arn.split('/');
+  const disabled = { [`describe-key*${arn}`]: '.KeyMetadata.KeyState = "Disabled"' };
+  const lost = {
+    [`${newId} as admin`]: `(.data.matched_keys[].attributes["label"] | select(. == "${arn}")) = "other"`,
+  };
+  const missing = `Missing: the material of ${arn}.`;
+
+  await step('an accepted KMS key needs its material', async () => {
+    expectAnswer(await compare(vary({ ...disabled, ...lost }, id)), 1, missing);
+    const unseen = await compare({ ...vary(disabled, arn), PASSWORD_OF_ADMIN: '' });
+    expectAnswer(unseen, 1, `Not seen: the material of ${arn}`);
+    const noStore = { 'key-stores': '.CustomKeyStores = []', ...lost };
+    const { BREAKAGE, ...variables } = vary(noStore, id);
+    const logIn = `[[ $call != *'--max-items 1 '* ]] || { ${answerWith({})}; }`;
+    expectAnswer(await compare({ ...variables, BREAKAGE: `${logIn}\n${BREAKAGE}` }), 1, missing);
+  });
+
+  await step('a KMS key that may not be described', async () => {
+    const denial = `[[ $call != *describe-key*${id}* ]] || { ${refuse('AccessDeniedException')}; }`;
+    const deny = (edits: Record<string, string>) => {
+      const variables = vary(edits, arn);
+      return compare({ ...variables, BREAKAGE: `${denial}\n${variables.BREAKAGE}` });
+    };
+    const [filter] = Object.values(lost);
+    expectAnswer(await deny({ 'as admin': filter }), 0, `Accepted (not seen working): ${arn}`);
+    expectAnswer(await deny(lost), 1, missing);
+    const lockout = { ...lost, [`user list*${old.id}`]: editUser('admin', LOCK) };
+    expectAnswer(await deny(lockout), 1, `Not seen: whether ${old.id} has material of ${arn}`);
+  });
+
+  await step('a deleted user, whose keys have labels that could control a terminal', async () => {
+    const edits = {
+      [`user list*${newId}`]: dropUser('erin'),
+      'as erin': '.data.matched_keys[].attributes["label"] = "é\\u009b2J\\u202e\\n"',
+    };
+    const refused = await compare(vary(edits, 'Erin', erins));
+    expectAnswer(refused, 1, 'Accepted (missing): the crypto-user erin.');
+    expectAnswer(refused, 1, String.raw`the key ${erins} "é\u{9b}2J\u{202e}\n" of erin.`);
+    expect(refused.output.match(/ replicate /g)).toHaveLength(1);
+    const [, other] = /^Missing: the key (\w+)/m.exec(refused.output);
+    expectAnswer(await compare(vary(edits, 'erin', erins, other)), 0);
+  });
+
+  await step('names that match nothing, or that change nothing', async () => {
+    const outcome = await compare(vary({}, 'orders', 'nobody', id.slice(1)));
+    expectAnswer(outcome, 2, `ACCEPT: nobody ${id.slice(1)}\n`, 'orders has changed nothing');
+    expectAnswer(await compare(vary({}, '*')), 2, 'only names');
+  });
+}
 
 test('the old cluster may go only when nothing is missing or untried', MANY_STEPS, async () => {
   const old = await ReviewedCluster.start();
@@ -220,6 +312,9 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
     expect(clusters.readTrials()).toMatchObject([{ Result: 'working' }, { Result: 'working' }]);
   });
 
+  await varyFields(clusters);
+  await varyAccepted(clusters, laterArn, erins);
+
   await step('an unseen user', async () => {
     const outcome = await clusters.compare({ REPLAY: 'yes', PASSWORD_OF_ERIN: '' });
     expectAnswer(outcome, 1, 'Not seen: the keys of erin, because PASSWORD_OF_ERIN');
@@ -256,6 +351,8 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
       Reason: 'Disabled',
     });
     expectAnswer(await clusters.checkMove(), 0, 'may move');
+    const accepted = await clusters.tryKeys({ REPLAY: 'yes', ACCEPT: laterArn.split('/')[1] });
+    expectAnswer(accepted, 0, `Accepted (not seen working): ${laterArn} (Disabled).`);
   });
 
   await step('a store must not move without an admin, or to enforced mutual TLS', async () => {
