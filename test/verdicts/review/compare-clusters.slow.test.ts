@@ -200,8 +200,9 @@ async function varyAccepted(clusters: Clusters, arn: string, erins: string): Pro
   const { old, newId, compare } = clusters;
   const [, id] = arn.split('/');
   const disabled = { [`describe-key*${arn}`]: '.KeyMetadata.KeyState = "Disabled"' };
+  const relabel = `(.data.matched_keys[].attributes["label"] | select(. == "${arn}")) = "other"`;
   const lost = {
-    [`${newId} as admin`]: `(.data.matched_keys[].attributes["label"] | select(. == "${arn}")) = "other"`,
+    [`${newId} as admin`]: relabel,
   };
   const missing = `Missing: the material of ${arn}.`;
 
@@ -221,8 +222,7 @@ async function varyAccepted(clusters: Clusters, arn: string, erins: string): Pro
       const variables = vary(edits, arn);
       return compare({ ...variables, BREAKAGE: `${denial}\n${variables.BREAKAGE}` });
     };
-    const [filter] = Object.values(lost);
-    expectAnswer(await deny({ 'as admin': filter }), 0, `Accepted (not seen working): ${arn}`);
+    expectAnswer(await deny({ 'as admin': relabel }), 0, `Accepted (not seen working): ${arn}`);
     expectAnswer(await deny(lost), 1, missing);
     const lockout = { ...lost, [`user list*${old.id}`]: editUser('admin', LOCK) };
     expectAnswer(await deny(lockout), 1, `Not seen: whether ${old.id} has material of ${arn}`);
