@@ -33,6 +33,8 @@ export interface CountingDrill<Call> {
   counter: CallCounter | undefined;
   /** the call that has yet to fail, and its number among those with its name */
   readonly due: { readonly call: string; readonly nth?: number | undefined } | undefined;
+  /** whether its failure has been injected */
+  readonly hasFired: boolean;
   /** @returns undefined if the call's program must go on asking for every call */
   findCounting(call: Call): Counting | undefined;
   noteCounted(name: string, tally: Tally, times: number): void;

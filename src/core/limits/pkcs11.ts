@@ -77,6 +77,10 @@ export const PKCS11_LIMITS = {
   p11_last_refusals_max: 10,
   /** the searches in progress that are remembered, in case they find nothing */
   p11_trace_searches_max: 256,
+  /** the named session objects that are remembered, in case a search misses them */
+  p11_trace_session_objects_max: 256,
+  /** the processes whose handles are followed after their C_Finalize */
+  p11_finalized_processes_max: 256,
   /** findings of a check, and the keys of one application that it remembers */
   p11_check_findings_max: 500,
   p11_check_keys_max: 10_000,

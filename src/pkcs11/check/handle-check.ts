@@ -17,14 +17,17 @@ export class HandleCheck {
   /** Must see each call of the application. */
   check(call: P11CallName, { application, request, result }: FinishedCall): Breach[] {
     if (!(application instanceof Application) || application.softHsm) return [];
+    const used = (RELAYED_CALLS[call]?.objects ?? [])
+      .map((at) => request.args[at])
+      .filter(isDerivedHandle);
+    if (result.values && used.some((handle) => application.freshHandles?.lacks(handle)))
+      return [{ rule: 'finalized-handle' }];
     if (call === 'C_Initialize' && application.run?.isFirstConnection) this.#obtained = new Set();
     const obtained = this.#obtained;
     if (!obtained) return [];
     for (const value of result.values?.flat() ?? [])
       if (isDerivedHandle(value)) obtained.add(value);
     if (obtained.size > LIMITS.p11_check_keys_max) this.#obtained = undefined;
-    const used = RELAYED_CALLS[call]?.objects.map((at) => request.args[at]) ?? [];
-    const isSaved = used.some((handle) => isDerivedHandle(handle) && !obtained.has(handle));
-    return isSaved ? [{ rule: 'saved-handle' }] : [];
+    return used.some((handle) => !obtained.has(handle)) ? [{ rule: 'saved-handle' }] : [];
   }
 }

@@ -3,6 +3,7 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
 import { deadlineIn } from '../../core/deadline.js';
+import type { ApplicationFaults } from '../../core/faults/application-faults.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
@@ -21,6 +22,7 @@ import { TokenApplication, type TokenApplicationOptions } from '../softhsm/token
 import type { Catalogs } from '../../cluster/objects/catalog.js';
 import { describeAsLibrary } from './cloudhsm/mechanism-rules.js';
 import { fail } from './failure.js';
+import type { FinalizedProcesses, FreshHandles } from './finalized-handles.js';
 import { InputBudget } from './operations/hsm-stream.js';
 import {
   isInFips,
@@ -75,6 +77,8 @@ export interface P11Options {
   /** one slot for each cluster that is active or changing its HSM type */
   readonly slots: () => readonly Slot[];
   readonly catalogs: Catalogs;
+  readonly finalized: FinalizedProcesses;
+  readonly faults?: ApplicationFaults | undefined;
   readonly events: Events;
   readonly log: Logger;
   /** Keyspan's version, as `major.minor…` */
@@ -101,6 +105,8 @@ export class Application implements ObservedApplication {
   /** known only if it uses Keyspan's module */
   program: Program | undefined;
   run: ProgramRun | undefined;
+  /** set if its process has called C_Finalize before */
+  freshHandles: FreshHandles | undefined;
   /** the request whose handler is starting; handlers use `call` before they first await */
   starting: ObservedRequest | undefined;
   readonly options: P11Options;
@@ -177,6 +183,8 @@ export class Application implements ObservedApplication {
     const view = new TokenView(slot.cluster, this.options.catalogs, {
       hasStableHandles: isOwn,
       run: this.run,
+      freshHandles: this.freshHandles,
+      needsFreshHandles: () => this.options.faults?.drill?.hasFired === true,
       profile: this.options.profile,
       cloudHsm: this.options.cloudHsm,
     });

@@ -30,7 +30,6 @@ import {
   P11WireError,
   type P11Version,
 } from '../../protocol/p11/wire.js';
-import type { ApplicationFaults } from '../../core/faults/application-faults.js';
 import { monotonic } from '../../core/clock.js';
 import { newRequestId } from '../../core/ids.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
@@ -55,7 +54,6 @@ const TOO_LARGE = `one call carries at most ${LIMITS.p11_body_max_bytes >> 20} M
 const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, which is the limit`;
 
 export interface ConnectionOptions extends P11Options {
-  readonly faults?: ApplicationFaults | undefined;
   readonly largeFrames: LargeFrames;
   /** whether the credentials with which a remote application connected are no longer valid */
   readonly isRevoked?: (() => boolean) | undefined;

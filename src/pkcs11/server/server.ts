@@ -8,12 +8,13 @@ import type { Slot } from './application.js';
 import { Catalogs } from '../../cluster/objects/catalog.js';
 import { P11Connection, type ConnectionOptions } from './connection.js';
 import { describeApplication } from './describe-application.js';
+import { FinalizedProcesses } from './finalized-handles.js';
 import { LargeFrames } from './large-frames.js';
 import type { P11User } from './token-view.js';
 
 export type P11ServerOptions = Omit<
   ConnectionOptions,
-  'slots' | 'catalogs' | 'isLocal' | 'largeFrames'
+  'slots' | 'catalogs' | 'finalized' | 'isLocal' | 'largeFrames'
 > & {
   /** the clusters in the ACTIVE state with their slot ids, in slot order */
   readonly clusters: () => readonly Pick<Slot, 'id' | 'cluster'>[];
@@ -56,6 +57,7 @@ export class P11Server implements Disposable {
       ...rest,
       slots,
       catalogs: this.#catalogs,
+      finalized: new FinalizedProcesses(),
       isLocal: true,
       largeFrames: new LargeFrames(),
     };

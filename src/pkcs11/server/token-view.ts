@@ -24,6 +24,7 @@ import { ATTRIBUTES_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mec
 import { readAsLibrary } from './cloudhsm/attribute-reading.js';
 import { selectRules } from './cloudhsm/refusal.js';
 import { fail } from './failure.js';
+import type { FreshHandles } from './finalized-handles.js';
 import type { KnownObject, Unreadable } from '../../cluster/objects/known-object.js';
 import type { ProgramRun } from '../../protocol/p11/frames.js';
 
@@ -47,6 +48,10 @@ interface ViewOptions {
   readonly hasStableHandles: boolean;
   /** under the rule `saved-handle`, handles are stable only within this run */
   readonly run: ProgramRun | undefined;
+  /** set if the process has called C_Finalize before */
+  readonly freshHandles: FreshHandles | undefined;
+  /** whether a handle from before C_Finalize is refused, as it is after a drill's failure */
+  readonly needsFreshHandles: () => boolean;
   readonly profile: Profile;
   readonly cloudHsm: CloudHsmSettings | undefined;
 }
@@ -76,6 +81,8 @@ export class TokenView {
   readonly #ids = new Map<number, HsmKeyId>();
   /** stable handles that stay invalid until the application finds their objects again */
   readonly #staleHandles = new Set<number>();
+  readonly #freshHandles: FreshHandles | undefined;
+  readonly #needsFreshHandles: () => boolean;
   #nextHandle = 1;
   /** random bytes for IVs */
   #ivs: Uint8Array = new Uint8Array(0);
@@ -94,6 +101,8 @@ export class TokenView {
     if (cloudHsm?.keyAvailabilityCheck) this.availability = new KeyAvailability(cluster, cloudHsm);
     this.cluster = cluster;
     this.#hasStableHandles = hasStableHandles;
+    this.#freshHandles = this.#hasReferences ? undefined : options.freshHandles;
+    this.#needsFreshHandles = options.needsFreshHandles;
     this.rules = selectRules(options, cluster.record.mode);
     this.#handleOffset = this.rules.has('saved-handle') ? (options.run?.id ?? 0) : 0;
     this.#getAttribute = this.rules.has('read-attribute') ? readAsLibrary : getAttribute;
@@ -269,6 +278,12 @@ export class TokenView {
    * different object.
    */
   getHandle(id: HsmKeyId): number {
+    const handle = this.#assignHandle(id);
+    this.#freshHandles?.add(handle);
+    return handle;
+  }
+
+  #assignHandle(id: HsmKeyId): number {
     const known = this.#handles.get(id);
     if (known !== undefined) return known;
     const lasting = this.#hasStableHandles ? stableHandle(id, this.#handleOffset) : 0;
@@ -282,6 +297,7 @@ export class TokenView {
 
   /** @returns undefined for an unknown or invisible object */
   objectAt(handle: number): KnownObject | undefined {
+    if (this.#freshHandles?.lacks(handle) && this.#needsFreshHandles()) return undefined;
     const id = this.#ids.get(handle);
     if (id !== undefined) return this.object(id);
     return this.#hasStableHandles && !this.#staleHandles.has(handle)
@@ -295,7 +311,7 @@ export class TokenView {
   #findByStableHandle(handle: number): KnownObject | undefined {
     for (const object of this.#candidates(new Map())) {
       if (stableHandle(object.id, this.#handleOffset) === handle)
-        return this.objectAt(this.getHandle(object.id));
+        return this.objectAt(this.#assignHandle(object.id));
     }
     return undefined;
   }

@@ -398,6 +398,18 @@ export const UNCERTAIN_RULES = {
     reason: "Keyspan reopens the session in the child process, but AWS's library may not",
     advice: 'In the child, call C_Initialize and open a new session.',
   },
+  'finalized-handle': {
+    kind: 'call',
+    clients: LIBRARY,
+    outcome: 'uncertain',
+    title: 'using a handle from before C_Finalize',
+    problem: 'CloudHSM may refuse a key handle from before C_Finalize',
+    reason:
+      'neither PKCS #11 nor AWS promises that a handle outlives C_Finalize, and SoftHSM2 ' +
+      'refuses such a handle',
+    advice: 'After each C_Initialize, find the key again with C_FindObjects.',
+    source: "inferred from the guide's page on migrating to Client SDK 5",
+  },
   'derive-on-public-key': {
     kind: 'attribute',
     clients: LIBRARY,

@@ -49,6 +49,26 @@ test.each([
   expect(await listBroken()).toContain('saved-handle');
 });
 
+test.each(PROFILES.slice(0, 2))(
+  'in the %s profile, only a handle from before C_Finalize gets a note',
+  async (profile) => {
+    const { daemon, pin } = fixtures[profile];
+    using programs = new ModulePrograms();
+    const script = packageFile('test/support/pkcs11/p11-reconnect.cjs');
+    const words = [process.execPath, script, await programs.module(), pin];
+    const run = (habit: string) =>
+      new RunningProgram([...words, habit, 'always'], { KEYSPAN_HOME: daemon.home.root }).ended;
+    const listBroken = await beginCheck(profile);
+    expect(await run('searches')).toMatchObject({ code: 0 });
+    expect(await listBroken()).toEqual([]);
+    expect(await run('keeps')).toMatchObject({ code: 0 });
+    expect(await readCheck(daemon.home)).toMatchObject({
+      findings: [],
+      notes: [{ rule: 'finalized-handle', count: 2 }],
+    });
+  },
+);
+
 test('the check reports a login after five wrong PINs in a row', async () => {
   const { pin } = fixtures.softhsm;
   await using user = await fixtures.softhsm.logIn();

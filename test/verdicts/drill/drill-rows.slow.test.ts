@@ -6,6 +6,7 @@ import { readDrillBaseline } from '../../../src/verdicts/drill/baseline.js';
 import { formatRepetition } from '../../../src/verdicts/drill/plan.js';
 import { formatReport } from '../../../src/verdicts/drill/report-text.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
+import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
@@ -48,6 +49,16 @@ test('--strict fails the rows that were not reached', async () => {
   expect(code).toBe(1);
   expect(stdout).toContain('not reached, which --strict fails');
   expect(readReport(file).rows.map(readDrillBaseline(file))).toEqual([false, true]);
+});
+
+test.each([
+  ['keeps', 'failed'],
+  ['searches', 'passed'],
+])('a program that reconnects and %s its handle has %s', async (habit, result) => {
+  const program = packageFile('test/support/pkcs11/p11-reconnect.cjs');
+  const script = `node ${program} "$KEYSPAN_PKCS11_MODULE" "$KEYSPAN_P11_PIN" ${habit}`;
+  const { report, stdout } = await drill('--only session-lost', script);
+  expect(report.rows, stdout).toMatchObject([{ result }]);
 });
 
 test('a drill without calls does not ask for --softhsm', async () => {

@@ -23,9 +23,11 @@ export const GENERAL_CALLS: Handlers = {
     if (application.isInitialized) throw fail('CRYPTOKI_ALREADY_INITIALIZED');
     application.isInitialized = true;
     application.run = readRun(reserved);
+    application.freshHandles = application.options.finalized.find(application);
     return [];
   },
   C_Finalize: (application) => {
+    application.options.finalized.add(application);
     application.end();
     return [];
   },

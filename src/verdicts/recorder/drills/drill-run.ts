@@ -165,6 +165,10 @@ export class DrillRun implements Drill, Disposable {
     return this.#injector?.due;
   }
 
+  get hasFired(): boolean {
+    return this.#failed !== undefined;
+  }
+
   begin(call: ApplicationCall): DrillStep {
     this.counter?.collect();
     if (!this.#isDrilled(call)) {
