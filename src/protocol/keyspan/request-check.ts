@@ -75,5 +75,8 @@ export function formatClosingLine(counts: Leniencies | undefined): string | unde
     requests > 0 && `AWS would refuse ${requests} of these requests`,
     calls > 0 && `CloudHSM would refuse at least ${calls} of these PKCS #11 calls`,
   ].filter(Boolean);
-  return parts.length > 0 ? `${parts.join(', and ')}; keyspan check says why.` : undefined;
+  if (parts.length === 0) return undefined;
+  // --enforce refuses only AWS requests
+  const cure = calls > 0 ? ' To make such calls fail, use --pkcs11-profile cloudhsm.' : '';
+  return `${parts.join(', and ')}; keyspan check says why.${cure}`;
 }

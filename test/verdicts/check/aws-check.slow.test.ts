@@ -94,9 +94,12 @@ test.each<[string, () => string[], object?]>([
 test('the closing line also counts PKCS #11 calls, and can be switched off', async () => {
   const tool = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --pin "$KEYSPAN_P11_PIN"';
   const script = `${WRONG}; ${tool} --keypairgen --key-type EC:prime256v1 2>&1; ${tool} -O 2>&1`;
-  expect((await run('run', [], script)).stderr).toMatch(
+  const { stderr } = await run('run', [], script);
+  expect(stderr).toMatch(
     /^AWS would refuse 1 .*, and CloudHSM would refuse at least 1 of these PKCS #11 calls;.*\n$/,
   );
+  const [option = 'no option'] = /--pkcs11-profile \w+/.exec(stderr) ?? [];
+  expect((await run('run', option.split(' '), script)).stdout).toMatch(/C_GenerateKeyPair failed/);
   expect(await run('run', ['--no-closing-line'], script)).toMatchObject({ code: 0, stderr: '' });
 });
 
