@@ -37,6 +37,16 @@ export function findSession(
   return view && { label: undefined, token: undefined, hasUser: view.user === 'user' };
 }
 
+/** Whether a session is on a cluster in FIPS mode. Undefined if there is no such session. */
+export function isOnFipsCluster(
+  application: ObservedApplication,
+  session: number,
+): boolean | undefined {
+  if (application.softHsm) return false;
+  const view = findView(application, session);
+  return view && view.cluster.record.mode === 'FIPS';
+}
+
 /** Counts the token objects that a session can see in a cluster. Undefined for SoftHSM2. */
 export const countTokenObjects = (
   application: ObservedApplication,

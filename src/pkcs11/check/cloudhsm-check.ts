@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import { describeBreach, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
 import { FindingList } from './finding-list.js';
+import { CALLS_WITHOUT_SESSION } from '../../protocol/p11/calls.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
@@ -9,7 +10,7 @@ import { nameFunction } from '../trace/describe-call.js';
 import { describeCall, type FinishedCall } from '../trace/tracer.js';
 import { fitAdvice } from './advice.js';
 import { ApplicationCheck } from './application-check.js';
-import { findAnsweringProfile } from './caller.js';
+import { findAnsweringProfile, isOnFipsCluster } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
 import { TestNames, type KitTests } from './test-names.js';
 import type { SharedKeys } from './token-keys.js';
@@ -35,6 +36,8 @@ export class CloudHsmCheck {
   readonly #programs = new Map<string, number>();
   readonly #functions = new Map<string, number>();
   readonly #mechanisms = new Map<string, number>();
+  /** the modes of the tokens that sessions have used */
+  readonly #modes = new Set<'FIPS' | 'other'>();
   readonly #pending = new Set<Promise<unknown>>();
   readonly #target: CheckTarget;
   readonly #testNames: TestNames;
@@ -61,6 +64,7 @@ export class CloudHsmCheck {
       mechanisms: Object.fromEntries(this.#mechanisms),
       unchecked: { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys },
       ...(this.#tokenSearch.foundNothing && { foundNoToken: true }),
+      ...(this.#modes.has('FIPS') && !this.#modes.has('other') && { onlyFipsClusters: true }),
     };
   }
 
@@ -70,7 +74,7 @@ export class CloudHsmCheck {
 
   /** grows whenever the report gains more than a count */
   get size(): number {
-    return this.#findings.size + this.#programs.size + this.#tokenSearch.size;
+    return this.#findings.size + this.#programs.size + this.#tokenSearch.size + this.#modes.size;
   }
 
   /** Waits for the objects that are being read to judge earlier calls. */
@@ -81,6 +85,7 @@ export class CloudHsmCheck {
   check(finished: FinishedCall): void {
     const { application, request, result } = finished;
     this.#count(finished);
+    this.#noteMode(finished);
     this.#tokenSearch.note(finished);
     const lockout = this.#lockouts.check(finished);
     // a test suite that passes with SoftHSM2 expects the calls that it refuses to fail
@@ -109,6 +114,7 @@ export class CloudHsmCheck {
   forgetFindings(): void {
     this.#findings.clear();
     for (const map of [this.#programs, this.#functions, this.#mechanisms]) map.clear();
+    this.#modes.clear();
     [this.#calls, this.#failedCalls] = [0, 0];
   }
 
@@ -125,6 +131,12 @@ export class CloudHsmCheck {
     count(this.#programs, application.program?.program ?? OTHERS);
     const mechanism = call && MECHANISM_USES[call] && (args[1] as P11Mechanism | null | undefined);
     if (mechanism) count(this.#mechanisms, nameMechanism(mechanism.type));
+  }
+
+  #noteMode({ application, request: { call, args } }: FinishedCall): void {
+    if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return;
+    const isFips = isOnFipsCluster(application, args[0] as number);
+    if (isFips !== undefined) this.#modes.add(isFips ? 'FIPS' : 'other');
   }
 
   #waitFor(judging: Promise<void>): void {

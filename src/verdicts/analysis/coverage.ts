@@ -10,6 +10,8 @@ type Checked = Omit<CheckReport & RequestReport, 'findings' | 'notes'> &
 
 const RUNNING_SHOWN = 8;
 const WITHOUT_FIPS = 'FIPS mode is off, although it is the default on AWS. --fips turns it on.';
+const WITHOUT_FIPS_RULES =
+  "Every session was on a cluster in FIPS mode. Add --fips to check that mode's rules too.";
 
 function formatCounts(counts: Readonly<Record<string, number>>): string {
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a);
@@ -38,10 +40,11 @@ export function listCoverage(checked: Checked): string[] {
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
     'code that did not run',
   ];
+  const aboutFips = checked.onlyFipsClusters ? WITHOUT_FIPS_RULES : WITHOUT_FIPS;
   const ofCalls = [
     `Calls by program: ${formatCounts(programs)}`,
     `Mechanisms: ${formatCounts(mechanisms)}`,
-    ...(calls > 0 && checked.target !== 'cloudhsm-fips' ? [WITHOUT_FIPS] : []),
+    ...(calls > 0 && checked.target !== 'cloudhsm-fips' ? [aboutFips] : []),
   ];
   return [
     ...(calls > 0 || requests === 0 ? ofCalls : []),

@@ -89,7 +89,8 @@ const mergeCalls = (all: Parts<CheckReport>): CheckReport => ({
   functions: sumCounts(all.map(({ functions = {} }) => functions)),
   mechanisms: sumCounts(all.map((one) => one.mechanisms)),
   unchecked: sumCounts(all.map((one) => ({ ...one.unchecked }))) as Counts & Unchecked,
-  foundNoToken: haveFoundNoToken(all) ? true : undefined,
+  foundNoToken: mergeFlag(all, 'foundNoToken'),
+  onlyFipsClusters: mergeFlag(all, 'onlyFipsClusters'),
 });
 
 function mergeWaste(records: readonly RunRecord[]): WasteReport {
@@ -101,9 +102,13 @@ function mergeWaste(records: readonly RunRecord[]): WasteReport {
   };
 }
 
-function haveFoundNoToken(all: readonly CheckReport[]): boolean {
+/** A flag holds if every installation that had calls has set it. */
+function mergeFlag(
+  all: readonly CheckReport[],
+  flag: 'foundNoToken' | 'onlyFipsClusters',
+): true | undefined {
   const used = all.filter(({ calls }) => calls > 0);
-  return used.length > 0 && used.every(({ foundNoToken }) => foundNoToken);
+  return used.length > 0 && used.every((report) => report[flag]) ? true : undefined;
 }
 
 function mergeRequests(all: readonly RequestReport[]): RequestReport {
