@@ -1,4 +1,9 @@
 # The last release's tests that fail with today's build. Each new version begins with an empty list.
 # DESIGN.md explains the fields.
 since: 0.11.0
-changes: []
+changes:
+  - file: test/terminal/denials.slow.test.ts
+    test: the suggested statements allow a request that was denied by > the lack of an identity policy
+    failure: In a policy for AWS, use the ARN that the key has there
+    reason: wording
+    why: A statement that names a key by its id is now followed by a warning, because the key has another id on AWS.

@@ -1,6 +1,7 @@
 import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
 import { adviseOnCondition } from '../protocol/aws/condition-advice.js';
+import { warnOfKeyId } from '../protocol/aws/key-id-advice.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
 /** The fields of audit records that tell of a denial: CloudTrail's, and those of other events. */
@@ -48,6 +49,8 @@ export function formatDenial(denial: DenialExplanation): string[] {
     line`${at === 0 ? 'To allow it, add to' : 'and to'} ${where}:`,
     line`  ${JSON.stringify(statement)}`,
   ]);
+  const warning = warnOfKeyId(fixes);
+  if (warning) advice.push(warning);
   // each statement or grant that the reason names begins a line
   const reasons = splitAtStatements(printable(reason));
   if (failsOnCondition) return [...reasons, adviseOnCondition(denial)];

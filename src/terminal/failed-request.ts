@@ -19,9 +19,9 @@ export interface FailedRequest extends DeniedEntry {
 
 const HIDDEN = '…';
 const FILL_IN = `Replace ${HIDDEN} with the values of this condition in your existing policy.`;
-/** Their values are only flags, or the names of services and of a context's pairs. */
+/** Their values are only flags, or the names of services, aliases and a context's pairs. */
 const PUBLIC_OPERATOR = /^(?:Bool|Null)/;
-const PUBLIC_KEY = /^kms:(?:ViaService|EncryptionContextKeys)$/i;
+const PUBLIC_KEY = /^kms:(?:ViaService|ResourceAliases|EncryptionContextKeys)$/i;
 
 /** The time, caller, action, resource and error, on one line. */
 export function formatFailure(request: FailedRequest): string {

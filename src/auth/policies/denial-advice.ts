@@ -17,6 +17,7 @@ import {
 } from './denial-reasons.js';
 import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
 import { failsOnCondition, findIntendedCondition } from './intended-conditions.js';
+import { selectByAlias } from './key-aliases.js';
 import { cachedPolicy } from './policy-document.js';
 
 /** One permission that a request needs, with the policies that decide it. */
@@ -127,7 +128,8 @@ function buildFix(check: Authorization, policy: PolicyType): PolicyFix {
   const kept = Condition && { Condition };
   if (policy !== RESOURCE) {
     const where = locateOwnPolicy(check, policy, holder);
-    return { policy, where, statement: { Effect: 'Allow', Action, Resource, ...kept } };
+    const byAlias = check.resourcePattern ? undefined : selectByAlias(request, Condition);
+    return { policy, where, statement: { Effect: 'Allow', Action, Resource, ...kept, ...byAlias } };
   }
   const name = getResourcePolicyName(request);
   const owner = name === 'bucket policy' ? request.resource.split('/')[0] : request.resource;

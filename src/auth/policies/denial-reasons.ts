@@ -2,6 +2,7 @@
 import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/policy-explanation.js';
 import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
 import { explain } from './explain.js';
+import { namesAlias } from './key-aliases.js';
 
 export const RESOURCE = 'resource-based policy';
 
@@ -12,6 +13,7 @@ const RESOURCE_POLICIES: Readonly<Record<string, string>> = {
 };
 /** the most statements that a reason names */
 const STATEMENTS_MAX = 3;
+const HAS_ALIAS = "has an alias's ARN in Resource, which gives no access to the alias's key.";
 
 export const getResourcePolicyName = ({ action }: AccessRequest): string =>
   RESOURCE_POLICIES[action.slice(0, action.indexOf(':'))] ?? 'resource policy';
@@ -40,7 +42,10 @@ export function describeDenies(
   return [...denies, 'An Allow never overrides a Deny, so remove or narrow the Deny.'].join(' ');
 }
 
-/** Names the policies that lack an Allow, and the statements that fail only on a condition. */
+/**
+ * Names the policies that lack an Allow, and the statements that fail only on a condition, or that
+ * mistake an alias for its key.
+ */
 export function describeGaps(
   request: AccessRequest,
   policies: Policies,
@@ -50,9 +55,14 @@ export function describeGaps(
   const nearMisses = listStatements(request, policies)
     .filter(({ type, effect }) => effect === 'Allow' && (type === RESOURCE || gaps.includes(type)))
     .map(({ name, parts }) => ({ name, unmet: parts.filter(({ matched }) => !matched) }))
-    .filter(({ unmet }) => unmet.length > 0 && unmet.every(isCondition))
-    .slice(0, STATEMENTS_MAX)
-    .map(({ name, unmet }) => `${name} fails on ${unmet.map(describeCondition).join('; ')}.`);
+    .flatMap(({ name, unmet }) => {
+      const elements = unmet.filter((part) => !isCondition(part));
+      if (elements.length > 0)
+        return elements.every((part) => namesAlias(request, part)) ? `${name} ${HAS_ALIAS}` : [];
+      if (unmet.length === 0) return [];
+      return `${name} fails on ${unmet.map(describeCondition).join('; ')}.`;
+    })
+    .slice(0, STATEMENTS_MAX);
   return [...gaps.map((gap) => describeGap(request, policies, gap)), ...nearMisses].join(' ');
 }
 

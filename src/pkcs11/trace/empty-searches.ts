@@ -1,7 +1,6 @@
 // A search that finds nothing succeeds, and the program fails later with an error of its own.
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import { CKA } from '../../core/pkcs11.js';
 import { PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
 import type { TracedCall, TraceFields } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
@@ -10,13 +9,12 @@ import type { ObservedApplication } from '../observed-application.js';
 import type { CallResult, ObservedRequest } from '../server/application.js';
 import { nameFunction } from './describe-call.js';
 import { describeTemplate } from './describe-values.js';
+import { hasWantedNames, isName, listTemplates, SessionObjects } from './session-objects.js';
 
 interface EmptySearch {
   readonly template: TraceFields;
   readonly call: TracedCall;
 }
-
-const isName = ({ type }: P11Attribute): boolean => type === CKA.LABEL || type === CKA.ID;
 
 /**
  * Keeps the last searches for a label or an id that found nothing. Other searches are left out,
@@ -26,6 +24,7 @@ export class EmptySearches {
   /** the templates of the searches that have returned no result yet, by application and session */
   readonly #begun = new BoundedMap<TraceFields>(LIMITS.p11_trace_searches_max);
   readonly #empty = new BoundedMap<EmptySearch>(LIMITS.p11_last_refusals_max);
+  readonly #sessionObjects = new SessionObjects();
 
   /** the C_FindObjectsInit of each, oldest first */
   get calls(): TracedCall[] {
@@ -36,8 +35,11 @@ export class EmptySearches {
   note(application: ObservedApplication, request: ObservedRequest, result: CallResult): void {
     if (request.call === 'C_FindObjectsInit') this.#begin(application, request);
     else if (request.call === 'C_FindObjects') this.#noteResult(application, request, result);
-    else if (this.#empty.size > 0 && PKCS11_CREATIONS.test(nameFunction(request))) {
-      this.#forgetCreated(request);
+    else if (request.call === 'C_DestroyObject')
+      this.#sessionObjects.noteDestruction(application, request);
+    else if (PKCS11_CREATIONS.test(nameFunction(request))) {
+      this.#sessionObjects.noteCreation(application, request, result);
+      if (this.#empty.size > 0) this.#forgetCreated(request);
     }
   }
 
@@ -69,38 +71,38 @@ export class EmptySearches {
       arguments: { session, template },
       results: {},
       rv: 'CKR_OK',
-      reason: `the search found nothing. ${adviseOnSearch(application, session, template)}`,
+      reason: `the search found nothing. ${this.#advise(application, session, template)}`,
     };
     const id = JSON.stringify([call.pid, template]);
     this.#empty.delete(id);
     this.#empty.set(id, { template, call });
   }
 
+  #advise(application: ObservedApplication, session: number, template: TraceFields): string {
+    if (isLoggedOut(application, session)) {
+      return 'The session is not logged in, so it sees no private objects';
+    }
+    if (this.#sessionObjects.isLost(application, template)) {
+      return (
+        'An object with this label or id was created as a session object, which ends with its ' +
+        'session and is hidden from other processes. To keep it, set CKA_TOKEN to true'
+      );
+    }
+    const { CKA_LABEL: label } = template;
+    if (typeof label === 'string' && (label.endsWith('\0') || label !== label.trimEnd())) {
+      return 'The label ends with a NUL byte or white space, which must match too';
+    }
+    return 'Check each attribute, the token, and whether this user can see the object';
+  }
+
   /** Programs often look for a key in order to create it if it is missing. */
-  #forgetCreated({ args }: ObservedRequest): void {
-    const templates = args.filter((arg) => Array.isArray(arg)) as P11Attribute[][];
+  #forgetCreated(request: ObservedRequest): void {
+    const templates = listTemplates(request);
     const created = templates.map((template) => describeTemplate(template.filter(isName)));
     for (const [id, { template }] of this.#empty) {
       if (created.some((names) => hasWantedNames(names, template))) this.#empty.delete(id);
     }
   }
-}
-
-const hasWantedNames = (created: TraceFields, wanted: TraceFields): boolean =>
-  ['CKA_LABEL', 'CKA_ID'].every((name) => !(name in wanted) || wanted[name] === created[name]);
-
-function adviseOnSearch(
-  application: ObservedApplication,
-  session: number,
-  { CKA_LABEL: label }: TraceFields,
-): string {
-  if (isLoggedOut(application, session)) {
-    return 'The session is not logged in, so it sees no private objects';
-  }
-  if (typeof label === 'string' && (label.endsWith('\0') || label !== label.trimEnd())) {
-    return 'The label ends with a NUL byte or white space, which must match too';
-  }
-  return 'Check each attribute, the token, and whether this user can see the object';
 }
 
 function isLoggedOut(application: ObservedApplication, session: number): boolean {

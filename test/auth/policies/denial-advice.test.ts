@@ -17,6 +17,7 @@ interface Scene {
   readonly action?: string;
   readonly resource?: string;
   readonly owner?: string;
+  readonly aliases?: readonly string[];
   readonly policies: Readonly<Record<string, readonly object[] | undefined>>;
 }
 
@@ -39,9 +40,11 @@ function buildCheck(scene: Scene, fixes: readonly PolicyFix[] = []) {
       : [];
   };
   const [document] = parse('resource-based policy', 'key');
-  const context = () => ({
-    get: (key: string) => (key === 'aws:sourcevpc' ? ['vpc-1'] : undefined),
-  });
+  const values = new Map([
+    ['aws:sourcevpc', ['vpc-1']],
+    ['kms:resourcealiases', scene.aliases],
+  ]);
+  const context = () => ({ get: (key: string) => values.get(key) });
   const resource = scene.resource ?? `arn:aws:kms:eu-central-1:${owner}:key/1`;
   return {
     request: { principal: parsePrincipal(caller), action, resource, context },
@@ -141,3 +144,27 @@ test('a bucket policy is named as an alternative to the identity policies', () =
     'Neither the bucket policy nor any identity policy of the caller allows s3:GetObject.',
   );
 });
+
+test.each([
+  ['alias/a', ['alias/a'], true],
+  ['alias/b', ['alias/a', 'alias/b'], true],
+  ['alias/*', ['alias/a'], true],
+  ['alias/c', ['alias/a', 'alias/b'], false],
+] as const)(
+  'with %s in Resource, a key with %j is named by an alias',
+  (named, aliases, isMeant) => {
+    const Resource = `arn:aws:kms:eu-central-1:${OWN}:${named}`;
+    const policies = {
+      'resource-based policy': [
+        { Effect: 'Allow', Principal: { AWS: ROOT }, Action: 'kms:*', Resource: '*' },
+      ],
+      'identity-based policy': [{ Effect: 'Allow', Action: 'kms:Decrypt', Resource }],
+    };
+    const scene = { caller: ALICE, aliases, policies };
+    const { reason, fixes } = explainDenial([buildCheck(scene)]);
+    expect(reason.includes("an alias's ARN in Resource")).toBe(isMeant);
+    const onAws = { ...scene, resource: `arn:aws:kms:eu-central-1:${OWN}:key/2` };
+    expect([isAllowed(scene, fixes), isAllowed(onAws, fixes)]).toEqual([true, true]);
+    expect(isAllowed({ ...onAws, aliases: ['alias/other'] }, fixes)).toBe(false);
+  },
+);

@@ -15,13 +15,22 @@ const DIGEST = createHash('sha256').update(Message).digest();
 const EncryptionContext = { tenant: SECRET };
 const ROLE = 'arn:aws:iam::123456789012:role/app';
 const GRANT = { grantee: ROLE, operations: ['Decrypt'], encryptionContextSubset: { tenant: 'a' } };
+const BY_ALIAS = {
+  Version: '2012-10-17',
+  Statement: [
+    { Effect: 'Allow', Action: 'kms:*', Resource: 'arn:aws:kms:us-east-1:123456789012:alias/data' },
+  ],
+};
 const SEED = {
-  accounts: { '123456789012': { roles: [{ name: 'app' }] } },
+  accounts: {
+    '123456789012': { roles: [{ name: 'app' }, { name: 'by-alias', policies: { own: BY_ALIAS } }] },
+  },
   keys: [
     { aliases: ['data'], grants: [GRANT] },
     { aliases: ['other'] },
     { aliases: ['ec'], keySpec: 'ECC_NIST_P256', keyUsage: 'SIGN_VERIFY' },
     { aliases: ['rsa'], keySpec: 'RSA_2048', keyUsage: 'SIGN_VERIFY' },
+    { aliases: ['oaep'], keySpec: 'RSA_2048', keyUsage: 'ENCRYPT_DECRYPT' },
     { aliases: ['mac'], keySpec: 'HMAC_256', keyUsage: 'GENERATE_VERIFY_MAC' },
   ],
 };
@@ -30,6 +39,11 @@ const MAC = { KeyId: 'alias/mac', MacAlgorithm: 'HMAC_SHA_256', Message } as con
 
 const encode = (bytes: Uint8Array | undefined, encoding: 'base64' | 'hex'): Buffer =>
   Buffer.from(Buffer.from(bytes ?? []).toString(encoding));
+
+interface SearchOptions {
+  readonly logsOut?: boolean;
+  readonly sessionKey?: 'closed' | 'destroyed' | 'left';
+}
 
 /** An application whose methods do the right thing, unless their arguments say otherwise. */
 class Application {
@@ -43,8 +57,8 @@ class Application {
     this.elsewhere = new KMS({ ...keyspan.aws, region: 'eu-west-1' });
   }
 
-  async connectAsRole(): Promise<KMS> {
-    return new KMS((await this.#keyspan.as('role/app')).aws);
+  async connectAsRole(name = 'app'): Promise<KMS> {
+    return new KMS((await this.#keyspan.as(`role/${name}`)).aws);
   }
 
   async encrypt() {
@@ -70,8 +84,11 @@ class Application {
     return (await this.kms.generateMac({ ...MAC, Message: message })).Mac;
   }
 
-  /** Takes the first key with a label. It creates the key `orders`, after looking for it. */
-  findKey(label: string, { logsOut = false } = {}): void {
+  /**
+   * Takes the first key with a label. It creates the key `orders`, after looking for it.
+   * @param sessionKey first creates a session key with the label, and says how that key ends
+   */
+  findKey(label: string, { logsOut = false, sessionKey }: SearchOptions = {}): void {
     const module = new pkcs11.PKCS11();
     module.load(this.#keyspan.pkcs11.module);
     module.C_Initialize();
@@ -91,6 +108,15 @@ class Application {
           { type: pkcs11.CKA_VALUE_LEN, value: 32 },
           { type: pkcs11.CKA_TOKEN, value: true },
         ]);
+      }
+      if (sessionKey) {
+        const other = module.C_OpenSession(slot, pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION);
+        const key = module.C_GenerateKey(other, { mechanism: pkcs11.CKM_AES_KEY_GEN }, [
+          { type: pkcs11.CKA_LABEL, value: label },
+          { type: pkcs11.CKA_VALUE_LEN, value: 32 },
+        ]);
+        if (sessionKey === 'destroyed') module.C_DestroyObject(other, key);
+        if (sessionKey !== 'left') module.C_CloseSession(other);
       }
       if (logsOut) module.C_Logout(session);
       if (search(label).length === 0) throw new Error('no such key');
@@ -240,6 +266,44 @@ const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
       /the search found nothing\. The session is not logged in/,
     ],
   ],
+  'aliases, RSA and session keys': [
+    [
+      "an alias's ARN as a policy's Resource",
+      async (app) =>
+        (await app.connectAsRole('by-alias')).encrypt({ KeyId: 'alias/data', Plaintext: Message }),
+      /an alias's ARN in Resource[^]*key\/\*","Condition":.*"kms:ResourceAliases":"alias\/data"/,
+    ],
+    [
+      'an RSA ciphertext without KeyId',
+      async (app) => {
+        const { CiphertextBlob } = await app.kms.encrypt({
+          KeyId: 'alias/oaep',
+          EncryptionAlgorithm: 'RSAES_OAEP_SHA_256',
+          Plaintext: Message,
+        });
+        return await app.kms.decrypt({ CiphertextBlob });
+      },
+      /an RSA ciphertext, for which the request must name KeyId and EncryptionAlgorithm/,
+    ],
+    [
+      'a key whose session was closed',
+      async (app) => app.findKey('closed', { sessionKey: 'closed' }),
+      /CKA_LABEL="closed".*\n.*was created as a session object.*CKA_TOKEN/,
+    ],
+    [
+      'a session key from before C_Finalize',
+      async (app) => {
+        app.findKey('left', { sessionKey: 'left' });
+        app.findKey('left');
+      },
+      /CKA_LABEL="left".*\n.*was created as a session object.*CKA_TOKEN/,
+    ],
+    [
+      'a session key that the program has destroyed',
+      async (app) => app.findKey('destroyed', { sessionKey: 'destroyed' }),
+      /CKA_LABEL="destroyed".*\n.*the search found nothing\. Check each attribute/,
+    ],
+  ],
 };
 
 /** Names its installation, waits while this process makes the mistakes, and then fails. */
@@ -271,7 +335,8 @@ test.for(RUNS)('mistakes with %s are explained by %s and by a kit', async ([grou
   expect(code).toBe(1);
   for (const [name, , reason] of mistakes) expect.soft(stderr, name).toMatch(reason);
   expect(stderr).not.toContain(SECRET);
-  expect(stderr).not.toContain('"Effect":"Allow"');
+  // a statement would bypass the grant's constraint, and no statement may name a key by its id
+  expect(stderr).not.toMatch(/"Effect":"Allow".*(?:kms:Decrypt|:key\/\w)/);
   // neither a search that found its key, nor one whose key was then created
   expect(stderr).not.toMatch(/CKA_LABEL="orders"\}\)\n.*Check each attribute/);
 });

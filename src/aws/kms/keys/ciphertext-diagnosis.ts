@@ -39,7 +39,7 @@ export function ciphertextFault(
     if (!ciphertext) {
       const isRsa = algorithm?.startsWith('RSA') === true;
       const encoding = diagnoseEncoding(blob, isRsa ? hasModulusLength : isCiphertext);
-      return encoding ?? (isRsa ? diagnoseRsa(blob, givenKey) : UNKNOWN_FORMAT);
+      return encoding ?? (isRsa ? diagnoseRsa(blob, givenKey) : diagnoseForeign(blob, request));
     }
     if (wasConvertedToText(blob))
       return 'the ciphertext is damaged: its bytes were converted to text';
@@ -101,6 +101,17 @@ function diagnoseEncoding(
   }
   const decoded = decodeText(blob).find(({ bytes }) => isPlausible(bytes));
   return decoded && `this is ${decoded.encoding} text: decode it first`;
+}
+
+/** For a blob that is no symmetric ciphertext, although the request treats it as one. */
+function diagnoseForeign(blob: Uint8Array, { action }: KmsRequest): string {
+  if (!hasModulusLength(blob)) return UNKNOWN_FORMAT;
+  const side = action === 'ReEncrypt' ? 'Source' : '';
+  return (
+    'this has the length of an RSA ciphertext, for which the request must name ' +
+    `${side}KeyId and ${side}EncryptionAlgorithm. If it is not one, it is from another system, ` +
+    'truncated or damaged'
+  );
 }
 
 /** An RSA ciphertext is plain OAEP, so only its length can be checked. */

@@ -1,4 +1,5 @@
 import { adviseOnCondition } from '../../../protocol/aws/condition-advice.js';
+import { warnOfKeyId } from '../../../protocol/aws/key-id-advice.js';
 import type {
   ExplainedPart,
   ExplainedStatement,
@@ -120,6 +121,7 @@ function Fix({
   const isForKms = [Action].flat().every((name) => name.startsWith('kms:'));
   const isGranting =
     fix.policy === 'resource-based policy' || fix.policy === 'identity-based policy';
+  const warning = warnOfKeyId([fix]);
   const canAdd = onAdd && isForKms && isGranting;
   return (
     <div class="stack">
@@ -128,6 +130,7 @@ function Fix({
         <p class="muted">Add it to {fix.where}.</p>
       </div>
       <CodeBlock label={`Statement for ${fix.where}`} text={text} />
+      {warning && <p class="muted">{warning}</p>}
       <div class="row">
         {canAdd && (
           <button

@@ -1,5 +1,6 @@
 import type { ApiCallEvent } from '../../../audit/api-call.js';
 import { explainDenial } from '../../../auth/policies/denial-advice.js';
+import { findIntendedCondition } from '../../../auth/policies/intended-conditions.js';
 import { findPolicyHolder } from '../../../auth/policies/denial-reasons.js';
 import { evaluate } from '../../../auth/policies/evaluate.js';
 import type {
@@ -180,7 +181,11 @@ function explainLack(asked: ObservedAuthorization, identity: readonly PolicyDocu
     ? own
     : explainDenial([{ ...asked, policies: { ...asked.policies, identity } }]);
   if (denial.failsOnCondition) return { source: 'added', unmetCondition: discloseReason(denial) };
-  return { source: 'added', condition: own.fixes[0]?.statement.Condition };
+  // the learned policy has its own way to name a key, so the fix's statement is of no use here
+  const [fix] = own.fixes;
+  const condition =
+    fix && findIntendedCondition(asked.request, { identity }, 'identity-based policy');
+  return { source: 'added', condition };
 }
 
 /** A root's permissions are noted before they are decided, so a denial undoes them. */
