@@ -7,7 +7,8 @@ import type { CallResult } from '../server/application.js';
 import { P11Failure } from '../server/failure.js';
 
 const NO_OBJECT =
-  'it never existed, was destroyed, needs a login, or was lost with its session or HSM';
+  'it never existed, was destroyed, needs a login, was lost with its session or HSM, ' +
+  'or is from before C_Finalize';
 
 /** The general meaning of each return value. For many of them, no more specific reason exists. */
 const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
