@@ -3,7 +3,11 @@
 since: 0.11.0
 changes:
   - file: test/terminal/denials.slow.test.ts
-    test: the suggested statements allow a request that was denied by > the lack of an identity policy
-    failure: In a policy for AWS, use the ARN that the key has there
+    test: >-
+      the suggested statements allow a request that was denied by >
+      the lack of an identity policy
+    failure: In a policy for AWS, use the key's ARN on AWS
     reason: wording
-    why: A statement that names a key by its id is now followed by a warning, because the key has another id on AWS.
+    why: >-
+      A statement that names a key by its id is now followed by a warning,
+      because the key has another id on AWS.

@@ -154,7 +154,7 @@ describe('the suggested statements allow a request that was denied by', () => {
         'kms:Encrypt.',
       `  To allow it, add to an identity policy of ${user.arn}:`,
       `    {"Effect":"Allow","Action":"kms:Encrypt","Resource":"${key}"}`,
-      "  This is the key's ARN in Keyspan. In a policy for AWS, use the ARN that the key has there.",
+      "  This is the key's ARN in Keyspan. In a policy for AWS, use the key's ARN on AWS.",
     ]);
   });
 

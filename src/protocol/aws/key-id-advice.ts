@@ -7,5 +7,5 @@ export const isKeyArn = (resource: string): boolean =>
 /** The warning for statements that have to name a key by its id, because it has no alias. */
 export const warnOfKeyId = (fixes: readonly PolicyFix[]): string | undefined =>
   fixes.some(({ statement }) => isKeyArn(statement.Resource ?? ''))
-    ? "This is the key's ARN in Keyspan. In a policy for AWS, use the ARN that the key has there."
+    ? "This is the key's ARN in Keyspan. In a policy for AWS, use the key's ARN on AWS."
     : undefined;
