@@ -52,7 +52,7 @@ export const authorityNames = new Memo((certificate) => {
  * Issues an X.509 certificate that is valid from now.
  * @param options.issuer the issuing CA or, for a self-signed certificate, the subject's private key
  */
-function issue(options: {
+export function issue(options: {
   readonly subject: Name;
   readonly spki: Uint8Array;
   readonly issuer: KeyAndCertificate | KeyObject;
