@@ -33,7 +33,12 @@ import { warnOfUnwatched } from './test-warnings.js';
 export interface AwsAccess {
   readonly endpoint: string;
   readonly region: string;
-  readonly credentials: Credentials;
+  // unlike `Credentials`, the SDK's type does not allow an explicit `undefined` as the token
+  readonly credentials: {
+    readonly accessKeyId: string;
+    readonly secretAccessKey: string;
+    readonly sessionToken?: string;
+  };
   /** makes the client trust the installation's CA. Present only if the option `tls` is set */
   readonly requestHandler?: { readonly httpsAgent: { readonly ca: string } };
 }

@@ -1,17 +1,17 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-/** Creates a project that has only this package and Node's types installed. */
-function newProject(): string {
+/** Creates a project that has only this package, Node's types and `others` installed. */
+function newProject(others: readonly string[] = []): string {
   const project = temporaryDirectory();
   mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
   writeFileSync(join(project, 'package.json'), '{"type": "module"}');
   symlinkSync(packageFile('.'), join(project, 'node_modules', 'keyspan'));
-  for (const name of ['@types/node', 'undici-types']) {
+  for (const name of ['@types/node', 'undici-types', ...others]) {
     symlinkSync(packageFile(join('node_modules', name)), join(project, 'node_modules', name));
   }
   return project;
@@ -145,4 +145,56 @@ test('the type declarations reject incorrect code and accept correct code', () =
     forms: [],
     elsewhere: [],
   });
+});
+
+/** Passes what Keyspan returns to other libraries and back to Keyspan, as applications do. */
+const APPLICATION = `import { CloudHSMV2Client } from '@aws-sdk/client-cloudhsm-v2';
+  import { KMSClient } from '@aws-sdk/client-kms';
+  import { S3Client } from '@aws-sdk/client-s3';
+  import { KeyspanClient } from 'keyspan';
+  import { startKeyspan } from 'keyspan/testing';
+  import { test as base } from 'keyspan/vitest';
+  import { keyspan as plugin } from 'keyspan/vitest/config';
+  import { defineConfig } from 'vitest/config';
+
+  export default defineConfig({ plugins: [plugin({ hsms: 2 })] });
+  export const test = base.extend<{ kms: KMSClient }>({
+    kms: ({ keyspanAccount }, use) => use(new KMSClient(keyspanAccount.aws)),
+  });
+  export const keyspan = await startKeyspan();
+  export const { credentials } = keyspan.aws;
+  const sdk = new KMSClient(keyspan.aws);
+  new S3Client({ ...(await keyspan.account()).aws, forcePathStyle: true });
+  new CloudHSMV2Client((await keyspan.as('role/backend')).aws);
+  await KeyspanClient.connect({ credentials: sdk.config.credentials });
+  declare const sessionToken: string | undefined;
+  const { kms } = await keyspan.client({ ...credentials, sessionToken });
+  await kms.listKeys({ Marker: (await kms.listKeys()).NextMarker });
+  await kms.listAliases({ Marker: (await kms.listAliases()).NextMarker });
+  await kms.listGrants({ KeyId: 'k', Marker: (await kms.listGrants({ KeyId: 'k' })).NextMarker });
+  await keyspan.restore(await keyspan.snapshot());
+`;
+
+test('every export of the package compiles with the options of tsc --init', () => {
+  const project = newProject(['@aws-sdk', 'vitest']);
+  const compile = (...args: string[]) =>
+    spawnSync(process.execPath, [packageFile('node_modules/typescript/bin/tsc'), ...args], {
+      cwd: project,
+      encoding: 'utf8',
+    });
+  const { exports } = JSON.parse(readFileSync(packageFile('package.json'), 'utf8'));
+  const entries = Object.keys(exports)
+    .filter((path) => !path.endsWith('.json'))
+    .map((path, index) => `export * as entry${index} from '${join('keyspan', path)}';`);
+  writeFileSync(join(project, 'entries.ts'), entries.join('\n'));
+  writeFileSync(join(project, 'application.ts'), APPLICATION);
+  writeFileSync(join(project, 'forms.ts'), PROGRAMS.forms);
+  expect(compile('--init').status).toBe(0);
+  expect(compile()).toMatchObject({ stdout: '', status: 0 });
+
+  // skipLibCheck would hide an error in Keyspan's declarations, and turn the type into `any`
+  const errors = compile('--skipLibCheck', 'false', '--noEmit').stdout.split('\n');
+  const isOurs = (error: string): boolean =>
+    /^\S/.test(error) && !/^[^(]*node_modules\/(?!keyspan)/.test(error);
+  expect(errors.filter(isOurs)).toEqual([]);
 });
