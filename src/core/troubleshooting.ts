@@ -4,6 +4,7 @@ type Heading =
   | 'No call arrives'
   | 'AccessDenied'
   | 'A client calls the real AWS'
+  | 'Requests go to a proxy'
   | 'A client refuses the certificate'
   | 'A slow start';
 

@@ -8,6 +8,7 @@ import { findHome } from '../home/find-home.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
 import { CALLER_VARIABLES, endpointVariables } from './client-variables.js';
+import { bypassProxy } from './proxy-bypass.js';
 import { routeServices, type RoutingOptions } from './service-endpoints.js';
 import { credentialVariables, findOuterRole } from './role-variables.js';
 
@@ -39,7 +40,7 @@ export async function awsEnvironment({
   const home = findHome(given);
   const status = await callOperator(home, 'Status');
   const endpoint = status.endpoints.aws;
-  const env = { ...process.env, ...endpointVariables(status) };
+  const env = { ...process.env, ...endpointVariables(status), ...bypassProxy(process.env) };
   // let the AWS CLI resolve credentials in its usual order: access key, profile, ...
   if (as === ENVIRONMENT) return { endpoint, env };
   for (const name of CALLER_VARIABLES) delete env[name];

@@ -15,9 +15,13 @@ import {
   findGivenLibrary,
   redirectVariables,
 } from '../native-files/redirect-variables.js';
+import { bypassProxy } from './proxy-bypass.js';
 import { credentialVariables, findOuterRole, readRoleVariables } from './role-variables.js';
 
-/** All variables of Keyspan's own that `readVariables` may return, in the same order. */
+/**
+ * All variables of Keyspan's own that `readVariables` may return, in the same order, except those
+ * of `bypassProxy`.
+ */
 export const VARIABLES = [
   'KEYSPAN_HOME',
   'KEYSPAN_ENDPOINTS',
@@ -80,13 +84,14 @@ export async function readVariables(
     applicationModule().catch(() => undefined),
   ]);
   const role = await findOuterRole(home);
-  const variables = {
+  const variables: Record<string, string> = {
     ...clientVariables({ home, status, credentials, token, module: module?.path }),
     ...(answersForSoftHsm(status) && (await redirectVariables(home, findGivenLibrary(status)))),
     ...(role !== undefined && (await readRoleVariables(home, role))),
     ...(cluster !== undefined && (await clusterVariables(home, cluster))),
   };
-  return { status, variables, root: credentials.rootAccessKey };
+  const bypass = bypassProxy(process.env, variables['KEYSPAN_ENDPOINTS']?.split(','));
+  return { status, variables: { ...variables, ...bypass }, root: credentials.rootAccessKey };
 }
 
 /**

@@ -6,6 +6,7 @@ import { tryOr } from '../../core/fallback.js';
 import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { waitForExit } from '../../installation/child.js';
+import { bypassProxy } from '../../installation/proxy-bypass.js';
 import {
   HOOK_STAGES,
   SET_UP_VARIABLE,
@@ -74,7 +75,8 @@ export class Hooks {
    */
   async run(stage: HookStage, variables = this.#variables): Promise<boolean> {
     this.#variables = variables;
-    const env = { ...CREDENTIALS, ...variables, ...process.env, ...OWN_VARIABLES };
+    const inherited = { ...process.env, ...bypassProxy(process.env) };
+    const env = { ...CREDENTIALS, ...variables, ...inherited, ...OWN_VARIABLES };
     const signal = stage === 'SHUTDOWN' ? undefined : this.#stopping.signal;
     for (const script of this.#scripts.filter((one) => one.stage === stage)) {
       script.state = 'RUNNING';

@@ -15,6 +15,7 @@ import {
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { callOperator } from '../../installation/operator-client.js';
+import { undoBypass } from '../../installation/proxy-bypass.js';
 import { findOwnLists } from '../../native-files/redirect-variables.js';
 import {
   findOwnEndpoints,
@@ -22,7 +23,7 @@ import {
   type RoutingOptions,
 } from '../../installation/service-endpoints.js';
 import { clusterOption, withRouting } from '../shared-options.js';
-import { EXIT, note, print, printJson, printRaw } from '../../terminal/output.js';
+import { EXIT, note, printJson, printRaw } from '../../terminal/output.js';
 import { isRoleToken } from '../../core/ids.js';
 import { readRoleVariables, replaceCaller } from '../../installation/role-variables.js';
 
@@ -60,15 +61,7 @@ export function define(program: Command): void {
 }
 
 async function env(options: EnvOptions): Promise<number> {
-  if (options.unset) {
-    const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
-    const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
-    if (isRoleToken(readVariable('AWS_SESSION_TOKEN'))) names.push('AWS_SESSION_TOKEN');
-    names.push(...findOwnLists(process.env), ...findClientVariables());
-    if (options.json) printJson(names);
-    else print(`unset ${names.join(' ')}`);
-    return EXIT.ok;
-  }
+  if (options.unset) return unsetVariables(options);
   const home = findHome(options.home);
   const found = await readVariables(home, options.cluster);
   const hasClient = found.status.settings?.['cloudhsm'] === true && options.cluster === undefined;
@@ -91,6 +84,18 @@ async function env(options: EnvOptions): Promise<number> {
   else if (options.github)
     printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));
   else printRaw(`unset ${unset.join(' ')}\n${formatVariables(variables, 'shell')}`);
+  return EXIT.ok;
+}
+
+/** The JSON has only names, so it cannot restore the user's own `no_proxy`. */
+function unsetVariables({ json }: EnvOptions): number {
+  const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
+  const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
+  if (isRoleToken(readVariable('AWS_SESSION_TOKEN'))) names.push('AWS_SESSION_TOKEN');
+  const { variables, unset } = undoBypass(process.env);
+  names.push(...findOwnLists(process.env), ...findClientVariables(), ...unset);
+  if (json) printJson(names);
+  else printRaw(`unset ${names.join(' ')}\n${formatVariables(variables, 'shell')}`.trimEnd());
   return EXIT.ok;
 }
 

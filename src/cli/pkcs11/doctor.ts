@@ -31,6 +31,7 @@ import {
   parseSocketAddress,
 } from '../../native-files/client-module.js';
 import { applicationModule, isFoundWithoutSocket } from '../../native-files/own-module.js';
+import { diagnoseProxy } from './proxy-finding.js';
 import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../../installation/requirements.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
@@ -58,6 +59,7 @@ export async function diagnose(
     ...faults(status?.activeFaults),
     ...(await socket(home)),
     ...address(home, env),
+    ...diagnoseProxy(status, env),
     ...(await diagnoseRedirect(home, status, env)),
     ...needed.filter(({ isFine }) => isFine),
     ...here,
