@@ -6,7 +6,7 @@ import { warning, type Finding } from '../finding.js';
 
 const HOST = '127.0.0.1';
 
-/** Warns of a proxy in the way to the AWS endpoint. Its URL may hold a password, so is not shown. */
+/** Warns of a proxy that is in the way. It omits the proxy's URL, which may hold a password. */
 export function diagnoseProxy(status: InstallationStatus | undefined, env: Environment): Finding[] {
   const endpoint = readVariable('AWS_ENDPOINT_URL_KMS', env) ?? env['AWS_ENDPOINT_URL'];
   const usesTls = status?.settings?.['tls'] === true || endpoint?.startsWith('https:');

@@ -62,7 +62,7 @@ const Shell = ({ target, secrets }: { target: Target; secrets: ConnectionSecrets
         <p class="muted">Or set them yourself, for example in the settings of an IDE:</p>
         <Command text={formatExports(target, secrets)} />
         <p class="muted">
-          If you use an HTTP proxy, also add <code>127.0.0.1</code> to <code>no_proxy</code> and{' '}
+          Behind an HTTP proxy, add <code>127.0.0.1</code> to <code>no_proxy</code> and{' '}
           <code>NO_PROXY</code>.
         </p>
       </>
