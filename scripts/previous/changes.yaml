@@ -11,3 +11,8 @@ changes:
     why: >-
       A statement that names a key by its id is now followed by a warning,
       because the key has another id on AWS.
+  - file: test/verdicts/runner/failure-reasons.slow.test.ts
+    test: a wrong grant token is explained without values
+    failure: InvalidGrantToken
+    reason: corrected
+    why: AWS ignores an unknown grant token if the caller does not need it.

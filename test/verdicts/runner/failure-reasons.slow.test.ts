@@ -120,11 +120,7 @@ test.each<[string, Request, string]>([
       ),
     'in a grant constraint',
   ],
-  [
-    'a wrong grant token',
-    () => kms.encrypt({ ...ENCRYPTION, GrantTokens: [SECRET] }),
-    'InvalidGrantToken',
-  ],
+  ['a wrong grant token', () => kms.retireGrant({ GrantToken: SECRET }), 'InvalidGrantToken'],
   [
     'a long password',
     () => kms.createCustomKeyStore({ CustomKeyStoreName: 'a', KeyStorePassword: SECRET.repeat(3) }),

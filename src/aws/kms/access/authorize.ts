@@ -32,7 +32,12 @@ import type { DenialExplanation } from '../../../protocol/aws/policy-explanation
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
 import { findBackingKeyId } from '../key-stores/key-store-lookup.js';
 import { findKeyById } from '../keys/key-lookup.js';
-import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
+import {
+  grantAllows,
+  readTokens,
+  requireKnownTokens,
+  type IdentityVerdict,
+} from './grant-access.js';
 import { describeNearestGrant } from './nearest-grant.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsContext, KmsRequest } from '../requests/request.js';
@@ -70,7 +75,7 @@ function endSimulation(permission: string, questions: readonly KeyAuthorization[
 /**
  * Authorizes a request on a key, using the key's policy, the caller's own policies, and grants.
  * @param next a key that the request is authorized on afterwards; a denial explains both
- * @throws AccessDeniedException
+ * @throws AccessDeniedException, InvalidGrantTokenException
  */
 export function authorizeKey<A extends KmsAction>(
   kms: KmsContext,
@@ -102,6 +107,7 @@ export function authorizeKey<A extends KmsAction>(
   if (decision.allowed) return notePredecessor(request, access, tokens);
   if (isGranted(access, decision, tokens, BY_ID)) return;
   if (isGranted(access, decision, tokens)) return noteRecreated(kms.identities, request, 'grant');
+  requireKnownTokens(kms, request);
   const later = next && {
     ...access,
     ...next,

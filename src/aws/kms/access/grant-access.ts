@@ -88,15 +88,25 @@ function isInEffect(
 export const hasEnded = ({ clock, grantDelayMs }: KmsContext, { endedAt }: StoredGrant): boolean =>
   endedAt !== undefined && clock.steady() >= endedAt * 1_000 + grantDelayMs;
 
+const listTokens = ({ params }: KmsRequest): readonly string[] | undefined =>
+  (params as { readonly GrantTokens?: readonly string[] }).GrantTokens;
+
 /**
  * Returns the store paths of the grants whose tokens are in the request. The grants may no longer
- * exist.
- * @throws InvalidGrantTokenException
+ * exist. Unknown tokens are skipped, because AWS ignores those that the caller does not need.
  */
 export function readTokens(kms: KmsContext, request: KmsRequest): ReadonlySet<string> | undefined {
-  const { GrantTokens: given } = request.params as { readonly GrantTokens?: readonly string[] };
+  const given = listTokens(request);
   if (given === undefined || given.length === 0) return undefined;
-  return new Set(given.map((token) => kms.grantTokens.read(token)));
+  return new Set(given.flatMap((token) => kms.grantTokens.find(token) ?? []));
+}
+
+/**
+ * Call it before denying a request, whose caller may have relied on an unknown token.
+ * @throws InvalidGrantTokenException
+ */
+export function requireKnownTokens(kms: KmsContext, request: KmsRequest): void {
+  for (const token of listTokens(request) ?? []) kms.grantTokens.read(token);
 }
 
 /** Whether an ARN in a grant names this principal, or the role of its session. */

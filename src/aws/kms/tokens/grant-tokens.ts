@@ -19,13 +19,19 @@ export class GrantTokens {
     return this.#tokens.issue(content).toString('base64');
   }
 
+  /** The path of the grant, which may have been deleted. Undefined for an unknown token. */
+  find(token: string): string | undefined {
+    const content = this.#tokens.read(Buffer.from(token, 'base64'));
+    return content?.[0] === VERSION ? content.toString('utf8', 1) : undefined;
+  }
+
   /**
-   * The path of the grant, which may have been deleted.
+   * Like `find`, for a token that the request cannot do without.
    * @throws InvalidGrantTokenException
    */
   read(token: string): string {
-    const content = this.#tokens.read(Buffer.from(token, 'base64'));
-    if (content?.[0] === VERSION) return content.toString('utf8', 1);
+    const path = this.find(token);
+    if (path !== undefined) return path;
     throw new KeyspanError('InvalidGrantTokenException');
   }
 }

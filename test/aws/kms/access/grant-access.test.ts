@@ -118,15 +118,24 @@ describe('a grant and policies', () => {
     await at.call('ReEncrypt', move, ALICE);
   });
 
-  test('an invalid token is refused, and one of another key is ignored', async () => {
-    await using at = await KmsFixture.open();
-    const [key, other] = [await at.createKey(), await at.createKey()];
-    const grant = { GranteePrincipal: iam('user/alice'), Operations: ['Encrypt'] };
-    const { GrantToken } = await at.call('CreateGrant', { KeyId: other.KeyId, ...grant });
-    const describe = { KeyId: key.KeyId, GrantTokens: [GrantToken] };
-    await at.call('DescribeKey', describe);
-    const wrong = { ...describe, GrantTokens: [GrantToken, 'wrong'] };
-    expect(await at.refused('DescribeKey', wrong)).toMatch(/^InvalidGrantTokenException/);
+  test.each<[string, object]>([
+    ['DescribeKey', {}],
+    ['Encrypt', { Plaintext: Buffer.of(1) }],
+    ['GenerateDataKey', { KeySpec: 'AES_256' }],
+  ])('%s refuses an unknown token only if nothing else allows the caller', async (name, more) => {
+    await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs: 60_000 });
+    const action = name as 'Encrypt';
+    const [{ KeyId }, other] = [await at.createKey(), await at.createKey()];
+    const grant = { GranteePrincipal: iam('user/alice'), Operations: [action] };
+    const own = (await at.call('CreateGrant', { KeyId, ...grant })).GrantToken;
+    const foreign = (await at.call('CreateGrant', { KeyId: other.KeyId, ...grant })).GrantToken;
+    const using = (...GrantTokens: string[]): object => ({ KeyId, ...more, GrantTokens });
+    await at.call(action, using('wrong', foreign));
+    await at.call(action, using('wrong', own), ALICE);
+    expect(await at.refused(action, using(foreign), ALICE)).toMatch(/^AccessDeniedException/);
+    expect(await at.refused(action, using(foreign, 'wrong'), ALICE)).toMatch(/^InvalidGrantToken/);
+    at.time.simulated += 60_000;
+    await at.call(action, using('wrong'), ALICE);
   });
 });
 

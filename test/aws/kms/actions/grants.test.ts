@@ -111,7 +111,6 @@ describe('CreateGrant', () => {
     ],
     ['an alias', { KeyId: 'alias/a' }, /^InvalidArnException/],
     ['an invalid grantee', { GranteePrincipal: 'alice' }, /^InvalidArnException: ARN does not/],
-    ['an invalid token', { GrantTokens: ['a'] }, /^InvalidGrantTokenException: /],
     ['eleven tokens', { GrantTokens: Array(11).fill('a') }, /^ValidationException: 1 validation/],
   ])('refuses %s', async (_, given, refusal) => {
     await using at = await KmsFixture.open();
