@@ -127,6 +127,8 @@ export interface Call extends CallOutcome {
   readonly entry?: HsmId | undefined;
   /** true for a read that does not count as waiting under `--require-waits` */
   readonly isPassive?: boolean;
+  /** true for S3's calls to KMS, because S3 applies the rule about contexts to its own requests */
+  readonly isContextChecked?: boolean;
   /** set by KMS for callers' requests; absent for its background work */
   purpose?: CallPurpose;
   /** the operator's addition to a request that creates or updates an external key store */

@@ -290,6 +290,8 @@ export interface WrappedKey {
 }
 
 export interface UnwrappedKey extends PreparedKey {
+  /** true for an RSA key with more than two primes */
+  readonly isMultiPrime?: boolean | undefined;
   /** the HMAC of `label` under the new key; absent for key pairs */
   readonly mac?: Uint8Array | undefined;
 }

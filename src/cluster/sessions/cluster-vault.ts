@@ -119,12 +119,13 @@ export class ClusterVault
 
   async unwrapKey(kind: VaultKeyKind, wrapped: WrappedKey, call: Call): Promise<UnwrappedKey> {
     let mac: Uint8Array | undefined;
+    let isMultiPrime: boolean | undefined;
     const prepared = await this.#prepare(async (named) => {
       const made = await this.#unwrap(kind, named, wrapped, call);
-      ({ mac } = made);
+      ({ mac, isMultiPrime } = made);
       return made;
     }, call);
-    return mac ? { ...prepared, mac } : prepared;
+    return { ...prepared, ...(mac && { mac }), ...(isMultiPrime && { isMultiPrime }) };
   }
 
   hasLost(key: HsmKeyId): boolean {

@@ -193,6 +193,8 @@ export interface CreatedKey {
 }
 
 export interface UnwrappedKey extends CreatedKey {
+  /** true for an RSA key with more than two primes */
+  readonly isMultiPrime?: boolean | undefined;
   /** the HMAC of `macOf` */
   readonly mac?: Uint8Array | undefined;
 }

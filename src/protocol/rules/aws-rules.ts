@@ -205,6 +205,26 @@ const CERTAIN_RULES = {
       `${issue('hashicorp/terraform-provider-aws', 29_282)}; ${LOG_KEY_GUIDE}. ` +
       'The error code is known only for a disabled key and a key policy that gives no access',
   },
+  'empty-context-value': {
+    kind: 'request',
+    title: 'an encryption context with an empty value',
+    problem: 'KMS refuses an encryption context with an empty value',
+    error: 'ValidationException',
+    reason: 'KMS requires every value in an encryption context to have at least one character',
+    advice: 'Leave the pair out of the encryption context, or give it a value.',
+    source:
+      "[a user's report](https://github.com/amazon-mq/rabbitmq-stream-s3/pull/367), and the " +
+      'tests of other projects. The error is inferred for S3',
+  },
+  'multi-prime-key': {
+    kind: 'request',
+    title: 'importing an RSA key with more than two primes',
+    problem: 'KMS refuses to import an RSA key with more than two primes',
+    error: 'InvalidCiphertextException',
+    reason: 'KMS does not support multi-prime RSA keys',
+    advice: 'Generate a new RSA key with two primes, which is the default in OpenSSL.',
+    source: 'KMS guide, "Requirements for imported key material". The error code is inferred',
+  },
   'missing-wait': {
     kind: 'request',
     title: 'a request that was sent before a slow operation finished, and never succeeded',

@@ -4,6 +4,7 @@ import { isPairSpec, type DataKey, type DataKeyPair } from '../../../core/vault.
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
 import { formatCiphertext } from '../formats/ciphertext.js';
+import { checkContexts } from './context-rule.js';
 import { dryRun } from './dry-run.js';
 import { requireOrigin, requireState, requireUsage } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
@@ -170,6 +171,7 @@ function dataKeySource(
       'You cannot generate a data key with an asymmetric CMK',
     );
   }
+  checkContexts(kms, request, { wanted: encryptionContext });
   const material = currentMaterial(kms, key);
   return { key, material, recipient, aad: additionalData(material, encryptionContext) };
 }

@@ -28,6 +28,7 @@ import type { StoredKey } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { invalidCiphertext } from '../requests/vault-errors.js';
 import { verifyRecipient, secretField } from '../recipients/recipient.js';
+import { checkContexts } from './context-rule.js';
 import { dryRun } from './dry-run.js';
 
 export const ENCRYPTION_ACTIONS = {
@@ -78,6 +79,7 @@ async function encrypt(kms: KmsContext, request: KmsRequest<'Encrypt'>): Promise
     requireUse(key, request, 'ENCRYPT_DECRYPT', encryptionAlgorithm);
     const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
     const target = sealTarget(kms, key, method);
+    checkContexts(kms, request, { wanted: encryptionContext });
     requirePlaintextFits(target, params.Plaintext.length);
     const blob = await seal(target, params.Plaintext, call);
     if (params.DryRun) throw dryRun();
@@ -108,6 +110,7 @@ async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): Promise
   const details = { alias, encryptionContext, encryptionAlgorithm, isOfCiphertext };
   authorizeKey(kms, request, key, recipient ? { ...details, keys: () => recipient.keys } : details);
   requireSourceKey(source, request, encryptionAlgorithm);
+  checkContexts(kms, request, { stored: encryptionContext });
   if (source.ignored) throw dryRun();
   const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
   const opened = openSource(kms, source, method);
@@ -158,6 +161,7 @@ async function reEncrypt(kms: KmsContext, request: KmsRequest<'ReEncrypt'>): Pro
   requireUse(to, request, 'ENCRYPT_DECRYPT', toAlgorithm);
   const method = { algorithm: toAlgorithm, context: params.DestinationEncryptionContext };
   const target = sealTarget(kms, to, method);
+  checkContexts(kms, request, { stored: params.SourceEncryptionContext, wanted: method.context });
   if (source.ignored) throw dryRun();
   const opened = openSource(kms, source, {
     algorithm: fromAlgorithm,

@@ -7,6 +7,7 @@ import { lastPart } from '../../../core/arn.js';
 import { requireQuota, type QuotaItem } from '../../../store/quotas.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { bindPrincipals, findOrphanedId } from '../../../auth/policies/principal-ids.js';
+import { noteGrantContext } from '../../../auth/rules/encryption-contexts.js';
 import { checkPrincipals } from '../../../auth/rules/named-principals.js';
 import {
   authorizeKey,
@@ -67,6 +68,7 @@ async function createGrant(
   authorizeKey(kms, request, key, { encryptionContext, keys, grant: terms });
   requireState(key, request.rules);
   requireGrantable(key, terms);
+  noteGrantContext(request, encryptionContext ?? []);
   const names = [params.GranteePrincipal ?? [], params.RetiringPrincipal ?? []].flat();
   checkPrincipals(kms.identities, request, {
     place: 'grant',

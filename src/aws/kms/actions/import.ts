@@ -1,3 +1,4 @@
+import { applyRule, noteBreach } from '../../../auth/rules/enforcement.js';
 import { joinParts } from '../../../core/commit.js';
 import { completionPart } from '../../../core/completion.js';
 import { materialLabel } from '../../../core/cryptography/material-ids.js';
@@ -133,6 +134,7 @@ async function importKeyMaterial(
     const known = kms.records.material(now, id);
     if (isHeld(known) !== isPresent) throw new KeyspanError('StoreConflict');
     requireExpected(kms, now, id, params);
+    if (unwrapped.isMultiPrime) applyPrimesRule(kms, request, known);
     const { publicKey } = unwrapped;
     const held = known?.hsmKey ? known : { vault: terms.vault, hsmKey: unwrapped.id, publicKey };
     const createdAt = known?.createdAt ?? simulatedSeconds(kms.clock);
@@ -147,6 +149,23 @@ async function importKeyMaterial(
   });
   await kms.step?.('import.done');
   return response;
+}
+
+/**
+ * A key can always get its own material back, or what it has encrypted would be lost.
+ * @throws InvalidCiphertextException for new material, if the rule is enforced
+ */
+function applyPrimesRule(
+  { identities }: KmsContext,
+  request: KmsRequest<'ImportKeyMaterial'>,
+  known: MaterialRecord | undefined,
+): void {
+  const subject = 'an imported RSA key has more than two primes';
+  const violation = { rule: 'multi-prime-key', subject } as const;
+  if (known) return noteBreach(request.call, violation);
+  const refuse = (reason: string): Error =>
+    new ExplainedError('InvalidCiphertextException', reason);
+  applyRule(identities, request, violation, refuse);
 }
 
 type ImportParams = KmsParams<'ImportKeyMaterial'>;

@@ -1,3 +1,4 @@
+import { checkNewContext, INVALID_CONTEXT } from '../../../auth/rules/encryption-contexts.js';
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
 import {
   action,
@@ -14,6 +15,7 @@ import {
   toConditions,
 } from '../access/conditions.js';
 import type { S3Context } from '../context.js';
+import { S3Error } from '../errors.js';
 import {
   chooseEncryption,
   CONTEXT,
@@ -69,10 +71,15 @@ export async function beginWrite(
   if (attributes.tags.length > 0) also('PutObjectTagging');
   if (request.headers.has('x-amz-acl')) also('PutObjectAcl');
   if (choice.type === 'SSE-C') requireCustomerKeysAllowed(request, target);
+  if (choice.type === 'SSE-KMS')
+    checkNewContext(s3.identities, request, choice.context, refuseContext);
   // checked again when the object is committed, but this spares the client the upload
   if (condition) condition((await s3.versions.find(target))?.content);
   return { target, choice, attributes, condition };
 }
+
+const refuseContext = (reason: string): S3Error =>
+  new S3Error('KMS.ValidationException', INVALID_CONTEXT, { reason });
 
 /** @returns the request's condition on the object that it replaces */
 export function authorizeWrite(

@@ -1,9 +1,6 @@
 import type { CredentialAttributes } from '../../../audit/api-call.js';
-import type { Call } from '../../../core/call.js';
-import { deadlineIn } from '../../../core/deadline.js';
+import { newCall, type Call } from '../../../core/call.js';
 import { isKeyspanError } from '../../../core/errors.js';
-import { newRequestId } from '../../../core/ids.js';
-import { LIMITS } from '../../../core/limits.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import type { Principal } from '../../../auth/principal.js';
 import type { RequestOrigin } from '../../../auth/request-origin.js';
@@ -91,7 +88,7 @@ export class KmsCalls {
   }
 
   async #call(action: string, params: object): Promise<Record<string, unknown>> {
-    const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
+    const call = { ...newCall(), isContextChecked: true };
     try {
       return await this.#kms(action, params, this.caller, call);
     } catch (cause) {

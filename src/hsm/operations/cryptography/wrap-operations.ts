@@ -3,6 +3,7 @@ import { wipe } from '../../../core/bytes.js';
 import { ED25519_OID, withEcParams } from '../../../core/cryptography/curves.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { isMultiPrime } from '../../token/keys/key-import.js';
 import {
   alignWithZeros,
   unwrapPayload,
@@ -151,6 +152,7 @@ export async function unwrap(
     // PKCS #8 names this curve by its OID, which is not the default form of CKA_EC_PARAMS
     const named = unwrapped.curve === 'ed25519' ? withEcParams(key, ED25519_OID) : key;
     const created = finishObject(hsm, session, named, unwrapped, { plan, common });
+    if (kind === 'rsa-private' && isMultiPrime(bytes)) return { ...created, isMultiPrime: true };
     if (!fields.macOf || isPrivate) return created;
     return { ...created, mac: createHmac('sha256', bytes).update(fields.macOf).digest() };
   } finally {

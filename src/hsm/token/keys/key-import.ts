@@ -3,6 +3,7 @@ import { asBuffer, wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKA, CKK, CKO } from '../../../core/pkcs11.js';
 import { CURVES, ecCurveNamed } from '../../../core/cryptography/curves.js';
+import { splitElements } from '../../../core/cryptography/der.js';
 import { extractPrivateValue } from '../../../core/cryptography/private-value.js';
 import { deriveSpki } from '../../../core/cryptography/spki.js';
 import type { KeyKind } from '../key-kind.js';
@@ -57,6 +58,19 @@ export function privateKeyKind(pkcs8: Uint8Array): PrivateKeyKind {
   if (key.asymmetricKeyType === 'rsa' && isValidLength)
     return { class: 'private-key', type: 'rsa' };
   throw new KeyspanError('HsmDataInvalid', 'the type of the private key is not supported');
+}
+
+/** An RSAPrivateKey has a further field only for further primes (RFC 8017, A.1.2). */
+const TWO_PRIME_FIELDS = 9;
+
+/** Whether an RSA key has more than two primes. */
+export function isMultiPrime(pkcs8: Uint8Array): boolean {
+  const pkcs1 = parse(pkcs8).export({ format: 'der', type: 'pkcs1' });
+  try {
+    return splitElements(pkcs1).length > TWO_PRIME_FIELDS;
+  } finally {
+    wipe(pkcs1);
+  }
 }
 
 /** The bytes that precede the seed in the PKCS #8 encoding of an Ed25519 key (RFC 8410). */

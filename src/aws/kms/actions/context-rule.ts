@@ -1,0 +1,35 @@
+// Applies the rule `empty-context-value` to the actions of KMS.
+import {
+  checkNewContext,
+  INVALID_CONTEXT,
+  noteStoredContext,
+} from '../../../auth/rules/encryption-contexts.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
+import type { EncryptionContext } from '../formats/ciphertext.js';
+import type { KmsContext, KmsRequest } from '../requests/request.js';
+
+interface RequestContexts {
+  /** the context of the ciphertext that the request decrypts */
+  readonly stored?: EncryptionContext | undefined;
+  /** the context of the ciphertext that the request asks for */
+  readonly wanted?: EncryptionContext | undefined;
+}
+
+const refuse = (reason: string): Error =>
+  new ExplainedError('ValidationException', reason, INVALID_CONTEXT);
+
+/**
+ * A re-encryption may keep the pairs of its old ciphertext, even if the rule is enforced.
+ * @throws ValidationException
+ */
+export function checkContexts(
+  { identities }: KmsContext,
+  request: Pick<KmsRequest, 'caller' | 'call'>,
+  { stored, wanted }: RequestContexts,
+): void {
+  if (request.call.isContextChecked) return;
+  if (stored) noteStoredContext(request, stored);
+  if (!wanted) return;
+  const added = stored ? [...wanted].filter(([name, value]) => stored.get(name) !== value) : wanted;
+  checkNewContext(identities, request, added, refuse);
+}
