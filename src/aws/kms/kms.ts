@@ -49,7 +49,7 @@ import type { StoredKeyStore } from './records/key-store-records.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 import { getDeclaration, parseKmsRequest } from './action-table.js';
 import type { KmsForwarder } from './following.js';
-import { toBlockableRequest } from './key-stores/key-store-waits.js';
+import { toBlockableRequest } from './request-waits.js';
 import { FailureExplainer, type FailureExplainerOptions } from './keys/failure-explainer.js';
 import { discardVersion } from './keys/lost-versions.js';
 
@@ -65,6 +65,8 @@ export interface KmsDependencies extends Pick<KmsContext, 'waits' | 'listCluster
    * the delay until grant changes take effect, in milliseconds of simulated time; default: no delay
    */
   readonly grantDelayMs?: number | undefined;
+  /** see `KmsContext.timeScale`; default: 0 */
+  readonly timeScale?: number | undefined;
   readonly isStandIn?: boolean;
   /** if absent, only account roots exist */
   readonly identities?: Identities | undefined;
@@ -191,6 +193,7 @@ export class Kms implements AsyncDisposable {
       vaults: connections.directory(vaults),
       connections,
       waits: dependencies.waits,
+      timeScale: dependencies.timeScale ?? 0,
       listClusterSteps: dependencies.listClusterSteps,
       clock,
       events,

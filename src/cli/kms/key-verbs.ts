@@ -115,10 +115,10 @@ export function rotateKey(
   if (off)
     return changeKey(options, ['DisableKeyRotation'], () => 'no longer rotates automatically');
   if (every === undefined) {
-    return changeKey(
-      options,
-      ['RotateKeyOnDemand'],
-      () => 'was rotated. Older ciphertexts still decrypt',
+    return changeKey(options, ['RotateKeyOnDemand'], ({ rotationStarted }) =>
+      rotationStarted
+        ? 'is being rotated. GetKeyRotationStatus shows when that is complete'
+        : 'was rotated. Older ciphertexts still decrypt',
     );
   }
   return changeKey(

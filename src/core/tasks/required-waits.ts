@@ -5,9 +5,9 @@ import { attachDetail } from '../errors/detail.js';
 import { LIMITS } from '../limits.js';
 import { BoundedMap } from '../memo.js';
 
-/** An operation that takes minutes on AWS, and is in progress. */
+/** An operation that is slow on AWS, and is in progress. */
 export interface SlowStep {
-  /** the id of a cluster, an HSM, a backup or a key store */
+  /** the id of a cluster, an HSM, a backup, a key store or a KMS key */
   readonly resource: string;
   /** when it ends by itself, in steady time; this tells the steps of one resource apart */
   readonly dueMs: number;

@@ -80,6 +80,7 @@ export async function openKms(
     diagnose: (call, keys) => diagnoseRequest({ kms, control, search, recovery }, call, keys),
     forward,
     waits: context.waits,
+    timeScale: getTimeScale(config),
     listClusterSteps,
     collectUsage: context.collectUsage,
     store,

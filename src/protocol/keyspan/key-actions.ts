@@ -159,6 +159,8 @@ export interface KeyDetails extends KeySummary {
   readonly tags: Readonly<Record<string, string>>;
   /** absent without automatic rotation */
   readonly rotation?: { readonly periodDays: number; readonly next: string } | undefined;
+  /** when the on-demand rotation began that is still in progress */
+  readonly rotationStarted?: string | undefined;
   /** oldest first */
   readonly materials: readonly MaterialSummary[];
   /** at most `shown_grants_max`; ListGrants has all */

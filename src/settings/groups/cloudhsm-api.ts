@@ -7,7 +7,7 @@ export const CLOUDHSM_SETTINGS = {
     type: types.fraction,
     default: 0,
     flag: '--time-scale <factor>',
-    help: 'how long CloudHSM operations take, from 0 (instant, the default) to 1 (as on AWS)',
+    help: "how long AWS's slow operations take, from 0 (instant, the default) to 1 (as on AWS)",
   },
   /** See [Finding missing waits](docs/guides/cloudhsm-api.md#finding-missing-waits). */
   requireWaits: {

@@ -47,10 +47,10 @@ const REQUEST_RULES = { ...AWS_RULES, ...FIPS_RULES };
 /** The actions that change what no snapshot restores. */
 const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
-/** The actions whose work goes on for minutes on AWS. */
+/** The actions whose work goes on after the response on AWS. */
 const SLOW = new RegExp(
   '^(?:cloudhsm:(?:(?:Create|Delete)(?:Cluster|Hsm)|InitializeCluster|CopyBackupToRegion)|' +
-    'kms:(?:C|Disc)onnectCustomKeyStore)$',
+    'kms:(?:(?:C|Disc)onnectCustomKeyStore|RotateKeyOnDemand))$',
 );
 
 /** A refused request may have an action of any length. */

@@ -110,7 +110,7 @@ const SEALED = { sealer: new Sealer(new InstallationKey(randomBytes(32))), log: 
 
 type KmsOptions = Pick<
   Partial<KmsDependencies>,
-  'identities' | 'grantDelayMs' | 'attestationRoots' | 'keyStores' | 'step'
+  'identities' | 'grantDelayMs' | 'attestationRoots' | 'keyStores' | 'step' | 'timeScale' | 'waits'
 >;
 
 /** KMS on an in-memory store and software vaults, with a simulated clock that tests can move. */
@@ -182,8 +182,9 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     };
     const audit = await AuditLog.open(directory);
     const events = new Events(audit, clock);
-    const { grantDelayMs, identities, attestationRoots, keyStores, step } = settings;
-    const given = { grantDelayMs, identities, attestationRoots, keyStores, step };
+    const { grantDelayMs, identities, attestationRoots, keyStores, step, timeScale, waits } =
+      settings;
+    const given = { grantDelayMs, identities, attestationRoots, keyStores, step, timeScale, waits };
     const parts = { store, vaults, clock, events, settings, ...given };
     const kms = await Kms.open({ ...parts, ...SEALED });
     return new KmsFixture({ store, vaults, kms, audit, directory, time, settings });

@@ -1,7 +1,4 @@
-import { assert } from '../../../core/assert.js';
 import type { Call } from '../../../core/call.js';
-import { joinParts } from '../../../core/commit.js';
-import { completionPart } from '../../../core/completion.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
@@ -11,9 +8,8 @@ import type { AccessDetails } from '../access/access-context.js';
 import { expirationFields } from '../keys/key-metadata.js';
 import { duePath, type DueKey } from '../records/due-keys.js';
 import { isSymmetric } from '../formats/key-spec.js';
-import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
+import { isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
-import { addMaterial } from '../keys/materials.js';
 import { paginate, readMarker } from '../keys/pagination.js';
 import { changeWithReplicas, relatedKeys } from '../keys/related-keys.js';
 import {
@@ -22,10 +18,11 @@ import {
   isReplica,
   type StoredKey,
   type StoredMaterial,
-  type SharedFields,
 } from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { beginRotation, finishRotation, listRotationSteps } from '../rotation/pending-rotation.js';
+import { countRotation, rotate, rotateToImported } from '../rotation/rotating.js';
 import { enabledAt, isImminent, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
 
 export const ROTATION_ACTIONS = {
@@ -61,18 +58,25 @@ export const ROTATION_ACTIONS = {
 const LIST_LIMIT = 100;
 const DEFAULT_PERIOD_DAYS = 365;
 
-/** The new material encrypts from now on, and previous ones still decrypt. */
+/** Once the rotation is complete, the new material encrypts, and previous ones still decrypt. */
 async function rotateKeyOnDemand(
   kms: KmsContext,
   request: KmsRequest<'RotateKeyOnDemand'>,
 ): Promise<KmsResponse> {
-  const key = findRotatable(kms, request);
-  if (key.origin === 'EXTERNAL') return await rotateToImported(kms, request, key);
-  await rotate(kms, request, key, 'ON_DEMAND', () => {
-    const now = findRotatable(kms, request);
-    // the schedule of automatic rotation does not change
-    return { now, changes: { onDemandRotations: now.onDemandRotations + 1 } };
-  });
+  const { call } = request;
+  const found = findRotatable(kms, request);
+  // AWS documents no error for a rotation during another one
+  if (found.pendingRotation) await finishRotation(kms, found, call.deadline);
+  const key = found.pendingRotation ? findRotatable(kms, request) : found;
+  const imported = key.origin === 'EXTERNAL' ? findNextMaterial(kms, key) : undefined;
+  if (kms.timeScale > 0) await beginRotation(kms, call, key, imported);
+  else if (imported) await rotateToImported(kms, call, key, imported);
+  else {
+    await rotate(kms, request, key, 'ON_DEMAND', () => {
+      const now = findRotatable(kms, request);
+      return { now, changes: countRotation(now) };
+    });
+  }
   return { KeyId: key.arn };
 }
 
@@ -85,76 +89,17 @@ function isImported({ records, clock }: KmsContext, key: StoredKey, id: Material
   });
 }
 
-/** Makes the imported material that is pending rotation the current one, in all regions. */
-async function rotateToImported(
-  kms: KmsContext,
-  { call }: KmsRequest<'RotateKeyOnDemand'>,
-  key: StoredKey,
-): Promise<KmsResponse> {
-  const now = simulatedSeconds(kms.clock);
+/**
+ * Finds the imported material that is pending rotation in all regions.
+ * @throws KMSInvalidStateException
+ */
+function findNextMaterial(kms: KmsContext, key: StoredKey): MaterialId {
   const next = kms.records
     .materials(key)
     .find((material) => material.imported?.isPending && isImported(kms, key, material.id));
-  if (!next) {
-    const message = `No available key material pending rotation for the key: ${key.arn}.`;
-    throw new KeyspanError('KMSInvalidStateException', message);
-  }
-  const changes = { currentMaterial: next.id, onDemandRotations: key.onDemandRotations + 1 };
-  const parts = [key, ...relatedKeys(kms.records, key)].map((one) => {
-    const material = kms.records.material(one, next.id);
-    assert(material, 'related keys have the same materials');
-    const { isPending: _, ...imported } = material.imported ?? {};
-    const to = { ...material, imported, rotation: { date: now, type: 'ON_DEMAND' } } as const;
-    return changeMaterialPart(kms, one, { id: next.id, to }, changes);
-  });
-  const response = { KeyId: key.arn };
-  await kms.records.change(call, joinParts(...parts), response);
-  auditRotation(kms, key, 'ON_DEMAND', [key.currentMaterial, next.id]);
-  return response;
-}
-
-/**
- * Adds a new material to a key and its replicas, and audits the rotation.
- * @param change computes the other changes from the key's state after the material was created.
- * Creating a material takes much longer than other changes, so a rotation based on the earlier
- * state could conflict forever
- */
-async function rotate(
-  kms: KmsContext,
-  request: Pick<KmsRequest, 'call'>,
-  key: StoredKey,
-  type: 'AUTOMATIC' | 'ON_DEMAND',
-  change: () => { readonly now: StoredKey; readonly changes: Partial<SharedFields> },
-): Promise<void> {
-  let materials: readonly [MaterialId?, MaterialId?] = [];
-  await addMaterial(kms, request, key, ({ id }) => {
-    const { now, changes } = change();
-    materials = [now.currentMaterial, id];
-    return {
-      rotation: { date: simulatedSeconds(kms.clock), type },
-      part: joinParts(
-        changeWithReplicas(kms.records, now, { ...changes, currentMaterial: id }),
-        completionPart(request.call, { KeyId: key.arn }),
-      ),
-    };
-  });
-  auditRotation(kms, key, type, materials);
-}
-
-function auditRotation(
-  { events }: KmsContext,
-  key: StoredKey,
-  type: 'AUTOMATIC' | 'ON_DEMAND',
-  [previous, current]: readonly [MaterialId?, MaterialId?],
-): void {
-  const details = {
-    rotationType: type,
-    keyOrigin: key.origin,
-    previousKeyMaterialId: previous ?? '',
-    currentKeyMaterialId: current ?? '',
-    keyId: key.id,
-  };
-  events.serviceEvent({ action: 'RotateKey', key, details });
+  if (next) return next.id;
+  const message = `No available key material pending rotation for the key: ${key.arn}.`;
+  throw new KeyspanError('KMSInvalidStateException', message);
 }
 
 function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): StoredKey {
@@ -228,13 +173,14 @@ async function changeRotation(
 
 /**
  * Rotation is reported as off for keys that are pending deletion, and for specs that cannot rotate.
- * On-demand rotations finish within their request, so none is ever in progress.
  */
 async function getKeyRotationStatus(
   kms: KmsContext,
   request: KmsRequest<'GetKeyRotationStatus'>,
 ): Promise<KmsResponse> {
-  const key = findAuthorized(kms, request);
+  const found = findAuthorized(kms, request);
+  if (!request.call.isPassive) await kms.waits?.poll(listRotationSteps(kms, found));
+  const key = kms.records.key(found.account, found.region, found.id) ?? found;
   // an imported key has a status while it has material that can be rotated on demand
   const isRotatableImport =
     key.origin === 'EXTERNAL' && isSymmetric(key) && key.imported?.isComplete;
@@ -247,6 +193,7 @@ async function getKeyRotationStatus(
       RotationPeriodInDays: rotation.periodDays,
       NextRotationDate: rotation.next,
     }),
+    ...(key.pendingRotation && { OnDemandRotationStartDate: key.pendingRotation.startedAt }),
   };
 }
 

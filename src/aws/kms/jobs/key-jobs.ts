@@ -8,12 +8,19 @@ import { BackgroundJob } from '../../../core/tasks/background-job.js';
 import { backoff } from '../../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../../core/tasks/keyed-queue.js';
 import type { Store } from '../../../store/store.js';
-import { DueKeys, duePath, type Due, type DueKey } from '../records/due-keys.js';
+import {
+  DueKeys,
+  duePath,
+  isRotationInProgress,
+  type Due,
+  type DueKey,
+} from '../records/due-keys.js';
 import { removeKey } from './key-removal.js';
 import { expireMaterials } from './material-expiry.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
 import { materialVaults } from '../keys/materials.js';
+import { finishRotation } from '../rotation/pending-rotation.js';
 import { rotateDueKey } from '../actions/rotation.js';
 import { destroyWrappingKey } from '../keys/wrapping-keys.js';
 
@@ -36,6 +43,8 @@ interface JobPass {
   last: Due | undefined;
   /** time until the next key is due, in milliseconds */
   inMs: number;
+  /** time until the next on-demand rotation ends, in milliseconds */
+  rotationInMs: number;
   failures: number;
   /**
    * the first rotation in each group of vaults; other rotations in that group wait for its outcome
@@ -107,7 +116,7 @@ export class KeyJobs implements AsyncDisposable {
   listDueKeys(limit: number): DueKey[] {
     const keys: DueKey[] = [];
     for (let due = this.#due.next(); due && keys.length < limit; due = this.#due.next(due)) {
-      if ('id' in due) keys.push(due);
+      if ('id' in due && !isRotationInProgress(due)) keys.push(due);
     }
     return keys;
   }
@@ -121,6 +130,7 @@ export class KeyJobs implements AsyncDisposable {
     const pass: JobPass = {
       last: undefined,
       inMs: LIMITS.kms_jobs_poll_ms,
+      rotationInMs: Infinity,
       failures: 0,
       first: new Map(),
       failed: new Set(),
@@ -128,7 +138,7 @@ export class KeyJobs implements AsyncDisposable {
     await Promise.all(
       Array.from({ length: LIMITS.kms_jobs_concurrent_max }, () => this.#processAll(pass)),
     );
-    return this.#delayAfter(pass.failures, pass.inMs);
+    return this.#delayAfter(pass.failures, Math.min(pass.inMs, pass.rotationInMs));
   }
 
   async #processAll(pass: JobPass): Promise<void> {
@@ -176,6 +186,7 @@ export class KeyJobs implements AsyncDisposable {
     const id = 'hsmKey' in due ? due.hsmKey : due.id;
     try {
       if ('hsmKey' in due) await destroyWrappingKey(kms, due);
+      else if (isRotationInProgress(due)) return await this.#finishRotation(due, call, pass);
       else if (!(await this.#processKey(due, call, pass))) return false;
       log.info({ key: id }, 'processed a due key');
       return true;
@@ -195,6 +206,18 @@ export class KeyJobs implements AsyncDisposable {
     if (key.goneAtMs > due.atMs && key.imported) await this.#expire(due, call);
     else if (key.state === 'PendingDeletion') await this.#remove(due, call);
     else return await this.#rotate(due, key, call, pass);
+    return true;
+  }
+
+  /** Finishes an on-demand rotation if its time is over, and otherwise notes when that is. */
+  async #finishRotation(due: DueKey, call: Call, pass: JobPass): Promise<true> {
+    const { kms } = this.#options;
+    await kms.records.catchUp(call.deadline);
+    const key = kms.records.key(due.account, due.region, due.id);
+    if (!key?.pendingRotation) return true;
+    const inMs = key.pendingRotation.dueMs - kms.clock.steady();
+    if (inMs > 0) pass.rotationInMs = Math.min(pass.rotationInMs, inMs);
+    else await finishRotation(kms, key, call.deadline);
     return true;
   }
 

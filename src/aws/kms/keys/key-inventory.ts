@@ -193,6 +193,7 @@ export class KeyInventory {
       policy: key.policy,
       tags: Object.fromEntries(key.tags.map((tag) => [tag.key, tag.value])),
       rotation: rotation && { periodDays: rotation.periodDays, next: formatDate(rotation.next) },
+      rotationStarted: key.pendingRotation && formatDate(key.pendingRotation.startedAt),
       materials: this.#listMaterials(key, findHolders),
       grants: grants
         .slice(0, max)

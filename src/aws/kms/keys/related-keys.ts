@@ -70,5 +70,6 @@ export const buildReplica = (
   currentMaterial: primary.currentMaterial,
   rotation: primary.rotation,
   onDemandRotations: primary.onDemandRotations,
+  pendingRotation: primary.pendingRotation,
   ...(primary.origin === 'EXTERNAL' && { imported: { isComplete: false } }),
 });

@@ -65,6 +65,19 @@ export function duePath(key: ScheduledKey): string | undefined {
   return KEYSPACE.kmsDueKey(atMs, key.account, key.region, key.id);
 }
 
+/**
+ * An on-demand rotation ends by steady time, by which the index is not sorted. It therefore has an
+ * entry of its own with this date, which every pass of the jobs visits.
+ */
+const IN_PROGRESS_MS = 0;
+
+export const isRotationInProgress = ({ atMs }: DueKey): boolean => atMs === IN_PROGRESS_MS;
+
+function rotationPath(key: KeyRecord): string | undefined {
+  if (!key.pendingRotation || isReplica(key)) return undefined;
+  return KEYSPACE.kmsDueKey(IN_PROGRESS_MS, key.account, key.region, key.id);
+}
+
 const put = (path: string): Write => ({ op: 'put', key: path, value: encodeValue(VERSION, {}) });
 
 /** The part of a commit that creates a key. */
@@ -78,7 +91,7 @@ export function createKeyPart(key: KeyRecord): CommitPart {
 
 /** The paths of the key's index entries, other than the entry for its last use. */
 const indexPaths = (key: KeyRecord): string[] =>
-  [duePath(key), pathInKeyStore(key)].filter((path) => path !== undefined);
+  [duePath(key), rotationPath(key), pathInKeyStore(key)].filter((path) => path !== undefined);
 
 /** The key's path in the list of its custom key store's keys. */
 const pathInKeyStore = ({ keyStore, id }: KeyRecord): string | undefined =>
@@ -86,9 +99,10 @@ const pathInKeyStore = ({ keyStore, id }: KeyRecord): string | undefined =>
 
 /** The part of a commit that changes a key, if it is unchanged since it was read. */
 export function changeKeyPart(from: StoredKey, to: KeyRecord): CommitPart {
-  const [before, after] = [duePath(from), duePath(to)];
   const writes: Write[] = [{ op: 'put', key: from.path, value: encodeKey(to) }];
-  if (before !== after) {
+  for (const findPath of [duePath, rotationPath]) {
+    const [before, after] = [findPath(from), findPath(to)];
+    if (before === after) continue;
     if (before) writes.push({ op: 'delete', key: before });
     if (after) writes.push(put(after));
   }

@@ -46,6 +46,8 @@ const KEY_STORE_VERSION = 3;
 const FREE_NAME_VERSION = 4;
 /** The record version for keys whose policy is bound to the unique ids of principals. */
 const BOUND_VERSION = 5;
+/** The record version for keys with an on-demand rotation in progress. */
+const ROTATING_VERSION = 6;
 const MATERIAL_VERSION = 1;
 /** The record version for materials of key pairs, which have a public key. */
 const PAIR_VERSION = 2;
@@ -83,7 +85,14 @@ const importedMaterials = object({
 });
 
 const keyFields = {
-  v: oneOf(KEY_VERSION, LARGER_KEY_VERSION, KEY_STORE_VERSION, FREE_NAME_VERSION, BOUND_VERSION),
+  v: oneOf(
+    KEY_VERSION,
+    LARGER_KEY_VERSION,
+    KEY_STORE_VERSION,
+    FREE_NAME_VERSION,
+    BOUND_VERSION,
+    ROTATING_VERSION,
+  ),
   id: keyId,
   account,
   /** for a key from a seed of local-kms: what its ARN has in place of the account */
@@ -117,6 +126,16 @@ const keyFields = {
   imported: optional(importedMaterials),
   /** the number of on-demand rotations, which is limited */
   onDemandRotations: int({ min: 0 }),
+  /** an on-demand rotation that is in progress, because AWS's delays are simulated */
+  pendingRotation: optional(
+    object({
+      startedAt: time,
+      /** when it ends by itself, in milliseconds of steady time */
+      dueMs: number,
+      /** the imported material that becomes current; absent if a vault will generate one */
+      material: optional(materialId),
+    }),
+  ),
   tags: list(object({ key: content, value: content }), { max: LIMITS.kms_tags_max }),
   /**
    * `AWS` for an AWS managed key, which rotates every 365 days; absent for a customer managed key
@@ -197,7 +216,10 @@ export interface KeyUse {
 }
 
 /** The mutable fields that all regions of a multi-Region key share. */
-export type SharedFields = Pick<KeyRecord, 'currentMaterial' | 'rotation' | 'onDemandRotations'>;
+export type SharedFields = Pick<
+  KeyRecord,
+  'currentMaterial' | 'rotation' | 'onDemandRotations' | 'pendingRotation'
+>;
 
 /** Whether a key is the replica of a multi-Region key. */
 export const isReplica = ({
@@ -276,6 +298,7 @@ export function encodeKey(key: KeyRecord): Uint8Array {
 
 function getKeyVersion(key: KeyRecord): number {
   const { origin, multiRegion, keyStore } = key;
+  if (key.pendingRotation) return ROTATING_VERSION;
   if (key.principalIds) return BOUND_VERSION;
   if (key.arnAccount !== undefined || !isKmsKeyId(key.id)) return FREE_NAME_VERSION;
   if (keyStore !== undefined) return KEY_STORE_VERSION;
@@ -346,6 +369,7 @@ function decodeKey(entry: Entry): StoredKey {
     currentMaterial: key.currentMaterial,
     imported: key.imported,
     onDemandRotations: key.onDemandRotations,
+    pendingRotation: key.pendingRotation,
     tags: key.tags,
     manager: key.manager,
     deletionDate: key.deletionDate,

@@ -79,6 +79,8 @@ export interface KmsContext {
   readonly connections: Connections;
   /** present with `--require-waits` */
   readonly waits?: RequiredWaits | undefined;
+  /** how long an on-demand rotation takes, from 0 (instant) to 1 (as on AWS) */
+  readonly timeScale: number;
   /** lists the steps that a cluster and its HSMs have in progress */
   readonly listClusterSteps?: ((id: string) => SlowStep[]) | undefined;
   readonly clock: Clock;
