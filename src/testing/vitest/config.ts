@@ -42,9 +42,12 @@ interface TestConfig {
   provide?: { [ARGUMENTS]?: Arguments };
   testTimeout?: number;
   hookTimeout?: number;
+  browser?: { enabled?: boolean };
   server?: { deps?: { inline?: true | (string | RegExp)[] } };
 }
 
+const GLOBAL_SETUP = 'dist/library/vitest-global-setup.mjs';
+const SETUP_FILE = 'dist/library/vitest-setup.mjs';
 /** Vite gives this module the running vitest, whereas Node.js might find another copy or none. */
 const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
 
@@ -56,27 +59,39 @@ const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
 export function keyspan(options: VitestOptions = {}): VitestPlugin {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const words = Object.fromEntries(given.map(([name, value]) => [name, formatOption(name, value)]));
-  return {
+  const plugin = {
     name: 'keyspan',
     config: (config: { test?: TestConfig }) => addKit((config.test ??= {}), words),
+    configureVitest: ({ project }: { project: { config: TestConfig } }) => {
+      // the command line can switch to a browser after `config` has run
+      if (project.config.browser?.enabled) removeKit(project.config);
+    },
   };
+  return plugin;
 }
 
 /** It changes the settings in place, because Vite would put returned files after the project's. */
 function addKit(test: TestConfig, words: Arguments): void {
+  // the kit's code needs Node.js
+  if (test.browser?.enabled) return;
   // a project that extends the root's configuration gets both plugins, and its own options win
   const inherited = test.provide?.[ARGUMENTS];
   test.provide = { ...test.provide, [ARGUMENTS]: { ...inherited, ...words } };
   if (inherited) return;
-  const putFirst = (name: string, own: string | string[] = []): string[] =>
-    [packageFile(`dist/library/${name}.mjs`), own].flat();
-  test.globalSetup = putFirst('vitest-global-setup', test.globalSetup);
-  test.setupFiles = putFirst('vitest-setup', test.setupFiles);
+  test.globalSetup = [packageFile(GLOBAL_SETUP), test.globalSetup ?? []].flat();
+  test.setupFiles = [packageFile(SETUP_FILE), test.setupFiles ?? []].flat();
   // a test's time includes its wait for the tests of other workers
   test.testTimeout ??= LIMITS.vitest_test_timeout_ms;
   test.hookTimeout ??= LIMITS.vitest_test_timeout_ms;
   const deps = ((test.server ??= {}).deps ??= {});
   if (deps.inline !== true) deps.inline = [FIXTURES, ...(deps.inline ?? [])];
+}
+
+function removeKit(test: TestConfig): void {
+  const omit = (file: string, files: string | string[] = []): string[] =>
+    [files].flat().filter((path) => path !== packageFile(file));
+  test.globalSetup = omit(GLOBAL_SETUP, test.globalSetup);
+  test.setupFiles = omit(SETUP_FILE, test.setupFiles);
 }
 
 /** The engine checks the names and the values, as it does for every kit. */

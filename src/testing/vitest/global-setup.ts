@@ -55,7 +55,8 @@ function explainFailedStart(cause: unknown): never {
 
 /** The plugin is in a configuration that has no tests of its own, but lists projects. */
 function warnOfOtherProjects(projects: readonly TestProject[]): undefined {
-  for (const { name } of projects.filter((project) => !readArguments(project))) {
+  const inNode = projects.filter(({ config }) => !config.browser.enabled);
+  for (const { name } of inNode.filter((project) => !readArguments(project))) {
     note(
       line`Warning: the tests of the project "${name}" do not get Keyspan. ` +
         'Give that project the plugin, or "extends: true".',
