@@ -135,6 +135,7 @@ const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = 
   'user-change-password': users.changePassword,
   'user-change-mfa': factors.changeMfa,
   'user-change-quorum': factors.changeQuorum,
+  'user-reset-failures': users.resetFailedLogins,
   'user-extract': extractUser,
   'user-insert': insertUser,
   'users-extract': extractUsers,

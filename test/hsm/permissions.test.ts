@@ -84,6 +84,7 @@ const ROWS: readonly Row[] = [
       /^(?:partition|directory)-/.test(name),
     ),
   },
+  { what: 'resetting failed logins', may: ['appliance-user'], operations: ['user-reset-failures'] },
   {
     what: 'managing keys',
     may: ['crypto-user'],

@@ -73,6 +73,8 @@ export interface Change extends Readonly<AffectedUser> {
   readonly failed?: readonly HsmId[];
   /** a user whom these HSMs have locked; unlike other changes, this repairs no missed one */
   readonly lock?: { readonly username: string; readonly on: readonly HsmId[] };
+  /** a user whose lock was lifted, and the HSMs that had missed only that lock */
+  readonly unlock?: { readonly username: string; readonly on: readonly HsmId[] };
   /** an earlier set of users to restore on all HSMs */
   readonly taken?: Pick<HsmFields<'users-extract'>, 'earlier' | 'unchanged'>;
 }
@@ -88,6 +90,10 @@ export const upToDate = (stamp: number): MemberState => ({
 export const expectedState = (table: Table, hsm: HsmId): MemberState =>
   table.hsms[hsm] ?? upToDate(table.stamp);
 
+/** The user whose missed changes no longer matter on an HSM that has this change. */
+export const findRepairedUser = ({ username, unlock }: Change, hsm: HsmId): string | undefined =>
+  unlock?.on.includes(hsm) ? unlock.username : username;
+
 /** Whether the operator wants the HSM to run. */
 const shouldServe = ({ supervisor }: Member): boolean => supervisor.intent === 'run';
 
@@ -97,12 +103,13 @@ const shouldServe = ({ supervisor }: Member): boolean => supervisor.intent === '
  */
 export function stateAfter(
   before: MemberState | undefined,
-  { username, having, failed, lock, taken }: Change,
+  change: Change,
   { stamp, member, differs }: { stamp: number; member: Member; differs: boolean },
 ): MemberState {
+  const { username, having, failed, lock, taken } = change;
   if (taken) return upToDate(stamp);
   const { missed = [] } = before ?? {};
-  const others = missed.filter((one) => one !== username);
+  const others = missed.filter((one) => one !== findRepairedUser(change, member.id));
   if (having.includes(member.id)) return { stamp, missed: others, missedPolicies: differs };
   const isOwed = !failed?.includes(member.id) && shouldServe(member);
   if (isOwed || others.length >= MISSED_MAX) return upToDate(stamp);

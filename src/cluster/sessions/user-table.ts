@@ -16,6 +16,7 @@ import { queryAllHsms, type Answer } from './hsm-queries.js';
 import {
   encodeTable,
   expectedState,
+  findRepairedUser,
   stateAfter,
   upToDate,
   type AffectedUser,
@@ -26,6 +27,7 @@ import {
 import { UserReader } from './user-reader.js';
 import { isSameMtls, type Mtls } from '../trust/mtls.js';
 import type { Member } from '../records/member.js';
+import { USERS } from '../records/new-cluster.js';
 
 /** The result of a change on one HSM. */
 export interface ChangeOutcome<Op extends HsmOperation> {
@@ -63,6 +65,10 @@ export class UserTable extends UserReader<UserTableOptions> {
     waiting: LIMITS.user_changes_waiting_max,
     refusal: 'HsmBusy',
   });
+  /** whether an HSM may have counted a failed login of the default crypto-user */
+  #mayHaveFailures = false;
+  /** the HSMs that have missed the lock of that user, but no other change to it */
+  readonly #missedOnlyLock = new Set<HsmId>();
 
   /** The users whose changes an HSM has missed. */
   missedOn(hsm: HsmId): readonly string[] {
@@ -176,6 +182,7 @@ export class UserTable extends UserReader<UserTableOptions> {
       // store it even if all HSMs already had the change, because an earlier daemon may have died
       // before this step
       const isMade = isDone || (having.length > 0 && failed.length === 0);
+      if (isMade && affected.username === USERS.cryptoUser) this.#missedOnlyLock.clear();
       if (isMade) await this.#storeAndDistribute({ ...affected, having, failed });
       return answered.map(({ outcome }) => outcome);
     };
@@ -225,6 +232,7 @@ export class UserTable extends UserReader<UserTableOptions> {
       const table = await this.#store(change, commit);
       await this.options.step?.('users.kept');
       await this.#distribute(table, change);
+      this.#mayHaveFailures = true;
       await this.options.mtls.refresh();
     });
   }
@@ -247,6 +255,7 @@ export class UserTable extends UserReader<UserTableOptions> {
   async syncLock(name: string): Promise<void> {
     const username = name.toLowerCase();
     const { members, log } = this.options;
+    if (username === USERS.cryptoUser) this.#mayHaveFailures = true;
     const serving = members().filter(({ channel }) => channel);
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);
@@ -255,10 +264,44 @@ export class UserTable extends UserReader<UserTableOptions> {
       const on = answers.filter(isLocked).map(({ member }) => member.id);
       if (on.length === 0) return;
       const having = answers.map(({ member }) => member.id);
-      await this.#turns.run(() => this.#storeAndDistribute({ having, lock: { username, on } }));
+      await this.#turns.run(async () => {
+        const before = this.missedBy(username);
+        await this.#storeAndDistribute({ having, lock: { username, on } });
+        if (username !== USERS.cryptoUser) return;
+        const added = this.missedBy(username).filter((id) => !before.includes(id));
+        for (const id of added) this.#missedOnlyLock.add(id);
+      });
     } catch (error) {
       log.warn({ err: error }, 'a locked user may not be locked everywhere');
     }
+  }
+
+  /**
+   * Forgets the failed logins of the default crypto-user, and lifts its lock. CloudHSM has no such
+   * operation, so this is only for a temporary installation, between tests.
+   */
+  async resetFailedLogins(): Promise<void> {
+    if (!this.#mayHaveFailures) return;
+    const { members, log } = this.options;
+    const username = USERS.cryptoUser;
+    const reset = async (): Promise<void> => {
+      const serving = members().filter(({ channel }) => channel);
+      // an HSM that is down keeps its count until a later call
+      this.#mayHaveFailures = serving.length < members().length;
+      const deadline = deadlineIn(LIMITS.request_timeout_ms);
+      const answers = await Promise.all(
+        serving.map((member) => member.ask('user-reset-failures', { username }, deadline)),
+      );
+      const having = serving.map(({ id }) => id);
+      const on = having.filter((id) => this.#missedOnlyLock.has(id));
+      if (on.length === 0 && !answers.some(({ hadFailures }) => hadFailures)) return;
+      await this.#storeAndDistribute({ having, unlock: { username, on } });
+      for (const id of on) this.#missedOnlyLock.delete(id);
+    };
+    await this.#turns.run(reset).catch((error: unknown) => {
+      this.#mayHaveFailures = true;
+      log.warn({ err: error }, 'failed logins could not be reset');
+    });
   }
 
   /** Sends an HSM the users that it missed, before it becomes active. */
@@ -325,7 +368,7 @@ export class UserTable extends UserReader<UserTableOptions> {
       // the stored users repair other HSMs, so they must not lose what the source has missed
       const { sealed, policies } = await this.#seal(sources, (source) => ({
         stamp,
-        ...(taken ?? this.#fillGaps(before, source, change.username)),
+        ...(taken ?? this.#fillGaps(before, source, findRepairedUser(change, source))),
       }));
       const hsms = await Promise.all(
         members().map(async (member): Promise<[HsmId, MemberState]> => {

@@ -80,6 +80,12 @@ export function endLogin(user: UserRecord | null, matches: boolean): LoginOutcom
   return matches ? { persist } : { persist, refuse: 'HsmCredentialsRefused' };
 }
 
+/** @returns the record to store, if the user is a crypto-user with failed logins */
+export function forgetFailures(user: UserRecord | undefined): UserRecord | undefined {
+  if (user?.role !== 'crypto-user' || (user.failures === 0 && !user.locked)) return undefined;
+  return { ...user, revision: user.revision + 1, failures: 0, locked: false };
+}
+
 /**
  * Users may change their own password. Admins may change any password except the appliance user's,
  * which the daemon needs to bring the HSM into service. A new password unlocks the user.

@@ -188,6 +188,8 @@ export const HSM_OPERATIONS = {
   ),
   'user-change-mfa': operation(QUORUM_FIELDS['user-change-mfa'], ADMIN_OR_CU, mutating),
   'user-change-quorum': operation(QUORUM_FIELDS['user-change-quorum'], ADMIN_OR_CU, mutating),
+  /** forgets a crypto-user's failed logins, and so unlocks it. No client's action leads here */
+  'user-reset-failures': operation(object({ username }), AU, mutating),
   /** copy a user to a cluster of the same family */
   'user-extract': operation(QUORUM_FIELDS['user-extract'], ADMIN),
   'user-insert': operation(QUORUM_FIELDS['user-insert'], ADMIN, mutating),
@@ -409,6 +411,7 @@ export interface HsmResults
   'user-create': Record<string, never>;
   'user-delete': Record<string, never>;
   'user-change-password': Record<string, never>;
+  'user-reset-failures': { readonly hadFailures: boolean };
   /** the changes that were applied */
   'users-apply': { readonly isTaken: boolean; readonly changes: readonly UserChange[] };
   generate: { readonly masked: Uint8Array; readonly proof: Uint8Array };

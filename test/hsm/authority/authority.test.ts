@@ -62,6 +62,7 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'user-insert': ['member', ['admin'], true],
   'users-extract': ['member', ['appliance-user'], false],
   'token-check': ['member', ['appliance-user'], false],
+  'user-reset-failures': ['member', ['appliance-user'], true],
   'users-restore': ['member', ['appliance-user'], true],
   'users-compare': ['member', ['appliance-user'], false],
   'users-apply': ['member', ['appliance-user'], true],

@@ -57,6 +57,7 @@ const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   'users-compare': { earlier: bytes(200) },
   'users-extract': { stamp: 1 },
   'users-apply': { stamp: 1, below: 0 },
+  'user-reset-failures': { username: 'alice' },
   'users-restore': { sealed: bytes(200), missed: ['alice'] },
   'token-create': { service: 'user' },
   'token-list': {},

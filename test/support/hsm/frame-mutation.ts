@@ -96,6 +96,7 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'user-insert': () => ({ sealed: dice.bytes(200) }),
     'users-compare': () => ({ earlier: dice.bytes(200) }),
     'users-extract': () => ({ stamp: 1 + dice.below(100) }),
+    'user-reset-failures': () => ({ username }),
     'users-restore': () => ({ sealed: dice.bytes(200), missed: [username] }),
     'users-apply': () => ({
       stamp: 1 + dice.below(100),

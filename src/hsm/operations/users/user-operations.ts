@@ -5,6 +5,7 @@ import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import {
   beginLogin,
   endLogin,
+  forgetFailures,
   checkOwnsNoKeys,
   checkPasswordChange,
   checkUserCreation,
@@ -74,6 +75,17 @@ async function performLogin(
 /** Checked before the password, so that it reveals nothing and does not count as a failed login. */
 function requireFactor(user: UserRecord | null, { mfa }: HsmFields<'login'>): void {
   if (user?.mfa && !mfa) throw new KeyspanError('HsmMfaRequired');
+}
+
+/** Unlike a new password, this ends none of the user's logins. */
+export function resetFailedLogins(
+  hsm: Hsm,
+  _session: Session,
+  { username }: HsmFields<'user-reset-failures'>,
+): HsmResults['user-reset-failures'] {
+  const changed = forgetFailures(hsm.user(username));
+  if (changed) hsm.putUser(changed);
+  return { hadFailures: changed !== undefined };
 }
 
 export function logout(hsm: Hsm, session: Session): Record<string, never> {
