@@ -21,12 +21,13 @@ import type { Home } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
 import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js';
-import { rememberClock, SimulatedClock } from './simulated-clock.js';
+import { SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
-import { rememberHsms, TestHsm } from './test-hsm.js';
-import { FAULTS, HSMS, TestScope, type Runner, type TestKind } from './test-scope.js';
+import { listActiveHsms, TestHsm } from './test-hsm.js';
+import { TestScope, type Runner, type TestKind } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
 import { note } from '../terminal/output.js';
+import { findJestTest } from './jest-test.js';
 import { warnOfUnwatched } from './test-warnings.js';
 
 /** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
@@ -60,6 +61,9 @@ export interface TestAccount {
 /** A fault to inject. Set exactly one of `call`, `action` and `hsm` to choose its target. */
 export interface TestFault extends Partial<FaultSettings> {}
 
+const OWN_INSTALLATION =
+  'To avoid the wait, give this file a separate installation, with startKeyspan.';
+
 interface Found {
   readonly root: Credentials;
   readonly status: InstallationStatus;
@@ -92,6 +96,7 @@ export class Keyspan implements AsyncDisposable {
   readonly #end: () => Promise<void>;
   readonly #clients: KeyspanClient[] = [];
   #jce: Promise<JceClient> | undefined;
+  #beforeStop: (() => Promise<void>) | undefined;
 
   private constructor(home: Home, found: Found, end: () => Promise<void>, test?: TestScope) {
     const { status, env } = found;
@@ -148,10 +153,16 @@ export class Keyspan implements AsyncDisposable {
    * Returns a `Keyspan` object for one test. Calling `stop` on that object ends the test: it clears
    * the test's faults, brings HSMs back up, resets the clock, and deletes the test's tokens and
    * snapshots. Some methods, such as `kill`, would disturb other tests. These methods first wait
-   * until the tests running in other processes have ended.
+   * until the tests running in other processes have ended. In Jest, `stop` also adds `refusals` to
+   * a failed test's errors.
    */
   async beginTest(name: string): Promise<Keyspan> {
-    return await this.beginTestOf({ pid: process.pid }, name);
+    const jest = findJestTest();
+    const runner = { pid: process.pid, wayOut: OWN_INSTALLATION };
+    if (!jest) return await this.beginTestOf(runner, name);
+    const test = await jest.begin((waiting) => this.beginTestOf({ ...runner, ...waiting }, name));
+    test.#beforeStop = () => jest.explainFailure(() => test.refusals());
+    return test;
   }
 
   /** @internal */
@@ -183,7 +194,7 @@ export class Keyspan implements AsyncDisposable {
   async restoreAfterTest(): Promise<void> {
     const test = this.#requireTest();
     const snapshot = await this.snapshot();
-    test.defer(() => callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id }));
+    await test.deferStep({ restoreSnapshot: snapshot.id });
   }
 
   /**
@@ -217,11 +228,8 @@ export class Keyspan implements AsyncDisposable {
     const test = this.#test?.id;
     await this.#test?.claim();
     if (fault.hsm !== undefined) await this.#beforeHsmsChange();
+    await this.#test?.deferOnce('faults', async () => ({ clearFaults: true }));
     await callOperator(this.#home, 'FaultAdd', { hsm, rule: { ...rule, test } });
-    await this.#test?.deferOnce(FAULTS, () => async () => {
-      await this.#test?.warnOfIdleFaults();
-      await callOperator(this.#home, 'FaultClear', { test });
-    });
   }
 
   /**
@@ -315,11 +323,7 @@ export class Keyspan implements AsyncDisposable {
     // a restore would undo what other processes' tests do from now on
     await this.#test?.claim();
     const { id } = await callLongRunning(this.#home, 'SnapshotTake', {});
-    this.#test?.defer(async () => {
-      const { snapshots } = await callOperator(this.#home, 'SnapshotList');
-      if (snapshots.some((one) => one.id === id))
-        await callOperator(this.#home, 'SnapshotDelete', { id });
-    });
+    await this.#test?.deferStep({ deleteSnapshot: id });
     return new InstallationSnapshot(this.#home, id);
   }
 
@@ -334,6 +338,7 @@ export class Keyspan implements AsyncDisposable {
    * `startKeyspan`, `stop` also stops the installation.
    */
   async stop(): Promise<void> {
+    await this.#beforeStop?.();
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();
     await this.#end();
@@ -361,7 +366,9 @@ export class Keyspan implements AsyncDisposable {
 
   async #beforeHsmsChange(): Promise<void> {
     await this.#test?.claim();
-    await this.#test?.deferOnce(HSMS, () => rememberHsms(this.#home));
+    await this.#test?.deferOnce('hsms', async () => ({
+      startHsms: await listActiveHsms(this.#home),
+    }));
   }
 
   async #beforeClockMoves(): Promise<void> {
@@ -370,7 +377,7 @@ export class Keyspan implements AsyncDisposable {
     await this.#test.deferOnce('clock', async () => {
       // the keys of the waiting tests may rotate or be deleted in the meantime
       if (othersWait) await this.restoreAfterTest();
-      return await rememberClock(this.#home);
+      return { clockOffsetMs: (await callOperator(this.#home, 'ClockShow')).offsetMs };
     });
   }
 

@@ -53,12 +53,3 @@ export class SimulatedClock {
 }
 
 const toDate = ({ civil }: ClockStatus): Date => new Date(civil);
-
-/** @returns a function that gives the clock the offset that it has now */
-export async function rememberClock(home: Home): Promise<() => Promise<void>> {
-  const { offsetMs } = await callOperator(home, 'ClockShow');
-  return async () => {
-    const byMs = offsetMs - (await callOperator(home, 'ClockShow')).offsetMs;
-    if (byMs !== 0) await callLongRunning(home, 'ClockAdvance', { byMs, force: true });
-  };
-}

@@ -81,15 +81,18 @@ export class TestHsm {
   }
 }
 
-/** @returns a function that brings back the HSMs that are in service now */
-export async function rememberHsms(home: Home): Promise<() => Promise<void>> {
-  const list = async (): Promise<readonly HsmStatus[]> =>
-    (await callOperator(home, 'Status')).cluster?.hsms ?? [];
-  const active = new Set((await list()).filter(isActive).map(({ id }) => id));
-  return async () => {
-    const down = (await list()).filter((hsm) => active.has(hsm.id) && !isActive(hsm));
-    await Promise.all(down.map(({ id }) => new TestHsm(home, id).start()));
-  };
+/** The ids of the HSMs that are in service. */
+export async function listActiveHsms(home: Home): Promise<string[]> {
+  return (await listHsms(home)).filter(isActive).map(({ id }) => id);
 }
+
+/** Starts those of these HSMs that still exist, and are out of service. */
+export async function startHsms(home: Home, ids: readonly string[]): Promise<void> {
+  const down = (await listHsms(home)).filter((hsm) => ids.includes(hsm.id) && !isActive(hsm));
+  await Promise.all(down.map(({ id }) => new TestHsm(home, id).start()));
+}
+
+const listHsms = async (home: Home): Promise<readonly HsmStatus[]> =>
+  (await callOperator(home, 'Status')).cluster?.hsms ?? [];
 
 const isActive = ({ state }: HsmStatus): boolean => state === 'ACTIVE';

@@ -1,32 +1,28 @@
-import { deadlineIn, hasPassed } from '../core/deadline.js';
+import { ServiceError } from '../client/service-error.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
-import type { Waiting, Worker } from '../protocol/keyspan/test-actions.js';
+import type { UndoStep, Worker } from '../protocol/keyspan/test-actions.js';
 import { explainFailure, formatFailure, type FailedRequest } from '../terminal/failed-request.js';
 import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
 import { warnOnce } from '../terminal/warn-once.js';
-import { pauseInRealTime, readRealTime } from './real-time.js';
+import { readRealTime } from './real-time.js';
+import { Turn, type Waiter } from './turn.js';
+import { orderUndo, takeStep } from './undo-steps.js';
 import { listIdleFaults } from './test-warnings.js';
-
-const POLL_MS = 20;
 
 const CONCURRENT =
   'This call would disturb the tests that run concurrently with this one. Make the test ' +
   'sequential, and take it out of any concurrent suite.';
 
 /** The worker whose tests these are. It may be another process than this one. */
-export interface Runner extends Worker {
+export interface Runner extends Worker, Waiter {
   /** the system's id of the thread that will end the tests, unless that is the whole process */
   readonly owner?: number;
-  /** aborted when it is gone */
-  readonly gone?: AbortSignal;
-  /** takes the warnings that would otherwise be printed at once */
-  readonly warn?: (warning: string) => void;
 }
 
 export interface TestKind {
@@ -38,7 +34,12 @@ export interface TestKind {
 
 type NamedTest = TestKind & { readonly name: string };
 type Refusals = OperatorResults['TestRefusals'];
-type Undo = () => Promise<unknown>;
+
+interface Undo {
+  readonly run: () => Promise<unknown>;
+  /** the same as data, if it concerns other workers */
+  readonly step?: UndoStep;
+}
 
 /** One test: what must be undone when it ends, and what was refused while it ran. */
 export class TestScope {
@@ -48,15 +49,18 @@ export class TestScope {
   readonly #runner: Runner;
   readonly #isConcurrent: boolean;
   readonly #began = readRealTime();
-  readonly #undo = new Map<unknown, Undo>();
+  readonly #undo: Undo[] = [];
+  /** the first change to each subject has saved its state */
+  readonly #saved = new Map<string, Promise<void>>();
   #claim: Promise<{ othersWait: boolean }> | undefined;
-  /** the test of another worker that the claim is waiting for */
-  #obstacle: string | undefined;
+  /** the claim's wait, which runs on the test's own time */
+  readonly #turn: Turn;
   #hasEnded = false;
 
   private constructor(home: Home, runner: Runner, id: number, test: NamedTest) {
     this.#home = home;
     this.#runner = runner;
+    this.#turn = new Turn(home, runner);
     this.#isConcurrent = test.isConcurrent ?? false;
     this.id = id;
     this.name = test.name;
@@ -68,10 +72,8 @@ export class TestScope {
     const { isGroup = false, isConcurrent } = test;
     const { pid, thread, owner = process.pid } = runner;
     const params = { name, pid, thread, owner, isGroup, isConcurrent };
-    const { id } = await awaitTurn<{ id: number }>(
-      () => callOperator(home, 'TestBegin', params),
-      runner,
-    );
+    const turn = new Turn(home, runner);
+    const { id } = await turn.await<{ id: number }>(() => callOperator(home, 'TestBegin', params));
     return new TestScope(home, runner, id, { ...test, name });
   }
 
@@ -82,12 +84,7 @@ export class TestScope {
   async claim(): Promise<{ othersWait: boolean }> {
     if (this.#isConcurrent) throw new KeyspanError('KeyspanUsage', CONCURRENT);
     this.requireRunning();
-    const ask = async (): Promise<Waiting | { othersWait: boolean }> => {
-      const answer = await callOperator(this.#home, 'TestClaim', { id: this.id });
-      this.#obstacle = 'waitsFor' in answer ? answer.waitsFor : undefined;
-      return answer;
-    };
-    const claim = await (this.#claim ??= awaitTurn<{ othersWait: boolean }>(ask, this.#runner));
+    const claim = await (this.#claim ??= this.#awaitClaim());
     // the runner may have ended the test meanwhile, at its time limit
     this.requireRunning();
     return claim;
@@ -99,13 +96,30 @@ export class TestScope {
   }
 
   /** Runs `undo` when the test ends, before those that were added earlier. */
-  defer(undo: Undo): void {
-    this.#undo.set(undo, undo);
+  defer(undo: Undo['run']): void {
+    this.#undo.push({ run: undo });
   }
 
-  /** Like `defer`, but only for the first change to a subject. */
-  async deferOnce(subject: string, prepare: () => Undo | Promise<Undo>): Promise<void> {
-    if (!this.#undo.has(subject)) this.#undo.set(subject, await prepare());
+  /** Like `defer`, but another worker takes the step if this one dies. */
+  async deferStep(step: UndoStep): Promise<void> {
+    const run = async (): Promise<void> => {
+      if (step.clearFaults) await this.warnOfIdleFaults();
+      await takeStep(this.#home, this.id, step);
+    };
+    this.#undo.push({ run, step });
+    await this.#sendSteps();
+  }
+
+  /** Like `deferStep`, but only for the first change to a subject. Call it before that change. */
+  async deferOnce(subject: string, prepare: () => Promise<UndoStep>): Promise<void> {
+    const saving = this.#saved.get(subject) ?? prepare().then((step) => this.deferStep(step));
+    this.#saved.set(subject, saving);
+    try {
+      await saving;
+    } catch (error) {
+      this.#saved.delete(subject);
+      throw error;
+    }
   }
 
   warn(warning: string | undefined): void {
@@ -151,19 +165,36 @@ export class TestScope {
     this.#hasEnded = true;
     const errors: unknown[] = [];
     const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.id });
-    // a fault, or an HSM that is down, would make the other steps fail
-    const steps = [...this.#undo].reverse().sort(([a], [b]) => rank(a) - rank(b));
-    for (const undo of [...steps.map(([, step]) => step), finish]) {
+    const ordered = orderUndo(this.#undo, ({ step }) => step);
+    for (const undo of [...ordered.map(({ run }) => run), finish]) {
       await undo().catch((error: unknown) => errors.push(error));
     }
     if (errors.length > 0) throw errors[0];
   }
 
+  async #awaitClaim(): Promise<{ othersWait: boolean }> {
+    const claim = await this.#turn.await<{ othersWait: boolean }>(() =>
+      callOperator(this.#home, 'TestClaim', { id: this.id }),
+    );
+    await this.#sendSteps();
+    return claim;
+  }
+
+  async #sendSteps(): Promise<void> {
+    const steps = this.#undo.flatMap(({ step }) => step ?? []).slice(0, LIMITS.test_undo_steps_max);
+    try {
+      await callOperator(this.#home, 'TestUndo', { id: this.id, steps });
+    } catch (error) {
+      // a daemon of 0.11.0 or earlier lacks this action, and the test can still undo its own steps
+      const isUnknown = error instanceof ServiceError && error.code === 'UnknownOperationException';
+      if (!isUnknown) throw error;
+    }
+  }
+
   #blameOtherTests({ abandoned }: Refusals): string[] {
     const remarks: string[] = [];
-    if (this.#obstacle !== undefined) {
-      remarks.push(line`This test must run alone, and was waiting for ${this.#obstacle} to end.`);
-    }
+    const wait = this.#turn.describe();
+    if (wait !== undefined) remarks.push(`This test must run alone. ${wait}`);
     if (abandoned !== undefined) {
       const remains = 'its kills, faults and changes of the clock were not undone';
       remarks.push(line`A worker has died during ${abandoned}, so ${remains}.`);
@@ -187,27 +218,5 @@ export class TestScope {
     const entries = [...requests, ...own].map((lines) => `  ${lines.join('\n    ')}`);
     const earlier = omitted > 0 ? [`  (${omitted} earlier requests are left out)`] : [];
     return [...earlier, ...new Set(entries)];
-  }
-}
-
-export const FAULTS = 'faults';
-export const HSMS = 'hsms';
-const rank = (subject: unknown): number => (subject === FAULTS ? 0 : subject === HSMS ? 1 : 2);
-
-async function awaitTurn<T extends object>(
-  ask: () => Promise<T | Waiting>,
-  { gone }: Runner,
-): Promise<T> {
-  const deadline = deadlineIn(LIMITS.work_timeout_ms);
-  for (;;) {
-    const answer = await ask();
-    if (!('waitsFor' in answer)) return answer;
-    if (hasPassed(deadline) || gone?.aborted) {
-      const message =
-        line`Gave up waiting for ${answer.waitsFor}, a test of another process, to end. ` +
-        'With --separate, each process gets an installation of its own.';
-      throw new KeyspanError('KeyspanDeadlineExceeded', message);
-    }
-    await pauseInRealTime(POLL_MS);
   }
 }

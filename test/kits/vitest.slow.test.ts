@@ -238,6 +238,27 @@ test("a project gets the root's options beside its own", MANY_STEPS, async () =>
   expect([code, output]).toEqual([0, expect.stringContaining('arn:aws:kms:eu-west-1:')]);
 });
 
+const WAITING = {
+  'vitest.config.mjs': configure('plugins: [keyspan({ hsms: 1 })]'),
+  'waiting/slow.spec.mjs': `import { existsSync, writeFileSync } from 'node:fs';
+    import { expect, test } from 'vitest';
+    test('is slow', async () => {
+      writeFileSync('started', '');
+      await expect.poll(() => existsSync('ended'), { timeout: 50_000 }).toBe(true);
+    });`,
+  'waiting/clock.spec.mjs': `import { existsSync, writeFileSync } from 'node:fs';
+    import { test } from 'keyspan/vitest';
+    import { afterAll, vi } from 'vitest';
+    await vi.waitUntil(() => existsSync('started'), 50_000);
+    afterAll(() => writeFileSync('ended', ''));
+    test('moves the clock', ({ keyspan }) => keyspan.clock.advance('1d'), 2_000);`,
+};
+
+test('a time-out names the awaited test, and the way out', MANY_STEPS, async () => {
+  const { output } = await runFiles(WAITING, 'waiting/', '--maxWorkers=2');
+  expect(output).toMatch(/It waited .* for waiting.slow.spec.mjs > is slow .*separate: true/);
+});
+
 const REPEATED_SET_UP = `
 import { KMS } from '@aws-sdk/client-kms';
 import { beforeAll, describe, test } from 'vitest';

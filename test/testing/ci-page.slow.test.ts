@@ -30,6 +30,28 @@ import { GenerateRandomCommand, KMSClient } from '@aws-sdk/client-kms';
 const { Plaintext } = await new KMSClient().send(new GenerateRandomCommand({ NumberOfBytes: 8 }));
 console.log('tested with', Plaintext.length, 'bytes');
 `;
+const JEST_FAILURES = `
+const describeKey = async (alias) => (await keyspan.client()).kms.describeKey(alias);
+test('expects a refusal', () => expect(describeKey('alias/expected')).rejects.toThrow(/expected/), 60_000);
+test('fails', () => describeKey('alias/unexpected'), 60_000);
+describe('with a short hook', () => {
+  let other;
+  beforeEach(async () => {
+    await keyspan.stop();
+    other = await installation.beginTestOf({ pid: 1 }, 'a slow test');
+    await other.clock.advance('1d');
+  }, 60_000);
+  beforeEach(() => installation.beginTest('late'), 2_000);
+  afterEach(() => other.stop(), 60_000);
+  test('times out', () => {});
+});
+test('finds no test left over', async () => {
+  await keyspan.stop();
+  const other = await installation.beginTestOf({ pid: 1, gone: AbortSignal.abort() }, 'other');
+  await other.clock.advance('1d');
+  await other.stop();
+}, 60_000);
+`;
 /** Stubs for programs that would change this machine. */
 const STUBS = {
   sudo: 'exec "$@"',
@@ -256,6 +278,18 @@ describe('a program', () => {
       }, 60_000);`;
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
     expect(await outputIn(project, ['node', program], ONE_HSM)).toMatch(/Tests: +2 passed/);
+
+    writeFileSync(join(project, 'reasons.test.js'), JEST_HOOKS + JEST_FAILURES);
+    const words = `node ${program} reasons --json --outputFile results.json || true`;
+    await outputIn(project, ['sh', '-c', words], ONE_HSM);
+    const [results] = JSON.parse(readFileSync(join(project, 'results.json'), 'utf8')).testResults;
+    expect(results.assertionResults.map(({ failureMessages }) => failureMessages[1])).toEqual([
+      undefined,
+      expect.stringMatching(/^Keyspan refused during this test:\n.*\n.*alias\/unexpected/),
+      expect.stringMatching(/^This test could not begin\. It waited .* for a slow test .*separate/),
+      undefined,
+    ]);
+    expect(results.assertionResults.at(-1).status).toBe('passed');
   });
 });
 

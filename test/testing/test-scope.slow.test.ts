@@ -76,6 +76,19 @@ test('a group of tests keeps other workers waiting only when it has disturbed th
   await expect(keyspan.beginTestOf(OTHER_WORKER, 'other')).rejects.toThrow('waiting for group');
 });
 
+test('a test that has waited names the awaited test, during the wait and after it', async () => {
+  const slow = await keyspan.beginTestOf(OTHER_WORKER, 'the slow test');
+  await using own = await keyspan.beginTestOf({ pid: process.pid }, 'own');
+  const moving = own.clock.advance('1d');
+  const named = /^This test must run alone\. It waited .* s for the slow test to end.*--separate/;
+  await expect.poll(() => own.refusals()).toMatch(named);
+  // a very short wait is not mentioned once it is over
+  await expect.poll(() => own.refusals()).toMatch(/waited (?!0\.[0-2])/);
+  await slow.stop();
+  await moving;
+  expect(await own.refusals()).toMatch(named);
+});
+
 test("a test's crypto user is deleted with its keys, unless one is not destroyable", async () => {
   const home = findHome(keyspan.home);
   const isLeft = async (attributes: { destroyable: boolean }): Promise<boolean> => {

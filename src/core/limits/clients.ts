@@ -86,6 +86,8 @@ export const CLIENT_LIMITS = {
   test_refusals_max: 20,
   /** the refusals of a test's further accounts are also reported to parallel tests */
   test_accounts_max: 100,
+  /** what another worker can undo for a test whose worker has died */
+  test_undo_steps_max: 1_000,
   /** recent requests whose connection is kept, to find the worker that has sent one */
   test_requests_max: 1_024,
   /** how long a kit waits for an answer of its engine */

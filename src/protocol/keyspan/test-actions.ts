@@ -1,10 +1,25 @@
 // What `keyspan/testing` and the kits tell the daemon about the tests that are running.
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { flag, int, object, optional, text } from '../schema.js';
+import { flag, int, list, object, optional, text, type Infer } from '../schema.js';
 
 const id = int({ min: 1 });
 const pid = int({ min: 0 });
+
+const name = text({ max: 64 });
+const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
+/** One step that undoes a disturbance. It is data, so that another worker can take it. */
+const undoStep = object({
+  /** removes the test's faults */
+  clearFaults: optional(flag),
+  /** brings these HSMs back into service */
+  startHsms: optional(list(name, { max: LIMITS.hsms_per_cluster_max })),
+  /** gives the simulated clock this offset */
+  clockOffsetMs: optional(offset),
+  restoreSnapshot: optional(name),
+  deleteSnapshot: optional(name),
+});
+export type UndoStep = Partial<Infer<typeof undoStep>>;
 
 export const TEST_ACTIONS = {
   /**
@@ -29,6 +44,11 @@ export const TEST_ACTIONS = {
     // `othersWait`: tests of other workers are half done, and wait for their own claims
     returns<Waiting | { readonly othersWait: boolean }>(),
   ),
+  /** all that another worker must undo if this test's worker dies, oldest first */
+  TestUndo: action(
+    object({ id, steps: list(undoStep, { max: LIMITS.test_undo_steps_max }) }),
+    returns(),
+  ),
   /** what this account is refused concerns no other test */
   TestAccount: action(object({ id, account: text({ max: 12 }) }), returns()),
   TestRefusals: action(
@@ -48,6 +68,7 @@ export const TEST_ACTIONS = {
       readonly abandoned?: string | undefined;
     }>(),
   ),
+  /** in a temporary installation, this also resets the default user's failed logins */
   TestEnd: action(object({ id }), returns()),
 };
 
@@ -55,6 +76,14 @@ export const TEST_ACTIONS = {
 export interface Waiting {
   /** the name of a test that is in the way */
   readonly waitsFor: string;
+  /** tests whose workers have died, newest first. The caller must now undo and end them */
+  readonly orphans?: readonly Orphan[];
+}
+
+export interface Orphan {
+  readonly id: number;
+  readonly name: string;
+  readonly steps: readonly UndoStep[];
 }
 
 export interface TestRefusal {

@@ -26,6 +26,11 @@ const CONCURRENT_ACCOUNT =
   'keyspanAccount changes process.env, which concurrent tests share. Call keyspan.account() ' +
   'instead, and give its aws to your client.';
 
+/** All workers of one project share an installation, even with `separate`. */
+const OWN_PROJECT =
+  'To avoid the wait, move this file to a vitest project of its own, ' +
+  'with keyspan({ separate: true }).';
+
 let handover: Handover | undefined;
 let file: TestFile | undefined;
 
@@ -84,8 +89,8 @@ export async function useAccount(
 
 function describeRunner(): Runner {
   const { pid } = process;
-  if (isMainThread) return { pid };
+  if (isMainThread) return { pid, wayOut: OWN_PROJECT };
   // Linux lists a thread like a process, so the daemon can tell when vitest has terminated it
   const owner = tryOr(() => Number(basename(readlinkSync('/proc/thread-self'))), pid);
-  return { pid, thread: threadId, owner };
+  return { pid, thread: threadId, owner, wayOut: OWN_PROJECT };
 }

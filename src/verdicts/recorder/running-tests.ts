@@ -9,6 +9,8 @@ import type { OperatorHandlers } from '../../operator/server.js';
 import {
   readWorkerTag,
   type TestRefusal,
+  type UndoStep,
+  type Waiting,
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
 import { findSocketOwner } from './socket-owner.js';
@@ -20,7 +22,10 @@ interface NewTest extends Worker {
 }
 
 interface RunningTest extends NewTest {
-  readonly owner: ProcessIdentity;
+  /** who will end it. Another worker takes over if the first one dies */
+  owner: ProcessIdentity;
+  /** what that worker would have to undo. Libraries up to 0.11.0 do not say */
+  steps?: readonly UndoStep[];
   claim?: 'waiting' | 'granted';
   readonly accounts: Set<string>;
   readonly records: TestRefusal[];
@@ -64,7 +69,7 @@ export class RunningTests {
   readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
   /** the accounts of running tests that have sent no request so far */
   readonly #idleAccounts = new Set<string>();
-  /** the last test whose worker died while it had the installation to itself */
+  /** the last test whose worker died during its claim, without saying what to undo */
   #abandoned: string | undefined;
   #lastId = 0;
 
@@ -99,10 +104,22 @@ export class RunningTests {
     }
   }
 
-  handlers() {
+  /** @param afterTest runs whenever a test has ended, or has died */
+  handlers(afterTest = async (): Promise<void> => undefined) {
+    const clearDead = async (heir: number): Promise<Waiting | undefined> => {
+      const dead = this.#listDead(heir);
+      const waiting = this.#handOver(dead, heir);
+      if (dead.length > 0 && !waiting) await afterTest();
+      return waiting;
+    };
     return {
-      TestBegin: async ({ owner, ...test }) => this.#begin(test, owner),
-      TestClaim: async ({ id }) => this.#claim(this.#require(id)),
+      TestBegin: async ({ owner, ...test }) => (await clearDead(owner)) ?? this.#begin(test, owner),
+      TestClaim: async ({ id }) =>
+        (await clearDead(this.#require(id).owner.pid)) ?? this.#claim(this.#require(id)),
+      TestUndo: async ({ id, steps }) => {
+        this.#require(id).steps = steps;
+        return {};
+      },
       TestAccount: async ({ id, account }) => {
         const { accounts } = this.#require(id);
         if (accounts.size >= LIMITS.test_accounts_max) return {};
@@ -122,6 +139,7 @@ export class RunningTests {
         };
       },
       TestEnd: async ({ id }) => {
+        await afterTest();
         this.#forget(id);
         return {};
       },
@@ -185,15 +203,30 @@ export class RunningTests {
     return { othersWait: others.length > 0 };
   }
 
-  /** The tests of other workers. It forgets those whose owner was killed. */
-  #listOthers(worker: Worker): RunningTest[] {
-    for (const [id, test] of this.#tests) {
-      // an owner in another container cannot be seen from here
-      const isVisible = test.owner.startedAt !== '';
-      if (isSameWorker(test, worker) || !isVisible || !hasEnded(test.owner)) continue;
-      if (test.claim === 'granted') this.#abandoned = test.name;
+  /** The tests whose owner was killed, newest first. */
+  #listDead(caller: number): [number, RunningTest][] {
+    // an owner in another container cannot be seen from here
+    const isDead = (owner: ProcessIdentity): boolean =>
+      owner.pid !== caller && owner.startedAt !== '' && hasEnded(owner);
+    return [...this.#tests].filter(([, { owner }]) => isDead(owner)).reverse();
+  }
+
+  /** A dead test with steps to undo keeps its claim until its heir ends it. */
+  #handOver(dead: readonly [number, RunningTest][], heir: number): Waiting | undefined {
+    const orphans = dead.flatMap(([id, test]) => {
+      const { name, steps, claim } = test;
+      if (steps) {
+        test.owner = identify(heir);
+        return { id, name, steps };
+      }
+      if (claim === 'granted') this.#abandoned = name;
       this.#forget(id);
-    }
+      return [];
+    });
+    return orphans[0] && { waitsFor: orphans[0].name, orphans };
+  }
+
+  #listOthers(worker: Worker): RunningTest[] {
     return this.#all().filter((test) => !isSameWorker(test, worker));
   }
 

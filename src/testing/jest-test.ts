@@ -1,0 +1,73 @@
+// Jest tells its hooks nothing about a test's result, so this file looks at its runner's state.
+// If a later Jest keeps that state elsewhere, tests still work, but their failures get no reasons.
+import { KeyspanError } from '../core/errors.js';
+import type { Waiter } from './turn.js';
+
+/** The part of jest-circus's description of a test that this file uses. */
+interface TestEntry {
+  readonly errors: unknown[];
+  readonly concurrent?: boolean;
+}
+
+interface Stoppable {
+  stop(): Promise<void>;
+}
+
+/** The test that Jest is running, unless this is another runner or the test is concurrent. */
+export function findJestTest(): JestTest | undefined {
+  const symbols = Object.getOwnPropertySymbols(globalThis);
+  const key = symbols.find(({ description }) => description === 'JEST_STATE_SYMBOL');
+  const state = key && (Reflect.get(globalThis, key) as { currentlyRunningTest?: TestEntry });
+  const test = state?.currentlyRunningTest;
+  return test && Array.isArray(test.errors) && !test.concurrent ? new JestTest(test) : undefined;
+}
+
+/** Adds Keyspan's reasons to the errors of one test. */
+export class JestTest {
+  /** a retry gets a new list, so this one stays that of the attempt that has begun */
+  readonly #errors: unknown[];
+  #isExplained = false;
+
+  constructor({ errors }: TestEntry) {
+    this.#errors = errors;
+  }
+
+  /**
+   * Jest reports a hook's time-out at once, so the reason is an error during the whole wait.
+   * @throws KeyspanError KeyspanDeadlineExceeded if Jest has given up meanwhile
+   */
+  async begin<T extends Stoppable>(start: (waiter: Waiter) => Promise<T>): Promise<T> {
+    const errors = this.#errors;
+    const reason = toReason('');
+    const earlier = errors.length;
+    const hasTimedOut = (): boolean => errors.slice(earlier).some((error) => error !== reason);
+    const timedOut = (): Error =>
+      new KeyspanError('KeyspanDeadlineExceeded', 'Jest has given up before the test could begin.');
+    let hasBegun = false;
+    const onWait = (description: string): void => {
+      if (hasBegun) return;
+      if (hasTimedOut()) throw timedOut();
+      Object.assign(reason, toReason(`This test could not begin. ${description}`));
+      if (!errors.includes(reason)) errors.push(reason);
+    };
+    const test = await start({ onWait });
+    hasBegun = true;
+    if (hasTimedOut()) {
+      await test.stop();
+      throw timedOut();
+    }
+    errors.splice(earlier);
+    return test;
+  }
+
+  /** Does nothing if the test has passed so far, or if this has been called before. */
+  async explainFailure(describe: () => Promise<string>): Promise<void> {
+    if (this.#isExplained) return;
+    this.#isExplained = true;
+    const text = this.#errors.length > 0 && (await describe().catch(() => ''));
+    if (text) this.#errors.push(toReason(text));
+  }
+}
+
+/** Jest prints an error's stack, and frames would only hide the text. */
+const toReason = (text: string): object => ({ message: text, stack: text });

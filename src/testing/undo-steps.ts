@@ -1,0 +1,52 @@
+// Undoes a test's disturbances, for the test itself or after its worker has died.
+import type { Home } from '../core/home-paths.js';
+import { line } from '../core/text/printable-text.js';
+import { callLongRunning, callOperator } from '../installation/operator-client.js';
+import type { Orphan, UndoStep } from '../protocol/keyspan/test-actions.js';
+import { startHsms } from './test-hsm.js';
+
+/** A fault, or an HSM that is down, would make the other steps fail. */
+const rank = (step: UndoStep = {}): number => (step.clearFaults ? 0 : step.startHsms ? 1 : 2);
+
+/** Sorts what must be undone: faults, then HSMs, and then the rest with the newest first. */
+export const orderUndo = <T>(all: readonly T[], getStep: (undo: T) => UndoStep | undefined): T[] =>
+  all.toReversed().sort((a, b) => rank(getStep(a)) - rank(getStep(b)));
+
+/** @param test the id of the test that the step belongs to */
+export async function takeStep(home: Home, test: number, step: UndoStep): Promise<void> {
+  const { clockOffsetMs, restoreSnapshot, deleteSnapshot } = step;
+  if (step.clearFaults) await callOperator(home, 'FaultClear', { test });
+  if (step.startHsms) await startHsms(home, step.startHsms);
+  if (clockOffsetMs !== undefined) await setClockOffset(home, clockOffsetMs);
+  if (restoreSnapshot) await callLongRunning(home, 'SnapshotRestore', { id: restoreSnapshot });
+  if (deleteSnapshot) await deleteUnlessGone(home, deleteSnapshot);
+}
+
+/**
+ * Undoes and ends a test whose worker has died.
+ * @returns a warning for each step that has failed, which must not fail the caller's own test
+ */
+export async function endOrphan(home: Home, { id, name, steps }: Orphan): Promise<string[]> {
+  const { ephemeral } = await callOperator(home, 'Status');
+  // in a persistent installation, a restore would destroy the keys that anybody has created since
+  const safe = steps.filter((step) => ephemeral || !(step.restoreSnapshot ?? step.deleteSnapshot));
+  const warnings: string[] = [];
+  for (const step of orderUndo(safe, (same) => same)) {
+    await takeStep(home, id, step).catch(({ message }: Error) =>
+      warnings.push(line`Warning: a worker died during ${name}, and a change remains: ${message}`),
+    );
+  }
+  await callOperator(home, 'TestEnd', { id });
+  return warnings;
+}
+
+async function setClockOffset(home: Home, offsetMs: number): Promise<void> {
+  const byMs = offsetMs - (await callOperator(home, 'ClockShow')).offsetMs;
+  if (byMs !== 0) await callLongRunning(home, 'ClockAdvance', { byMs, force: true });
+}
+
+async function deleteUnlessGone(home: Home, id: string): Promise<void> {
+  const { snapshots } = await callOperator(home, 'SnapshotList');
+  if (snapshots.some((snapshot) => snapshot.id === id))
+    await callOperator(home, 'SnapshotDelete', { id });
+}
