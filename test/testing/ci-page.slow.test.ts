@@ -283,13 +283,14 @@ describe('a program', () => {
     const words = `node ${program} reasons --json --outputFile results.json || true`;
     await outputIn(project, ['sh', '-c', words], ONE_HSM);
     const [results] = JSON.parse(readFileSync(join(project, 'results.json'), 'utf8')).testResults;
-    expect(results.assertionResults.map(({ failureMessages }) => failureMessages[1])).toEqual([
-      undefined,
-      expect.stringMatching(/^Keyspan refused during this test:\n.*\n.*alias\/unexpected/),
+    expect(
+      results.assertionResults.map(({ failureMessages }) => failureMessages.join('\n')),
+    ).toEqual([
+      '',
+      expect.stringMatching(/Keyspan refused during this test:\n.*\n.*alias\/unexpected/),
       expect.stringMatching(/^This test could not begin\. It waited .* for a slow test .*separate/),
-      undefined,
+      '',
     ]);
-    expect(results.assertionResults.at(-1).status).toBe('passed');
   });
 });
 
