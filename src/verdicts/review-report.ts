@@ -3,7 +3,7 @@ import { line } from '../core/text/printable-text.js';
 import type { RemedyStep, Review, ReviewFinding } from '../protocol/cloudhsm/review.js';
 import { count, formatRemark, type Remark } from './analysis/record-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from './runner/junit.js';
-import { explainExitCode, formatFinding } from './finding-text.js';
+import { explainExitCode, formatFinding, type FindingText } from './finding-text.js';
 import { EXIT } from '../terminal/output.js';
 import {
   CLI_PROMPT,
@@ -16,12 +16,15 @@ import {
   listClientSetUp,
   listHeadlines,
   needsClient,
+  runsScript,
+  SHARE_WITH_SCRIPTS,
   USE_KEYSPAN,
 } from '../protocol/review-terms.js';
 
 const NAME_COLUMNS = 15;
 const KIND_COLUMNS = 'advice'.length;
 const UNCHECKED = 'Not checked, or only in part';
+const MORE_STEPS = 'Add --steps to see every step of each fix, with its commands.';
 
 function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
   const number = `${index + 1}. `;
@@ -33,48 +36,77 @@ function formatStep({ text, commands, until, irreversible }: RemedyStep, index: 
   ];
 }
 
-function formatRemedies(findings: readonly ReviewFinding[]): string[] {
+function formatRemedies(findings: readonly ReviewFinding[], shownMax: number): string[] {
   const open = findings.filter(({ accepted, steps }) => !accepted && steps.length > 0);
   // one procedure may repair all findings of a rule, and is then not labelled with the first
   const needsLabels = open.length > 1 || findings.some(({ accepted }) => accepted);
   const shown = open
-    .slice(0, FINDINGS_SHOWN_MAX)
+    .slice(0, shownMax)
     .flatMap(({ text, steps }) => [...(needsLabels ? [text] : []), ...steps.flatMap(formatStep)]);
-  const hidden = open.length - FINDINGS_SHOWN_MAX;
+  const hidden = open.length - shownMax;
   return hidden > 0 ? [...shown, `--json has the fixes for the other ${hidden}.`] : shown;
 }
 
-/**
- * A finding that earlier steps have repaired gets only its heading, and what was seen.
- * @param findings all of one rule
- */
-function formatFindings(findings: readonly ReviewFinding[]): string {
+const describeSeen = ({ text, accepted }: ReviewFinding): string =>
+  accepted ? `${text} (accepted)` : text;
+
+/** @param findings all of one rule */
+function formatBlock(
+  findings: readonly ReviewFinding[],
+  parts: Pick<FindingText, 'seen' | 'why' | 'fix'>,
+): string {
   const [first] = findings;
   if (!first) return '';
-  return formatFinding({
-    severity: findings.some(({ kind }) => kind === 'fault') ? 'FAULT' : 'Advice',
-    id: first.rule,
-    title: first.title,
-    seen: findings.map(({ text, accepted }) => (accepted ? `${text} (accepted)` : text)),
-    why: findings.some(({ steps }) => steps.length > 0) ? [first.harm] : [],
-    fix: formatRemedies(findings),
-  }).join('\n');
+  const severity = findings.some(({ kind }) => kind === 'fault') ? 'FAULT' : 'Advice';
+  return formatFinding({ severity, id: first.rule, title: first.title, ...parts }).join('\n');
+}
+
+/** A finding that earlier steps have repaired gets only its heading, and what was seen. */
+function formatFindings(findings: readonly ReviewFinding[], shownMax = FINDINGS_SHOWN_MAX): string {
+  const hasSteps = findings.some(({ steps }) => steps.length > 0);
+  return formatBlock(findings, {
+    seen: findings.map(describeSeen),
+    why: hasSteps ? findings.slice(0, 1).map(({ harm }) => harm) : [],
+    fix: formatRemedies(findings, shownMax),
+  });
+}
+
+/** The report's opening says what was seen, except for the findings that a baseline accepts. */
+function formatBriefly(findings: readonly ReviewFinding[]): string {
+  const fixes = findings.filter(({ accepted }) => !accepted).map(({ fix }) => fix);
+  const seen = findings.some(({ accepted }) => accepted) ? findings.map(describeSeen) : [];
+  return formatBlock(findings, { seen, why: [], fix: [...new Set(fixes)] });
+}
+
+/**
+ * Keeps only the steps that make the review pass, in their shortest form. They need none of the
+ * others, because the findings that fail are planned first (review/DESIGN.md).
+ */
+function shortenSteps(review: Review): Review {
+  const findings = review.findings.map((finding) => ({
+    ...finding,
+    steps: finding.fails ? (finding.runbookSteps ?? finding.steps) : [],
+  }));
+  return { ...review, findings };
 }
 
 const indent = (command: string): string => line`  ${command}`;
 
 /** The fixes are plain `aws` commands, which reach the reader's real account by default. */
 function explainTarget(commands: readonly string[], cluster: string, home?: string): string[] {
+  const forScripts = runsScript(commands) ? [indent(SHARE_WITH_SCRIPTS)] : [];
   // a folder does not show whether its cluster is real
   if (home === undefined) {
     return [
       "The fixes reach your shell's AWS account. If this cluster is in Keyspan, first run:",
       indent(USE_KEYSPAN),
+      ...forScripts,
     ];
   }
   const shell = [
     'The fixes are written for AWS. So that they reach Keyspan, and not your account, first run:',
     indent(formatShellSetUp(home)),
+    ...forScripts,
   ];
   if (!needsClient(commands)) return shell;
   return [
@@ -209,19 +241,37 @@ function explainFailure(review: Review): string {
 interface ReportOptions {
   /** also list the rules that have passed or do not apply */
   readonly all?: boolean | undefined;
+  /** print every step of every finding, and none of the runbook's stages */
+  readonly steps?: boolean | undefined;
   /** the installation that has the cluster; absent for the review of a folder */
   readonly home?: string | undefined;
 }
 
-export function formatReview(review: Review, { all, home }: ReportOptions = {}): string {
+const groupByRule = (review: Review): ReviewFinding[][] =>
+  [...new Set(review.findings.map(({ rule }) => rule))].map((id) => listOf(review, id));
+
+const formatAllSteps = (review: Review, home?: string): string[] => [
+  ...explainRemedies(review, home),
+  ...groupByRule(review).map((findings) => formatFindings(findings, Infinity)),
+];
+
+const hasHiddenSteps = ({ accepted, fails, steps, runbookSteps }: ReviewFinding): boolean =>
+  !accepted && steps.length > 0 && (!fails || runbookSteps !== undefined);
+
+function formatNeededSteps(review: Review, home?: string): string[] {
+  const short = shortenSteps(review);
+  const blocks = groupByRule(short).map((findings) =>
+    findings.some(({ fails }) => fails) ? formatFindings(findings) : formatBriefly(findings),
+  );
+  const hint = review.findings.some(hasHiddenSteps) ? [MORE_STEPS] : [];
+  return [...explainRemedies(short, home), ...blocks, ...hint];
+}
+
+export function formatReview(review: Review, { all, steps, home }: ReportOptions = {}): string {
   const entries = Object.entries(review.summary).map(
     ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );
-  const ids = new Set(review.findings.map(({ rule }) => rule));
-  const findings = [
-    ...explainRemedies(review, home),
-    ...[...ids].map((id) => formatFindings(listOf(review, id))),
-  ];
+  const findings = steps ? formatAllSteps(review, home) : formatNeededSteps(review, home);
   const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];
   const end = [...(review.passed ? [] : [explainFailure(review)]), formatClosing(review)];
   return [

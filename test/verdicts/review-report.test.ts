@@ -117,7 +117,7 @@ const EVIDENCE: Record<string, object> = {
 async function printFinding(id: string): Promise<string | undefined> {
   const claim = { signedCert: CERTIFICATE, trustAnchor: CERTIFICATE };
   const result = await review(EVIDENCE[id], id === 'invalid-claim' ? { certificates: claim } : {});
-  return formatReview(result)
+  return formatReview(result, { steps: true })
     .split('\n\n')
     .find((block) => block.includes(` [${id}]: `));
 }

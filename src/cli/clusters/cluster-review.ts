@@ -32,6 +32,7 @@ interface ReviewOptions extends SharedOptions, NamedCertificates, Partial<Record
   readonly production?: boolean;
   readonly strict?: boolean;
   readonly all?: boolean;
+  readonly steps?: boolean;
   readonly commands?: boolean;
 }
 
@@ -72,7 +73,7 @@ export async function review(options: ReviewOptions): Promise<number> {
     certificates,
     accepted,
   });
-  const formatted = formatReview(result, { all: options.all, home });
+  const formatted = formatReview(result, { all: options.all, steps: options.steps, home });
   printResult(options, result, formatted);
   addTextToJobSummary('Cluster review', formatted);
   if (report !== undefined) writeReport(report, result);

@@ -73,7 +73,7 @@ export function define(program: Command): void {
 
 function defineReview(cluster: Command): void {
   const isTime = (text: string): boolean => /^\d{4}-/.test(text) && !Number.isNaN(Date.parse(text));
-  const others = 'production strict all save at report junit baseline';
+  const others = 'production strict all steps save at report junit baseline';
   const certificates = 'awsRoot manufacturerRoot signedCert trustAnchor';
   cluster
     .add(
@@ -87,6 +87,10 @@ function defineReview(cluster: Command): void {
     )
     .option('--strict', 'also fail if a rule could not be checked')
     .option('--all', 'also list the rules that have passed or do not apply')
+    .option(
+      '--steps',
+      'print every step of each fix, also for findings that do not fail the review',
+    )
     .option('--save <folder>', 'save the data that was reviewed, as JSON files')
     .addOption(
       new Option(

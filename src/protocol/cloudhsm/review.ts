@@ -39,10 +39,14 @@ export interface ReviewFinding {
   readonly title: string;
   readonly text: string;
   readonly harm: string;
+  /** what to do, in one line */
+  readonly fix: string;
   /** the texts of the steps */
   readonly remedy: string;
   /** they assume that the steps of the earlier findings were followed, except accepted ones */
   readonly steps: readonly RemedyStep[];
+  /** a shorter way to the same end, if docs/key-store-runbook.sh can do most of the steps */
+  readonly runbookSteps?: readonly RemedyStep[] | undefined;
   /** by a baseline */
   readonly accepted: boolean;
   readonly fails: boolean;

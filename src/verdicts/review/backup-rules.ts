@@ -109,6 +109,7 @@ export const BACKUP_RULES = {
     example:
       'a three-day-old backup is too old for a running cluster. The same backup is recent enough ' +
       "for a cluster without HSMs, because that cluster's keys cannot change.",
+    fix: 'Make sure that the cluster has a READY backup with all of its keys.',
     source: `inferred from the ${guide('manage-backups')}`,
     exempt: unlessActive,
     *judge({ evidence, cluster, atMs }) {
@@ -152,6 +153,7 @@ export const BACKUP_RULES = {
     problem: 'No backup of the cluster was found in another region',
     expectation: 'Another region has a copy of a backup',
     harm: "While the cluster's region is unavailable, you cannot restore the keys anywhere.",
+    fix: 'Copy a current backup to another region.',
     source: guide('copy-backup-to-region'),
     exempt: unlessActive,
     *judge(given) {
@@ -182,6 +184,7 @@ export const BACKUP_RULES = {
       'you copied a backup in March, and moved the clients to a new CA in June. The copy trusts ' +
       "only the old CA. This rule also reports a copy that is older than the cluster's KMS key " +
       'store.',
+    fix: 'Copy a new backup to the other region, and keep the old copy until you have tested it.',
     source: `inferred from the ${guide('backups')}`,
     exempt: (given) => unlessActive(given) || unlessComparable(given),
     judge: judgeCopyAge,
@@ -194,6 +197,9 @@ export const BACKUP_RULES = {
     harm:
       'The cluster lacks any keys and users that were added between the two backups. You may ' +
       'have intended this.',
+    fix:
+      'If you meant to restore that backup, accept this with --baseline. If not, restore the ' +
+      'newer one.',
     source: 'inferred',
     exempt: (given) =>
       unlessActive(given) ||

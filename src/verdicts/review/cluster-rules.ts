@@ -139,6 +139,7 @@ export const CLUSTER_RULES = {
     problem: 'The cluster is initialized, but nobody has activated it',
     expectation: 'The cluster is not waiting for activation',
     harm: "Whoever connects first chooses the admin's password, and so controls the cluster.",
+    fix: "Activate the cluster now, and store the admin's password safely.",
     source: `inferred from the ${guide('activate-cluster')}`,
     exempt: ({ cluster: { State } }) =>
       /^(?:UNINITIALIZED|CREATE_IN|INITIALIZE_IN)/.test(State) && `the cluster is ${State}`,
@@ -160,6 +161,7 @@ export const CLUSTER_RULES = {
     harm:
       'A degraded HSM serves no clients. An HSM that is degraded because its creation failed ' +
       'never recovers.',
+    fix: 'Add an HSM, and delete the degraded one only when the others have all of its keys.',
     source: "a user's report",
     exempt: (given) =>
       given.cluster.State !== 'DEGRADED' && !hasUnknownState(given) && unlessHsms(given),
@@ -185,6 +187,7 @@ export const CLUSTER_RULES = {
     problem: 'The cluster depends on a single availability zone',
     expectation: 'The cluster spans at least two availability zones',
     harm: 'An outage of this zone stops every client.',
+    fix: 'Add an HSM in a second zone. A cluster without a subnet there must be replaced.',
     source: guide('bp-cluster-management'),
     exempt: (given) => given.cluster.State !== 'UNINITIALIZED' && unlessRunning(given),
     judge: judgeZones,
@@ -198,6 +201,7 @@ export const CLUSTER_RULES = {
       "By default, AWS's client uses a key only if two HSMs have it. A client that starts while " +
       'only one HSM is active cannot use keys.',
     example: 'with two HSMs in zone a and one HSM in zone b, an outage of zone a leaves one HSM.',
+    fix: 'Run one HSM in each of three zones, or two in each of two.',
     source: `${guide('troubleshoot-key-availability-check')}, and users' measurements`,
     exempt: unlessRunning,
     *judge({ cluster }) {
@@ -216,6 +220,7 @@ export const CLUSTER_RULES = {
     example:
       'the review gives advice if a certificate expires in 200 days, and reports a fault if it ' +
       'has expired. See also [Certificates](#certificates).',
+    fix: "Before initialization, sign again. Afterwards, keep the cluster and ask AWS's support.",
     source: 'inferred. It is not known what AWS does when the certificate expires',
     exempt: unlessHsms,
     judge: judgeExpiry,
@@ -226,6 +231,7 @@ export const CLUSTER_RULES = {
     problem: "The HSM's identity cannot be verified",
     expectation: "The HSM's certificate matches the CSR, and chains to both roots",
     harm: 'The device may not be a genuine HSM, so your keys may not be safe in it.',
+    fix: 'Do not initialize the cluster until its HSM has been verified.',
     source: guide('verify-hsm-identity'),
     exempt: unlessUninitialized,
     judge: judgeIdentity,
@@ -238,6 +244,7 @@ export const CLUSTER_RULES = {
     harm: 'Either InitializeCluster refuses these certificates, or clients refuse them afterwards.',
     example:
       "the certificate that you pass to `--signed-cert` was issued for another cluster's CSR.",
+    fix: 'Correct the certificate or the trust anchor before you initialize the cluster.',
     source: guide('initialize-cluster'),
     exempt: unlessUninitialized,
     judge: judgeClaim,

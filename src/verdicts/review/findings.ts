@@ -115,8 +115,10 @@ export function listFindings(
       title: wording.problem,
       text,
       harm: wording.harm,
+      fix: wording.fix ?? rule.fix,
       remedy,
       steps,
+      runbookSteps: plan?.runbookSteps,
       accepted,
       fails,
     });

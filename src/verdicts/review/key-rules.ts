@@ -120,6 +120,7 @@ export const KEY_RULES = {
     harm:
       "Anyone who learns the owner's password can wrap the private key with a key of their own, " +
       'and take it away.',
+    fix: 'Unless an application exports the key, set wrap-with-trusted, which cannot be undone.',
     source: guide('bp-hsm-key-management'),
     exempt: unlessRunning,
     judge: judgeExports,
@@ -132,6 +133,7 @@ export const KEY_RULES = {
     harm:
       'The owner of the wrapping key can wrap another key, decrypt the result, and so read the ' +
       "other key's secret.",
+    fix: 'Stop trusting the key, but keep it for what it has wrapped.',
     source: `inferred from the ${guide('bp-application-integration')}`,
     exempt: unlessRunning,
     judge: judgeEach({
@@ -152,6 +154,7 @@ export const KEY_RULES = {
     example:
       'a key needs 2 approvals and has two users, but only one of them has registered an ' +
       'approval key.',
+    fix: "Have more of the key's users register approval keys.",
     source: `inferred from the ${guide('quorum-auth-chsm-cli-service-names')}`,
     exempt: unlessRunning,
     judge: judgeEach({

@@ -12,6 +12,9 @@ export const MTLS_RULES = {
     problem: 'The cluster does not enforce mutual TLS',
     expectation: 'The cluster enforces mutual TLS',
     harm: 'Any host that can reach an HSM can erase it without logging in.',
+    fix:
+      'Unless the cluster is for a KMS key store, give each client a certificate, then enforce ' +
+      'mutual TLS.',
     source: guide('getting-started-setup-mtls'),
     exempt: (given) =>
       unlessMtlsSupported(given) ||
@@ -43,6 +46,7 @@ export const MTLS_RULES = {
       'Only the user named admin can switch mutual TLS off, and that user needs a client that ' +
       'can still connect. Restoring a backup also restores its mutual TLS settings.',
     example: 'you risk a lockout if mutual TLS is enforced and the only trust anchor expires soon.',
+    fix: 'Keep the user admin, and move the clients to a trust anchor that lasts.',
     source: `inferred from the ${guide('cloudhsm_cli-cluster-mtls-set-enforcement')}`,
     exempt: (given) =>
       unlessMtlsSupported(given) ||

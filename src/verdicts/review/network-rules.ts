@@ -71,6 +71,7 @@ export const NETWORK_RULES = {
     example:
       'the security group opens port 2223 to 0.0.0.0/0. The review also reports the opposite ' +
       "problem: a group that admits nobody to the HSMs' ports.",
+    fix: 'Let the security group admit its own members and your clients, and nobody else.',
     source: guide('configure-sg'),
     exempt: unlessHsms,
     judge: judgeGroup,
@@ -83,6 +84,7 @@ export const NETWORK_RULES = {
     harm:
       'The HSMs are more exposed than necessary, and KMS refuses to create a key store on this ' +
       'cluster.',
+    fix: 'Move whatever needs the internet out of the subnet, and give it a private route table.',
     source: guide('bp-cluster-management'),
     exempt: unlessHsms,
     *judge(given) {

@@ -8,7 +8,7 @@ export interface Issue {
   /** makes a fault of what is usually advice */
   readonly isFault?: boolean;
   /** for a problem that the rule's own words do not describe */
-  readonly wording?: Pick<ReviewRule, 'problem' | 'harm'>;
+  readonly wording?: Pick<ReviewRule, 'problem' | 'harm'> & Partial<Pick<ReviewRule, 'fix'>>;
   readonly repair: Repair;
 }
 
@@ -23,6 +23,8 @@ export interface ReviewRule {
   /** what a pass has shown, and no more than that */
   readonly expectation: string;
   readonly harm: string;
+  /** one line that stands for the steps, and so names what must come first */
+  readonly fix: string;
   /** for the manual, where it follows "For example," */
   readonly example?: string;
   readonly source: string;

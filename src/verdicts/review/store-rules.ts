@@ -163,6 +163,7 @@ export const STORE_RULES = {
     example:
       "the key store is CONNECTED, but cannot reconnect because one of the cluster's subnets was " +
       'deleted. See also [Key stores](#key-stores).',
+    fix: 'Repair what the key store needs before you disconnect it.',
     source:
       '[KMS guide](https://docs.aws.amazon.com/kms/latest/developerguide/create-keystore.html)',
     exempt: unlessStore,

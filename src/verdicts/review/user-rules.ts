@@ -110,6 +110,7 @@ export const USER_RULES = {
     harm:
       'AWS cannot reset a password or unlock an admin. Once the last admin is locked out, ' +
       'nobody can manage the users.',
+    fix: 'Create a second admin for another person.',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     *judge({ evidence }) {
@@ -127,6 +128,7 @@ export const USER_RULES = {
     problem: "One admin can manage users without anyone's approval",
     expectation: 'Managing users needs a quorum of admins',
     harm: "One admin alone can reset the password of a key's owner, and then use the key.",
+    fix: 'Have three admins register approval keys, and only then raise the quorums to 2.',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
     judge: ({ evidence }) =>
@@ -150,6 +152,7 @@ export const USER_RULES = {
     example:
       'managing users needs 3 approvals, but changing a quorum value needs only 2. Two admins ' +
       'can then lower the quorum for managing users to 2.',
+    fix: 'With an approver to spare, raise the value of the service "quorum" to the highest value.',
     source:
       `${guide('quorum-auth-chsm-cli-min-value')}. ` +
       'For the service "cluster", the rule is inferred',
@@ -176,6 +179,9 @@ export const USER_RULES = {
       'The commands that need this quorum are blocked. If there are also too few approvers to ' +
       'change the quorum values, the commands may be blocked permanently.',
     example: 'a quorum needs 3 approvals, but only two admins have registered an approval key.',
+    fix:
+      'Have more admins register approval keys. If that is impossible, restore an earlier ' +
+      'backup.',
     source:
       `${guide('best-practices')} of 2023. ` +
       'Keyspan infers that only admins with an approval key count',
@@ -190,6 +196,7 @@ export const USER_RULES = {
     harm:
       'If one approver leaves or loses the approval key, the commands that need this quorum are ' +
       'blocked.',
+    fix: 'Have one more admin register an approval key.',
     source: `${guide('best-practices')} of 2023`,
     exempt: unlessQuorum,
     judge: compareApprovers(lacksSpareApprover, ensureSpareApprover),
@@ -205,6 +212,7 @@ export const USER_RULES = {
     example:
       'a user was created while an HSM was joining the cluster, so the new HSM lacks the user. ' +
       'This rule also reports a key if one of its attributes shows the value "inconsistent".',
+    fix: 'Repeat the change that did not reach every HSM.',
     source: guide('troubleshoot-sdk5-inconsistent-value'),
     exempt: unlessRunning,
     judge: findDisagreements,
@@ -215,6 +223,7 @@ export const USER_RULES = {
     problem: 'An HSM user is locked',
     expectation: 'No HSM user is locked',
     harm: 'A locked user cannot log in until an admin resets the password.',
+    fix: 'Have an admin reset the password. If no admin can log in, restore an earlier backup.',
     source: guide('cloudhsm_cli-login'),
     exempt: unlessRunning,
     *judge({ evidence }) {

@@ -92,13 +92,17 @@ test('a review has its verdict first, and then each finding with its steps', asy
   );
   await tab.sees(`${original} --commands`, tab.panel('Not checked, or only in part'));
   await tab.sees(`KEYSPAN_HOME=${account.daemon.home.root};`, tab.panel('Findings'));
-  for (const [at, { title, text, harm, steps }] of findings.entries()) {
+  for (const [at, { title, text, harm, fix, steps }] of findings.entries()) {
     const shown = listFindings('Findings').nth(at);
     expect(await shown.locator('h3').innerText()).toBe(title);
     const parts =
       steps.length > 0 ? { Seen: text, Why: harm, Fix: expect.any(String) } : { Seen: text };
     expect(await shown.locator('dt').allInnerTexts()).toEqual(Object.keys(parts));
     expect(await shown.locator('dd').allInnerTexts()).toEqual(Object.values(parts));
+    if (steps.length === 0) continue;
+    expect(await shown.locator('dd').last().innerText()).toContain(fix);
+    expect(await shown.locator('ol').isVisible()).toBe(false);
+    await shown.locator('summary').click();
     const shownSteps = await shown.locator('ol > li').allInnerTexts();
     expect(shownSteps.map((step) => step.startsWith('Cannot be undone'))).toEqual(
       steps.map(({ irreversible }) => irreversible),
@@ -128,6 +132,8 @@ test('a command for cloudhsm-cli is copied without its prompt', async () => {
   const commands = findings.flatMap(({ steps }) => steps).flatMap((step) => step.commands);
   const at = commands.findIndex((command) => command.startsWith(CLI_PROMPT));
   await tab.go(`review?cluster=${original}`);
+  await tab.panel('Findings').waitFor();
+  for (const fold of await tab.panel('Findings').locator('summary').all()) await fold.click();
   await listFindings('Findings').getByRole('button').nth(at).click();
   await expect
     .poll(() => tab.page.evaluate('navigator.clipboard.readText()'), { timeout: 60_000 })

@@ -59,7 +59,15 @@ test('a review first says how to point its fixes at Keyspan', async () => {
   const home = ['--home', daemon.home.root];
   const run = async (...words: string[]) => String((await quickKeyspan(words)).stdout);
   const id = (await run('cluster', 'create', '--initialize', '--hsms=1', ...home)).trim();
-  const review = await run('cluster', 'review', id, '--save', `${folder}/evidence`, ...home);
+  const review = await run(
+    'cluster',
+    'review',
+    id,
+    '--steps',
+    '--save',
+    `${folder}/evidence`,
+    ...home,
+  );
   const [opening] = review.split('Fix:');
   const setUp = opening.match(/^ {2}(?:export|keyspan|cp|configure-cli) .*/gm).join('\n');
 
@@ -72,7 +80,9 @@ test('a review first says how to point its fixes at Keyspan', async () => {
   const printed = await outputIn(folder, ['bash', '-ec', script], env);
   expect(printed).toMatch(new RegExp(`^${id}$[^]*"username": "admin"`, 'm'));
 
-  const [openingOfFolder] = (await run('cluster', 'review', `${folder}/evidence`)).split('Fix:');
+  const [openingOfFolder] = (await run('cluster', 'review', `${folder}/evidence`, '--steps')).split(
+    'Fix:',
+  );
   expect(openingOfFolder).toContain('eval "$(keyspan env)"; aws() { keyspan aws "$@"; }');
 });
 

@@ -1,5 +1,5 @@
 import { printable } from '../../../core/text/printable-text.js';
-import type { RemedyStep, Review } from '../../../protocol/cloudhsm/review.js';
+import type { RemedyStep, Review, ReviewFinding } from '../../../protocol/cloudhsm/review.js';
 import {
   CLI_PROMPT,
   DELETE_TOKENS,
@@ -7,11 +7,14 @@ import {
   formatShellSetUp,
   listClientSetUp,
   needsClient,
+  runsScript,
+  SHARE_WITH_SCRIPTS,
 } from '../../../protocol/review-terms.js';
 import { Command } from '../components/command.js';
 import { FindingItem } from '../components/finding-item.js';
 import { Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
+import { plural } from '../state/format.js';
 import { installation } from '../state/live.js';
 
 const MARKS = {
@@ -26,7 +29,7 @@ export function Findings({ findings, cluster }: Review) {
     <Panel title="Findings" flush>
       {commands.length > 0 && <Instructions commands={commands} cluster={cluster} />}
       <ul class="findings">
-        {findings.map(({ subject, kind, rule, title, text, harm, steps }) => (
+        {findings.map(({ subject, kind, rule, title, text, harm, fix, steps }) => (
           <FindingItem
             key={subject}
             {...MARKS[kind]}
@@ -34,7 +37,7 @@ export function Findings({ findings, cluster }: Review) {
             rule={rule}
             seen={printable(text)}
             why={steps.length > 0 && harm}
-            fix={steps.length > 0 && <Steps steps={steps} />}
+            fix={steps.length > 0 && <Fix fix={fix} steps={steps} />}
           />
         ))}
       </ul>
@@ -60,6 +63,7 @@ const Instructions = ({ commands, cluster }: { commands: readonly string[]; clus
     </ul>
     <p>The commands are written for AWS. First point your shell at this installation:</p>
     <Command text={formatShellSetUp(installation.value?.home ?? '')} />
+    {runsScript(commands) && <Command text={SHARE_WITH_SCRIPTS} />}
     {needsClient(commands) && <ClientSetUp cluster={cluster} />}
   </div>
 );
@@ -75,6 +79,16 @@ function ClientSetUp({ cluster }: Pick<Review, 'cluster'>) {
     </>
   );
 }
+
+const Fix = ({ fix, steps }: Pick<ReviewFinding, 'fix' | 'steps'>) => (
+  <>
+    <p>{fix}</p>
+    <details class="review-fold">
+      <summary>{plural(steps.length, 'step')}</summary>
+      <Steps steps={steps} />
+    </details>
+  </>
+);
 
 const Steps = ({ steps }: { steps: readonly RemedyStep[] }) => (
   <ol class="review-steps">

@@ -19,11 +19,14 @@ function guessAdmin({ state }: Plan): string {
 /** The variable with that admin's password in the new cluster, which the script reads too. */
 export const nameNewPassword = (plan: Plan): string => `NEW_${namePassword(guessAdmin(plan))}`;
 
-export function copyLaterKeys(plan: Plan): void {
+export function repeatLaterChanges(plan: Plan): void {
   plan.add(
     'The new cluster has the users, passwords, quorums and trust anchors of its backup. Have one ' +
       'of its admins repeat the later changes to those, except any that caused a lockout.',
   );
+}
+
+export function copyLaterKeys(plan: Plan): void {
   const answer = plan.state.store ? ' Its answer is no until the key store has moved.' : '';
   compareClusters(
     plan,

@@ -28,6 +28,13 @@ function formatSettings({ given, state }: Plan): string {
   ].join(' ');
 }
 
+/** @returns a sentence to append, if a restore changes the type of the HSMs */
+export const warnAboutClients = ({ given }: Plan): string =>
+  given.cluster.HsmType === 'hsm1.medium'
+    ? ' Its type is hsm2m.medium, so first upgrade every client to SDK 5.9 or later, and to ' +
+      '5.13 if it verifies ECDSA signatures.'
+    : '';
+
 /** The subnets are the user's choice. AWS creates no `hsm1.medium` any more. */
 export function createCluster(plan: Plan, backup?: Word): void {
   const letters = listLetters(plan);
@@ -35,11 +42,7 @@ export function createCluster(plan: Plan, backup?: Word): void {
   const source = backup === undefined ? '' : sh` --source-backup-id ${backup}`;
   const create = `cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids ${subnets}`;
   const command = plan.query(`${create} ${formatSettings(plan)}${source}`, 'Cluster.ClusterId');
-  const clients =
-    backup !== undefined && plan.given.cluster.HsmType === 'hsm1.medium'
-      ? ' Its type is hsm2m.medium, so first upgrade every client to SDK 5.9 or later, and to ' +
-        '5.13 if it verifies ECDSA signatures.'
-      : '';
+  const clients = backup === undefined ? '' : warnAboutClients(plan);
   plan.state.isReplaced = true;
   plan.add(
     `Create a new cluster, with private subnets in ${letters.length} zones. They cannot be ` +

@@ -130,12 +130,16 @@ export const needsActiveHsm = (): Obstacle =>
 
 export type StepOptions = Partial<Pick<RemedyStep, 'until' | 'irreversible'>>;
 
+/** A remedy can be followed by hand, and some also with docs/key-store-runbook.sh. */
+type Way = 'by hand' | 'runbook' | 'both';
+
 export class Plan {
   readonly given: Case;
   readonly state: PlannedState;
-  readonly steps: RemedyStep[] = [];
   readonly clusterId: string;
   readonly region: Word;
+  readonly #entries: { readonly step: RemedyStep; readonly way: Way }[] = [];
+  #way: Way = 'both';
 
   /** @param state is copied, so that a plan can be discarded */
   constructor(given: Case, state: PlannedState) {
@@ -146,7 +150,26 @@ export class Plan {
   }
 
   add(text: string, commands: readonly string[] = [], options: StepOptions = {}): void {
-    this.steps.push({ text, commands, irreversible: false, ...options });
+    const step = { text, commands, irreversible: false, ...options };
+    this.#entries.push({ step, way: this.#way });
+  }
+
+  /** The steps that `addSteps` adds belong to only one way of following the remedy. */
+  only(way: Exclude<Way, 'both'>, addSteps: () => void): void {
+    const outer = this.#way;
+    this.#way = way;
+    addSteps();
+    this.#way = outer;
+  }
+
+  get steps(): RemedyStep[] {
+    return this.#entries.filter(({ way }) => way !== 'runbook').map(({ step }) => step);
+  }
+
+  /** undefined if the runbook has no part in the remedy */
+  get runbookSteps(): RemedyStep[] | undefined {
+    if (!this.#entries.some(({ way }) => way === 'runbook')) return undefined;
+    return this.#entries.filter(({ way }) => way !== 'by hand').map(({ step }) => step);
   }
 
   /** @returns whether this is the first finding that asks for a procedure */

@@ -12,7 +12,13 @@ import {
   renewKmsUser,
   requireWayBack,
 } from './connection.js';
-import { copyLaterKeys, nameNewPassword, resetKmsUser } from './earlier-backup.js';
+import {
+  copyLaterKeys,
+  nameNewPassword,
+  repeatLaterChanges,
+  resetKmsUser,
+} from './earlier-backup.js';
+import { findEmptiestZone, makeRoom } from './hsms.js';
 import { lacksAny, needsLookup } from './lookups.js';
 import { liftEnforcement } from './mtls.js';
 import {
@@ -24,6 +30,7 @@ import {
 } from './new-cluster.js';
 import type { DeadEnd, Plan, PlannedStore } from './plan.js';
 import { variable } from './shell.js';
+import { runGate, runMove, runRestore } from './stages.js';
 
 /** Provides a backup that lacks the cluster's latest keys and users. */
 type EarlierBackup = () => Word;
@@ -50,6 +57,11 @@ function stopChanges(plan: Plan): void {
   plan.add(`Create, change and delete no key or user in ${plan.clusterId} from now on.${kmsKeys}`);
 }
 
+function restoreBackup(plan: Plan, backup: Word): void {
+  plan.only('runbook', () => runRestore(plan, backup));
+  plan.only('by hand', () => createCluster(plan, backup));
+}
+
 /** Creates the new cluster from a backup with all that the old one has now. */
 function restoreFreshBackup(plan: Plan): void {
   const { store } = plan.state;
@@ -59,22 +71,27 @@ function restoreFreshBackup(plan: Plan): void {
     disconnect(plan, store);
     renewKmsUser(plan);
   }
-  if (!hasActiveHsm(plan)) return createCluster(plan, rescueBackup(plan));
+  if (!hasActiveHsm(plan)) return restoreBackup(plan, rescueBackup(plan));
+  // both ways need room for a temporary HSM
+  makeRoom(plan, findEmptiestZone(plan));
+  plan.only('runbook', () => runRestore(plan, undefined));
   // deleting the temporary HSM makes a newer backup, so the cluster must exist by then
-  takeBackup(plan, (backup) => createCluster(plan, backup));
+  plan.only('by hand', () => takeBackup(plan, (backup) => createCluster(plan, backup)));
 }
 
 function retireOldCluster(plan: Plan): void {
-  const { clusterId, state } = plan;
+  const { clusterId } = plan;
+  const { store } = plan.state;
   plan.add(
     "Give your clients the new cluster's id and security group. Then review that cluster for " +
       'what is left, such as a copy of its backup in another region, or any findings below.',
   );
   if (hasActiveHsm(plan)) {
     const text = `Keep ${clusterId} and its backups. It may go only when this script says so.`;
-    return compareClusters(plan, text);
+    plan.only('by hand', () => compareClusters(plan, text));
+    return plan.only('runbook', () => runGate(plan));
   }
-  if (state.store) tryStoreKeys(plan, state.store, NEW_CLUSTER);
+  if (store) plan.only('by hand', () => tryStoreKeys(plan, store, NEW_CLUSTER));
   plan.add(`Keep ${clusterId} and its backups, because without an HSM it cannot be compared.`);
 }
 
@@ -88,18 +105,25 @@ function replaceCluster(plan: Plan, earlier?: EarlierBackup): void {
   const hasNewPassword = store !== undefined && (!!earlier || mayLackPassword(plan, store));
   checkQuotasForBoth(plan);
   if (hasActiveHsm(plan)) stopChanges(plan);
-  if (earlier) createCluster(plan, earlier());
+  if (earlier) restoreBackup(plan, earlier());
   else restoreFreshBackup(plan);
-  addNewHsms(plan);
-  if (store || hasActiveHsm(plan)) {
+  plan.only('by hand', () => {
+    addNewHsms(plan);
+    if (!store && !hasActiveHsm(plan)) return;
     addClusterToCli(plan, { isEnforced: !earlier && plan.state.isEnforced });
     fetchScript(plan, earlier ? [nameNewPassword(plan)] : []);
+  });
+  if (earlier && hasActiveHsm(plan)) {
+    repeatLaterChanges(plan);
+    plan.only('by hand', () => copyLaterKeys(plan));
   }
-  if (earlier && hasActiveHsm(plan)) copyLaterKeys(plan);
   if (store) {
-    if (earlier) resetKmsUser(plan);
-    guardMove(plan, store, NEW_CLUSTER, 'keep the old cluster');
-    moveStore(plan, store, { cluster: NEW_CLUSTER, hasNewPassword });
+    plan.only('runbook', () => runMove(plan, store.id));
+    plan.only('by hand', () => {
+      if (earlier) resetKmsUser(plan);
+      guardMove(plan, store, NEW_CLUSTER, 'keep the old cluster');
+      moveStore(plan, store, { cluster: NEW_CLUSTER, hasNewPassword });
+    });
   }
   retireOldCluster(plan);
 }
