@@ -48,8 +48,9 @@ export function describeTrouble(store: KeyStoreSummary): string[] {
 export function describeComparison({ withoutMaterial, orphaned }: StoreComparison): string[] {
   const lines: string[] = [];
   if (withoutMaterial) {
+    const remedy = withoutMaterial.recovery ?? withoutMaterial;
     lines.push('', `KMS keys without material on the cluster: ${withoutMaterial.keyCount}`);
-    lines.push(...indent(listKeyNames(withoutMaterial)), ...formatRemedy(withoutMaterial));
+    lines.push(...indent(listKeyNames(withoutMaterial)), ...formatRemedy(remedy));
   }
   if (orphaned) {
     const references = orphaned.keys.map(({ reference }) => `key-reference=${reference}`);

@@ -1,7 +1,9 @@
-// AWS's way back from a backup to a working key store.
+// The ways back from a backup to a working key store.
 import type { Holder, SearchResult } from '../../cluster/backups/backup-search.js';
+import { formatStage, RECOVERY } from '../../core/recovery/runbook.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
 import type { Remedy } from '../../protocol/keyspan/key-actions.js';
+import { listClientSetUp, SHARE_WITH_SCRIPTS, USE_KEYSPAN } from '../../protocol/review-terms.js';
 
 interface PlacedStore {
   readonly id: string;
@@ -13,10 +15,35 @@ export const formatMove = ({ id }: PlacedStore, cluster: Word): string =>
   sh`keyspan key-store connect ${id} --cluster ${cluster} --reset-password`;
 
 /** @param placeholder names the new cluster where the commands are not pasted as one script */
-export function adviseRestore(
+export const adviseRestore = (
   store: PlacedStore,
   backup: Holder,
   placeholder?: string,
+): Required<Remedy> =>
+  prepareBackup(store, backup, {
+    advice: 'Create a cluster from the backup, and move the store to it.',
+    commands: listMoveCommands(store, backup.id, placeholder),
+  });
+
+/** The runbook calls AWS's tools, so the first commands point those at this installation. */
+export function adviseCopy(store: PlacedStore, cluster: string, backup: Word): Required<Remedy> {
+  const values = { AWS_REGION: store.region, CLUSTER: cluster, BACKUP: backup, STORE: store.id };
+  return {
+    advice: `${RECOVERY} If your own CA signed the cluster, set CUSTOMER_CA to its file.`,
+    commands: [
+      USE_KEYSPAN,
+      SHARE_WITH_SCRIPTS,
+      ...listClientSetUp(cluster),
+      formatStage('recover', values),
+    ],
+  };
+}
+
+/** @param use what to do with the backup once it is READY, and in the store's region */
+export function prepareBackup(
+  store: PlacedStore,
+  backup: Holder,
+  use: Required<Remedy>,
 ): Required<Remedy> {
   const { id, region, deleteAt, isReady } = backup;
   const undelete = sh`keyspan aws cloudhsmv2 restore-backup --backup-id ${id} --region ${region}`;
@@ -29,10 +56,7 @@ export function adviseRestore(
         };
   const then =
     region === store.region
-      ? {
-          advice: 'Create a cluster from the backup, and move the store to it.',
-          commands: listMoveCommands(store, id, placeholder),
-        }
+      ? use
       : {
           advice: `Copy the backup from ${region}, and look again.`,
           commands: [

@@ -16,7 +16,13 @@ import {
   type Remedy,
   type StoreComparison,
 } from '../../protocol/keyspan/key-actions.js';
-import { adviseRestore, formatMove, preferRegion } from './backup-advice.js';
+import {
+  adviseCopy,
+  adviseRestore,
+  formatMove,
+  preferRegion,
+  prepareBackup,
+} from './backup-advice.js';
 import { findBacking, type DiagnosisParts } from './key-troubles.js';
 import { listRevivals, toRemedy } from './remedies.js';
 import type { Clusters } from '../../cluster/clusters.js';
@@ -37,10 +43,13 @@ interface Contents {
   readonly kept: readonly HeldMaterial[];
 }
 
-/** A cluster or a backup to which the store could move. */
+/** A cluster or a backup that may have lost material. */
 interface Source {
   readonly id: string;
-  readonly remedy: Required<Remedy>;
+  /** copies the material into the store's cluster */
+  readonly copy: Required<Remedy>;
+  /** moves the store to the material */
+  readonly move: Required<Remedy>;
   readonly recovered: readonly HeldMaterial[];
   /** what the store would lose by the move */
   readonly dropped: readonly HeldMaterial[];
@@ -74,20 +83,35 @@ export class StoreComparer {
     const named = this.#nameKeys(contents.lost);
     if (named.keyCount === 0) return undefined;
     const found = await this.#searchBackups(contents);
-    const inBackups = preferRegion(found, contents.store).map((holder) => ({
+    const { store, cluster } = contents;
+    const inBackups = preferRegion(found, store).map((holder) => ({
       id: holder.id,
-      remedy: adviseRestore(contents.store, holder),
+      copy: prepareBackup(store, holder, adviseCopy(store, cluster.id, holder.id)),
+      move: adviseRestore(store, holder),
       ...weigh(contents, (key) => holder.keys.has(key)),
     }));
-    const [best] = [...this.#searchClusters(contents), ...inBackups]
+    const inClusters = this.#searchClusters(contents);
+    const [best] = [...inClusters, ...inBackups]
       .filter(({ recovered }) => recovered.length > 0)
       .sort(
         (a, b) => a.dropped.length - b.dropped.length || b.recovered.length - a.recovered.length,
       );
-    if (best) {
+    // a copy drops nothing, and needs a backup
+    const [fullest] = [...inBackups, ...inClusters].sort(
+      (a, b) => b.recovered.length - a.recovered.length,
+    );
+    if (best && fullest) {
       const { advice, commands } = this.#adviseMove(contents, best);
-      const whole = [advice, ...mentionRecovery(contents, found)].join(' ');
-      return { ...named, source: best.id, advice: whole, commands };
+      const inPlace = mentionRecovery(contents, found);
+      const recovery = {
+        source: fullest.id,
+        advice: [this.#describeSource(contents, fullest), fullest.copy.advice, ...inPlace].join(
+          ' ',
+        ),
+        commands: fullest.copy.commands,
+      };
+      const whole = [advice, ...inPlace].join(' ');
+      return { ...named, source: best.id, advice: whole, commands, recovery };
     }
     const inPlace = await this.#adviseRecovery(contents);
     if (inPlace) return { ...named, ...inPlace };
@@ -121,19 +145,26 @@ export class StoreComparer {
     return { keys, keyCount: owners.length };
   }
 
-  #adviseMove({ lost, cluster }: Contents, { id, remedy, recovered, dropped }: Source): Remedy {
-    const list = (materials: readonly HeldMaterial[]): string =>
-      listKeyNames(this.#nameKeys(materials)).join(', ');
-    const which = recovered.length < lost.length ? ` for only these keys: ${list(recovered)}` : '';
-    const remarks = [`${id} has the material${which}.`];
+  #listKeys(materials: readonly HeldMaterial[]): string {
+    return listKeyNames(this.#nameKeys(materials)).join(', ');
+  }
+
+  #describeSource({ lost }: Contents, { id, recovered }: Source): string {
+    if (recovered.length === lost.length) return `${id} has the material.`;
+    return `${id} has the material for only these keys: ${this.#listKeys(recovered)}.`;
+  }
+
+  #adviseMove(contents: Contents, source: Source): Remedy {
+    const { move, dropped } = source;
+    const remarks = [this.#describeSource(contents, source)];
     if (dropped.length > 0) {
       remarks.push(
-        `But these keys would stop working there: ${list(dropped)}.`,
+        `But these keys would stop working there: ${this.#listKeys(dropped)}.`,
         'A store has only one cluster, so first re-encrypt their data under a key outside it.',
-        `Keep ${cluster.id}, so that you can move back.`,
+        `Keep ${contents.cluster.id}, so that you can move back.`,
       );
     }
-    return { advice: [...remarks, remedy.advice].join(' '), commands: remedy.commands };
+    return { advice: [...remarks, move.advice].join(' '), commands: move.commands };
   }
 
   #searchClusters(contents: Contents): Source[] {
@@ -144,7 +175,8 @@ export class StoreComparer {
       .filter(({ record }) => record.account === store.account && record.region === store.region)
       .map((other) => ({
         id: other.id,
-        remedy: {
+        copy: adviseCopyFrom(contents, other),
+        move: {
           advice: 'Move the store to that cluster.',
           commands: [...listRevivals(other, ZONES_MIN), formatMove(store, other.id)],
         },
@@ -164,6 +196,15 @@ export class StoreComparer {
   }
 }
 
+function adviseCopyFrom({ store, cluster }: Contents, other: ServedCluster): Required<Remedy> {
+  const { advice, commands } = adviseCopy(store, cluster.id, { quoted: '"${BACKUP:?}"' });
+  const takeBackup = sh`keyspan backup create --cluster ${other.id}`;
+  return {
+    advice: `No backup has as much, so take one first. ${advice}`,
+    commands: [...listRevivals(other, 1), `BACKUP=$(${takeBackup})`, ...commands],
+  };
+}
+
 /** Mentions Keyspan's own command if it would work, which it does not for deleted material. */
 function mentionRecovery({ cluster, lost }: Contents, { holders }: SearchResult): string[] {
   const own = holders.filter((holder) => holder.cluster === cluster.id);
@@ -171,7 +212,7 @@ function mentionRecovery({ cluster, lost }: Contents, { holders }: SearchResult)
     cluster.ledger.get(hsmKey)?.state === 'live' && own.some(({ keys }) => keys.has(hsmKey));
   if (!lost.some(canRecover)) return [];
   const recover = inlineSh`keyspan cluster recover-lost --cluster ${cluster.id}`;
-  return [`That is AWS's procedure. On Keyspan only, ${recover} restores it in place.`];
+  return [`On Keyspan only, ${recover} restores it in place.`];
 }
 
 const isRelated = (a: ServedCluster, b: ServedCluster): boolean =>

@@ -200,10 +200,20 @@ export interface KeyTrouble extends Remedy, Partial<NamedKeys> {
   readonly reason: string;
 }
 
+interface LossRemedy extends Remedy {
+  /** the backup or cluster that has the material */
+  readonly source?: string;
+}
+
 /** Each field is absent if there are no such keys, or if the store has no cluster. */
 export interface StoreComparison {
-  /** `source` is the backup or cluster from which material can be recovered */
-  readonly withoutMaterial?: (NamedKeys & Remedy & { readonly source?: string }) | undefined;
+  /**
+   * People are shown `recovery`, which copies the material back and needs an admin's password. The
+   * commands beside it move the store instead, and scripts can run them without any input.
+   */
+  readonly withoutMaterial?:
+    | (NamedKeys & LossRemedy & { readonly recovery?: LossRemedy })
+    | undefined;
   /** the HSM keys that KMS has created, and that no KMS key uses any more */
   readonly orphaned?:
     | (NamedKeys<Readonly<Record<'id' | 'reference', string>>> & Remedy)

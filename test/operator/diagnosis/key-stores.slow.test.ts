@@ -38,6 +38,16 @@ async function expectRepaired(alias = 'first'): Promise<void> {
   expect(await json('status')).not.toHaveProperty('keyTroubles');
 }
 
+/** The text advises the review's way, after the commands that point AWS's tools at Keyspan. */
+function expectRecovery(shown: string, cluster: string, backup: string): void {
+  expect(shown).toContain(` CLUSTER=${cluster} BACKUP=${backup} STORE=cks-`);
+  expect(shown).toMatch(/keyspan env[^]*export -f aws[^]*key-store-runbook\.sh'? recover$/m);
+  expect(shown).not.toContain('key-store connect');
+}
+
+/** Runs the commands in the JSON, as a script would. */
+const moveStore = async () => shell((await show()).withoutMaterial.commands);
+
 beforeAll(async () => {
   await text('key-store create letters');
   await createKey('first');
@@ -129,7 +139,7 @@ test('the only HSM with the material is down, which is no loss', async () => {
 
 test('deleted material comes back from the newest backup that has it', async () => {
   const { cluster } = await show();
-  await text(`backup create --cluster ${cluster}`);
+  const backup = await text(`backup create --cluster ${cluster}`);
   await deleteMaterial('first');
   const tooNew = await text(`backup create --cluster ${cluster}`);
   const { code, stderr } = await run('key-store connect letters --reset-password');
@@ -142,7 +152,8 @@ test('deleted material comes back from the newest backup that has it', async () 
   expect(await text('key show first')).toContain('Lost material is in backup-');
   const shown = await follow((await fail(encrypt('first'))).hint);
   expect(shown).not.toContain(tooNew);
-  await shell(listCommands(shown));
+  expectRecovery(shown, cluster, backup);
+  await moveStore();
   await expectRepaired();
   await text(`cluster delete ${cluster}`);
 });
@@ -159,9 +170,12 @@ test('a cluster from an older backup lacks a key, which the former cluster still
   });
   await createKey('stranded');
   const shown = await follow((await fail(encrypt('newer'))).hint);
-  expect(shown).toMatch(/would stop working there: \S+ \(alias\/stranded\)/);
+  expect(shown).toContain(`BACKUP=$(keyspan backup create --cluster ${cluster})`);
+  expectRecovery(shown, older, '"${BACKUP:?}"');
+  const { advice } = (await show()).withoutMaterial;
+  expect(advice).toMatch(/would stop working there: \S+ \(alias\/stranded\)/);
   await text('key delete stranded');
-  await shell(listCommands(shown));
+  await moveStore();
   await expectRepaired('newer');
   await text('clock advance 31d');
   await text(`cluster delete ${older}`);
@@ -181,7 +195,7 @@ test('files vanish from running HSMs, and the damaged cluster is deleted after t
   truncateSync(join(daemon.home.backups, `${damaged}.backup`), 100);
   const shown = await text('key-store show letters');
   expect(shown).not.toContain(damaged);
-  await shell(listCommands(shown));
+  await moveStore();
   await expectRepaired('vanished');
   expect(await text(`cluster discard-lost --cluster ${cluster}`)).toContain('alias/vanished');
   await text(`cluster delete ${cluster}`);

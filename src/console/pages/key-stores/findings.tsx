@@ -20,7 +20,7 @@ export function Findings({ store: { id, troubles = [] } }: { store: KeyStoreSumm
         <Finding
           tone="bad"
           title={`${plural(lost.keyCount, 'KMS key')} without material`}
-          remedy={lost}
+          remedy={lost.recovery ?? lost}
         >
           <p class="row">
             <KeyLinks {...lost} />
