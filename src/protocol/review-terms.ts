@@ -28,12 +28,6 @@ export const USE_KEYSPAN = 'eval "$(keyspan env)"; aws() { keyspan aws "$@"; }';
 export const formatShellSetUp = (home: string): string =>
   sh`export KEYSPAN_HOME=${home}; ` + USE_KEYSPAN;
 
-/** Without it, a script that the shell starts would call the AWS CLI directly. */
-export const SHARE_WITH_SCRIPTS = 'export -f aws';
-
-export const runsScript = (commands: readonly string[]): boolean =>
-  commands.some((command) => /\bbash .*\.sh\b/.test(command));
-
 export const needsClient = (commands: readonly string[]): boolean =>
   commands.some(
     (command) => command.startsWith('configure-cli') || command.includes('key-store-runbook.sh'),

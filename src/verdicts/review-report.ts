@@ -16,8 +16,6 @@ import {
   listClientSetUp,
   listHeadlines,
   needsClient,
-  runsScript,
-  SHARE_WITH_SCRIPTS,
   USE_KEYSPAN,
 } from '../protocol/review-terms.js';
 
@@ -94,19 +92,16 @@ const indent = (command: string): string => line`  ${command}`;
 
 /** The fixes are plain `aws` commands, which reach the reader's real account by default. */
 function explainTarget(commands: readonly string[], cluster: string, home?: string): string[] {
-  const forScripts = runsScript(commands) ? [indent(SHARE_WITH_SCRIPTS)] : [];
   // a folder does not show whether its cluster is real
   if (home === undefined) {
     return [
       "The fixes reach your shell's AWS account. If this cluster is in Keyspan, first run:",
       indent(USE_KEYSPAN),
-      ...forScripts,
     ];
   }
   const shell = [
     'The fixes are written for AWS. So that they reach Keyspan, and not your account, first run:',
     indent(formatShellSetUp(home)),
-    ...forScripts,
   ];
   if (!needsClient(commands)) return shell;
   return [

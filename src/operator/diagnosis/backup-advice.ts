@@ -3,7 +3,7 @@ import type { Holder, SearchResult } from '../../cluster/backups/backup-search.j
 import { formatStage, RECOVERY } from '../../core/recovery/runbook.js';
 import { sh, type Word } from '../../core/text/shell-words.js';
 import type { Remedy } from '../../protocol/keyspan/key-actions.js';
-import { listClientSetUp, SHARE_WITH_SCRIPTS, USE_KEYSPAN } from '../../protocol/review-terms.js';
+import { listClientSetUp, USE_KEYSPAN } from '../../protocol/review-terms.js';
 
 interface PlacedStore {
   readonly id: string;
@@ -30,12 +30,7 @@ export function adviseCopy(store: PlacedStore, cluster: string, backup: Word): R
   const values = { AWS_REGION: store.region, CLUSTER: cluster, BACKUP: backup, STORE: store.id };
   return {
     advice: `${RECOVERY} If your own CA signed the cluster, set CUSTOMER_CA to its file.`,
-    commands: [
-      USE_KEYSPAN,
-      SHARE_WITH_SCRIPTS,
-      ...listClientSetUp(cluster),
-      formatStage('recover', values),
-    ],
+    commands: [USE_KEYSPAN, ...listClientSetUp(cluster), formatStage('recover', values)],
   };
 }
 

@@ -133,7 +133,8 @@ test('a command for cloudhsm-cli is copied without its prompt', async () => {
   const at = commands.findIndex((command) => command.startsWith(CLI_PROMPT));
   await tab.go(`review?cluster=${original}`);
   await tab.panel('Findings').waitFor();
-  for (const fold of await tab.panel('Findings').locator('summary').all()) await fold.click();
+  const folded = tab.panel('Findings').locator('details:not([open]) > summary');
+  while ((await folded.count()) > 0) await folded.first().click();
   await listFindings('Findings').getByRole('button').nth(at).click();
   await expect
     .poll(() => tab.page.evaluate('navigator.clipboard.readText()'), { timeout: 60_000 })

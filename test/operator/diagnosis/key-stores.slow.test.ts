@@ -41,7 +41,7 @@ async function expectRepaired(alias = 'first'): Promise<void> {
 /** The text advises the review's way, after the commands that point AWS's tools at Keyspan. */
 function expectRecovery(shown: string, cluster: string, backup: string): void {
   expect(shown).toContain(` CLUSTER=${cluster} BACKUP=${backup} STORE=cks-`);
-  expect(shown).toMatch(/keyspan env[^]*export -f aws[^]*key-store-runbook\.sh'? recover$/m);
+  expect(shown).toMatch(/keyspan env[^]*key-store-runbook\.sh'? recover$/m);
   expect(shown).not.toContain('key-store connect');
 }
 
@@ -169,6 +169,11 @@ test('a cluster from an older backup lacks a key, which the former cluster still
     source: cluster,
   });
   await createKey('stranded');
+  // a backup that has the material is preferred, so leave only the cluster
+  const findSource = async (): Promise<string> => (await show()).withoutMaterial.recovery.source;
+  for (let source = await findSource(); source !== cluster; source = await findSource()) {
+    truncateSync(join(daemon.home.backups, `${source}.backup`), 100);
+  }
   const shown = await follow((await fail(encrypt('newer'))).hint);
   expect(shown).toContain(`BACKUP=$(keyspan backup create --cluster ${cluster})`);
   expectRecovery(shown, older, '"${BACKUP:?}"');

@@ -124,9 +124,7 @@ test.each<[string, Changes, string[]]>([
   expect(listStages(result)).toEqual(stages);
   const text = formatReview(result, { home: '/home' });
   expect(text).not.toMatch(/create-cluster|bash compare-clusters|NEW_CLUSTER|retire/);
-  expect(text.split('Fix:')[0]).toMatch(
-    /keyspan env.*\n {2}export -f aws\n[^]*configure-cli --cluster-id/,
-  );
+  expect(text.split('Fix:')[0]).toMatch(/keyspan env[^]*configure-cli --cluster-id/);
   const steps = JSON.stringify(result.findings.map((finding) => finding.steps));
   for (const whole of [steps, formatJunit(result), formatReview(result, { steps: true })]) {
     expect(whole).toContain('compare-clusters.sh');

@@ -7,8 +7,6 @@ import {
   formatShellSetUp,
   listClientSetUp,
   needsClient,
-  runsScript,
-  SHARE_WITH_SCRIPTS,
 } from '../../../protocol/review-terms.js';
 import { Command } from '../components/command.js';
 import { FindingItem } from '../components/finding-item.js';
@@ -63,7 +61,6 @@ const Instructions = ({ commands, cluster }: { commands: readonly string[]; clus
     </ul>
     <p>The commands are written for AWS. First point your shell at this installation:</p>
     <Command text={formatShellSetUp(installation.value?.home ?? '')} />
-    {runsScript(commands) && <Command text={SHARE_WITH_SCRIPTS} />}
     {needsClient(commands) && <ClientSetUp cluster={cluster} />}
   </div>
 );
