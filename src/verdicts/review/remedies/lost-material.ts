@@ -51,7 +51,8 @@ function describeBackup(backup: Backup | undefined): string {
   const need = 'The backup must be from a time when its cluster had the material';
   if (!backup) return `${need}, and the evidence lists none that is likely to have it.`;
   const { BackupId, ClusterId, CreateTimestamp } = backup;
-  return `${need}. The likeliest is ${BackupId}, taken of ${ClusterId} at ${formatTime(CreateTimestamp)}.`;
+  const time = formatTime(CreateTimestamp);
+  return `${need}. The likeliest is ${BackupId}, a backup of ${ClusterId} from ${time}.`;
 }
 
 function recoverByHand(plan: Plan, sources: Sources): void {
@@ -64,8 +65,8 @@ function recoverByHand(plan: Plan, sources: Sources): void {
   const hint = places.length > 0 ? ` Begin with ${places.join(', then ')}.` : '';
   plan.add(
     'Delete no cluster or backup. Look for the material in a cluster that has backed the store, ' +
-      `or in its backups.${hint} Restore a backup into a temporary cluster, and add HSMs to that. ` +
-      describeBackup(chooseBackup(plan.given, sources)),
+      `or in its backups.${hint} Restore a backup into a temporary cluster, and add HSMs to ` +
+      `that. ${describeBackup(chooseBackup(plan.given, sources))}`,
   );
   plan.add(
     `Compare that cluster with ${plan.clusterId} by docs/compare-clusters.sh. As an admin, run ` +
