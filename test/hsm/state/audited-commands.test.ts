@@ -15,7 +15,7 @@ const SILENT = `
   partition-open partition-seal partition-update partition-upload
   quorum-values random record-extract reencrypt
   sign store-seen stream-close stream-final stream-open stream-update token-check
-  token-list user-list users-compare users-extract verify
+  token-list user-list user-reset-failures users-compare users-extract verify
 `;
 
 test('only management commands are wrapped', () => {
