@@ -129,12 +129,17 @@ ask() {
   done
   grep -q '"error_code": 0' <<< "$answer" || abort_session "cloudhsm-cli refused \"$1\".$answer"
 }
-log_in() {
+# open_session [OPTION…]
+# shellcheck disable=SC2120 # key-store-runbook.sh passes options
+open_session() {
   mkfifo questions answers
-  cloudhsm-cli interactive < questions > answers &
+  cloudhsm-cli interactive "$@" < questions > answers &
   SESSION=$!
   exec 3> questions 4< answers
   rm questions answers
+}
+log_in() {
+  open_session
   ask "login --username $1 --role admin" "$(password "$1")"
 }
 log_out() {

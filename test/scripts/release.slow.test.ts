@@ -42,6 +42,7 @@ test(
       .concat('archive/launcher', 'archive/start-node')
       .map((name) => `scripts/${name}`)
       .concat('docs/runbook.sh', 'docs/second-day.sh', 'docs/compare-clusters.sh')
+      .concat('docs/key-store-runbook.sh')
       .concat(['entry', 'local-kms', 'localstack/awslocal'].map((name) => `container/${name}`));
     expect(await outputIn(packageFile('.'), ['shellcheck', '-x', ...scripts], env)).toBe('');
   },

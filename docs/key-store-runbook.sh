@@ -1,0 +1,871 @@
+#!/usr/bin/env bash
+# A runbook for an AWS CloudHSM cluster that backs a KMS key store. docs/tutorials/a-key-store-runbook.md explains it.
+# It needs Linux, the AWS CLI, cloudhsm-cli, configure-cli, openssl and jq, and runbook.sh and compare-clusters.sh beside it.
+set -Eeuo pipefail
+shopt -s inherit_errexit
+
+USAGE='Usage: AWS_REGION=… bash key-store-runbook.sh STAGE…
+
+stage    needs                                  does
+ca       CA_PASSPHRASE                          creates a root CA and an issuing CA
+cluster  SUBNETS AWS_ROOT MANUFACTURER_ROOT     creates, verifies, initializes and activates a cluster
+admins   ADMINS                                 creates more admins, and requires two approvals for each change
+store    STORE_NAME                             creates kmsuser and the key store, and connects the store
+keys     KEYS                                   creates a KMS key and an alias for each name
+restore  CLUSTER [BACKUP] [SUBNETS]             creates a new cluster from a backup
+move     CLUSTER STORE [NEW_CLUSTER] [ACCEPT]   copies what the new cluster lacks, and moves the key store to it
+gate     CLUSTER [NEW_CLUSTER] [ACCEPT]         says whether the old cluster may go
+retire   CLUSTER [NEW_CLUSTER] [ACCEPT]         DELETES the old cluster, if the gate says yes
+recover  CLUSTER BACKUP [STORE] [REFERENCES]    copies lost key material from a backup into the cluster
+
+Run all stages in one folder, where they keep keys, certificates and ids. After an interruption, run the same stage again.
+The script asks for the passwords that it needs, unless you export PASSWORD_OF_NAME, with the name in capitals.
+The exit code is 0 for success, 1 if a comparison says no, and 2 after an error.'
+STAGES=' ca cluster admins store keys restore move gate retire recover '
+
+stop() {
+  printf '%s\n' "$@" >&2
+  exit 2
+}
+if [[ $* == --help ]]; then echo "$USAGE" && exit; fi
+(($# > 0)) || stop "$USAGE"
+for stage; do
+  [[ $stage =~ ^[a-z]+$ && $STAGES == *" $stage "* ]] || stop "There is no stage $stage." '' "$USAGE"
+done
+[[ -n ${AWS_REGION:-} ]] || stop 'Export AWS_REGION, with the region of the cluster.'
+for program in aws cloudhsm-cli configure-cli jq openssl; do
+  type -P "$program" > /dev/null || stop "$program is not on the PATH. AWS installs its CloudHSM tools in /opt/cloudhsm/bin."
+done
+SCRIPTS=$(dirname "${BASH_SOURCE[0]}")
+for script in runbook.sh compare-clusters.sh; do
+  [[ -f $SCRIPTS/$script ]] || stop "Copy $script into $SCRIPTS, beside this script."
+done
+
+# shellcheck source=SCRIPTDIR/runbook.sh
+source "$SCRIPTS/runbook.sh"
+# Exit code 1 is reserved for a comparison that says no.
+fail() { stop "$@"; }
+# Older versions of the AWS CLI ignore these two variables.
+aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}; }
+
+# Input
+
+# need VARIABLE MEANING
+need() { [[ -n ${!1:-} ]] || fail "The stage $STAGE needs $1: $2."; }
+# check_format VARIABLE PATTERN DESCRIPTION
+check_format() { [[ ${!1:-} =~ ^($2)?$ ]] || fail "$1 must be $3."; }
+check_variables() {
+  check_format CLUSTER 'cluster-[a-z0-9]+' "a cluster's id"
+  check_format NEW_CLUSTER 'cluster-[a-z0-9]+' "a cluster's id"
+  check_format BACKUP 'backup-[a-z0-9]+' "a backup's id"
+  check_format STORE 'cks-[a-z0-9]+' "a key store's id"
+  check_format SUBNETS 'subnet-[a-z0-9]+( +subnet-[a-z0-9]+)+' 'the ids of at least two subnets, separated by spaces'
+  check_format ADMINS '[a-z0-9_]+( +[a-z0-9_]+)+' 'at least two names in lower case, separated by spaces'
+  check_format STORE_NAME '[A-Za-z0-9_-]+' 'a name of letters, digits, - and _'
+  check_format KEYS '[A-Za-z0-9_-]+( +[A-Za-z0-9_-]+)*' 'names of letters, digits, - and _, separated by spaces'
+  check_format REFERENCES '0x[0-9a-f]+( +0x[0-9a-f]+)*' "keys' references, separated by spaces"
+  check_format VERIFY_HSM 'yes|no' 'yes or no'
+}
+# remember FILE TEXT: an interruption leaves either the whole text or none
+remember() {
+  printf '%s\n' "$2" > "$1.part"
+  mv "$1.part" "$1"
+}
+# recall VARIABLE FILE: reads the variable from the file, unless it is set
+recall() { if [[ -z ${!1:-} && -f $2 ]]; then read -r "${1?}" < "$2"; fi; }
+
+# Passwords
+
+# AWS has no endpoint without TLS.
+is_rehearsal() { [[ ${AWS_ENDPOINT_URL:-} =~ ^http://(127\.0\.0\.1|localhost|\[::1\]):[0-9]+/?$ ]]; }
+# need_secret VARIABLE: asks twice, because a typing error could lock a user, or set a password that nobody knows
+need_secret() {
+  local first second
+  if [[ -z ${!1:-} ]]; then
+    [[ -t 0 ]] || fail "The stage $STAGE needs $1. Export it, or run the stage at a terminal."
+    IFS= read -rsp "$1: " first && echo >&2
+    IFS= read -rsp "$1 again: " second && echo >&2
+    [[ -n $first && $first == "$second" ]] || fail 'The two entries differ, or are empty.'
+    printf -v "$1" %s "$first"
+  fi
+  export "${1?}"
+}
+# need_new_secret VARIABLE: for a secret that the stage sets
+need_new_secret() {
+  need_secret "$1"
+  local secret=${!1}
+  [[ ${secret,,} != *rehears* ]] || is_rehearsal || fail "$1 is a rehearsal's password, which anyone can read in the tutorial. Choose your own."
+}
+need_new_password() {
+  local variable=PASSWORD_OF_${1^^}
+  need_new_secret "$variable"
+  [[ ${!variable} =~ ^[^:]{8,32}$ ]] || fail "$variable must have 8 to 32 characters, and no colon."
+}
+# name_password USER: a restored cluster has the passwords of its backup, so it can have variables of its own
+name_password() {
+  local usual=PASSWORD_OF_${1^^} special=''
+  if [[ $CLUSTER == "${NEW_CLUSTER:-}" ]]; then special=NEW_$usual; fi
+  if [[ $CLUSTER == "${CLONE:-}" ]]; then special=BACKUP_$usual; fi
+  if [[ -n $special && -n ${!special:-} ]]; then echo "$special"; else echo "$usual"; fi
+}
+# This replaces the function of runbook.sh, so that no stage has a built-in password.
+password() {
+  local variable
+  variable=$(name_password "$1")
+  printf '%s\n' "${!variable}"
+}
+
+# Clusters. As in runbook.sh, the functions work on $CLUSTER.
+
+# on CLUSTER COMMAND…: runs the command for another cluster
+on() {
+  local CLUSTER=$1
+  "${@:2}"
+}
+# read_cluster: describes the cluster for `field`. The description is null if AWS does not list the cluster.
+read_cluster() { aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER"; }
+field() { jq -r "$1" "$WORK/$CLUSTER"; }
+count_hsms() { field '.Hsms // [] | length'; }
+count_active_hsms() { field '[.Hsms[]? | select(.State == "ACTIVE")] | length'; }
+list_active_zones() { field '[.Hsms[]? | select(.State == "ACTIVE").AvailabilityZone] | unique[]'; }
+is_gone() { [[ $(field .State) =~ ^(null|DELETED)$ ]]; }
+require_cluster() {
+  read_cluster
+  if is_gone; then fail "$CLUSTER is deleted, or is not in $AWS_REGION."; fi
+}
+# An HSM that is joining would miss a change to users for ever.
+await_hsms() {
+  read_cluster
+  [[ $(field 'any(.Hsms[]?; .State | endswith("IN_PROGRESS"))') == true ]] || return 0
+  await "the HSMs of $CLUSTER" 0 cluster "length(Hsms[?ends_with(State, 'IN_PROGRESS')])"
+  read_cluster
+}
+add_hsm_in() {
+  echo "Adding an HSM to $CLUSTER in $1. Each HSM is billed by the hour."
+  add_hsm "${1#"$AWS_REGION"}"
+  read_cluster
+}
+# ensure_zones COUNT: adds HSMs until that many zones have an active one
+ensure_zones() {
+  local zone
+  await_hsms
+  for zone in $(field '(.SubnetMapping | keys) - [.Hsms[].AvailabilityZone] | .[]'); do
+    if (($(list_active_zones | wc -l) < $1)); then add_hsm_in "$zone"; fi
+  done
+  (($(list_active_zones | wc -l) >= $1)) || fail "$CLUSTER needs active HSMs in $1 zones. Replace its degraded HSMs."
+}
+# CreateCluster has no idempotency token. A tag lets a repeated stage find the cluster, even if AWS's answer was lost.
+TAG=key-store-runbook
+# find_tagged PURPOSE: prints the newest cluster with that tag, and with the BACKUP and SUBNETS that are set
+find_tagged() {
+  aws cloudhsmv2 describe-clusters --output json |
+    jq -r --arg key "$TAG" --arg purpose "$1" --arg backup "${BACKUP:-}" --arg subnets "${SUBNETS:-}" '.Clusters | map(select(
+      (.State | startswith("DELETE") | not) and any(.TagList[]?; .Key == $key and .Value == $purpose)
+      and ($backup == "" or .SourceBackupId == $backup)
+      and ($subnets == "" or ([.SubnetMapping[]] | sort) == ([$subnets | splits(" +")] | sort))
+    )) | max_by(.CreateTimestamp).ClusterId // ""'
+}
+# create_tagged PURPOSE TAGS OPTION…: prints the id of a new cluster in SUBNETS
+create_tagged() {
+  local subnets tags
+  read -ra subnets <<< "$SUBNETS"
+  # AWS sets its own tags, and refuses them in a request.
+  tags=$(jq -c --arg key "$TAG" --arg purpose "$1" \
+    'map(select(.Key != $key and (.Key | startswith("aws:") | not)) | .Value //= "") + [{Key: $key, Value: $purpose}]' <<< "$2")
+  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:3}"
+}
+
+# The CloudHSM CLI
+
+CLI_CONFIG=$(dirname "$(type -P configure-cli)")/../etc/cloudhsm-cli.cfg
+configure_cli() {
+  if [[ -e $CLI_CONFIG && ! -w $CLI_CONFIG ]]; then sudo "$(type -P configure-cli)" "$@"; else configure-cli "$@"; fi
+}
+try_hsm() { cloudhsm-cli "$@" --cluster-id "$CLUSTER" > "$WORK/answer" 2>&1 && grep -q '"error_code": *0' "$WORK/answer"; }
+# hsm WORD…: prints the data of the answer
+hsm() {
+  local answer
+  if ! answer=$(cloudhsm-cli "$@" --cluster-id "$CLUSTER") || ! grep -q '"error_code": *0' <<< "$answer"; then
+    fail "$answer" "cloudhsm-cli $1 $2 has failed in $CLUSTER." \
+      ${CLOUDHSM_PIN:+"If the login has failed, check the password of ${CLOUDHSM_PIN%%:*} first, because wrong passwords lock a user."}
+  fi
+  jq .data <<< "$answer"
+}
+# Sets CLUSTER_CA to the file with the cluster's trust anchor.
+need_trust_anchor() {
+  if [[ -z ${CLUSTER_CA:-} && ! -f customerCA.crt && -s $WORK/store ]]; then
+    remember customerCA.crt "$(store_field .TrustAnchorCertificate)"
+  fi
+  CLUSTER_CA=${CLUSTER_CA:-customerCA.crt}
+  [[ -f $CLUSTER_CA ]] || fail "The stage $STAGE needs CLUSTER_CA: the file of the cluster's trust anchor. For a new cluster, run the stage ca."
+  CLUSTER_CA=$(realpath "$CLUSTER_CA")
+}
+# Adds the cluster to the CLI's configuration, unless the CLI reaches it already.
+reach() {
+  local action=(add-cluster)
+  if try_hsm user list < /dev/null; then return; fi
+  need_trust_anchor
+  # A new installation has a placeholder, which the first cluster must replace.
+  if grep -qs %%HSM_IP_ADDRESS%% "$CLI_CONFIG"; then action=(); fi
+  if ! configure_cli "${action[@]}" --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert "$CLUSTER_CA" ||
+    ! try_hsm user list < /dev/null; then
+    fail "$(cat "$WORK/answer")" \
+      "cloudhsm-cli cannot reach $CLUSTER. Add this machine to the security group $(field .SecurityGroup), and repeat the stage." \
+      "Also check that $CLUSTER_CA is the cluster's trust anchor. If the cluster enforces mutual TLS, configure a client certificate."
+  fi
+}
+# The CLI lists and copies keys only if they are on two HSMs, unless that check is off.
+reach_keys() {
+  reach
+  (($(count_active_hsms) > 1)) || configure_cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --disable-key-availability-check
+}
+
+# Users and approvals
+
+# list_users CONDITION: prints the names of the users that meet a jq condition
+list_users() { hsm user list | jq -r ".users[] | select($1) | .username"; }
+# has_user NAME ROLE
+has_user() {
+  local found
+  found=$(list_users "(.username | ascii_downcase) == \"$1\" and .role == \"$2\"") || exit 2
+  [[ -n $found ]]
+}
+quorum_value() { hsm quorum token-sign list-quorum-values | jq -r ".$1"; }
+require_consistency() {
+  local names
+  names=$(list_users 'any(.. | strings; . == "inconsistent")')
+  [[ -z $names ]] || fail "The HSMs of $CLUSTER disagree about these users. Repair them, and repeat the stage." "$names"
+}
+# Sets ADMIN to an admin as whom the script can log in, or to nothing.
+find_admin() {
+  local names variable
+  names=$(list_users '.role == "admin" and (.locked | tostring) == "false" and all(.mfa[]?; .status == "disabled")')
+  for ADMIN in $names; do
+    variable=$(name_password "$ADMIN")
+    if [[ -n ${!variable:-} ]]; then return; fi
+  done
+  ADMIN=''
+  [[ -n $names && -t 0 ]] || return 0
+  read -rp "Log in to $CLUSTER as which admin (${names//$'\n'/, }), or press Enter for none? " ADMIN
+  [[ -n $ADMIN ]] || return 0
+  grep -qxF -- "$ADMIN" <<< "$names" || fail "$ADMIN is not one of these admins."
+  need_secret "$(name_password "$ADMIN")"
+}
+need_admin() {
+  find_admin
+  [[ -n $ADMIN ]] ||
+    fail "The stage $STAGE needs PASSWORD_OF_NAME, such as PASSWORD_OF_ADMIN, for an unlocked admin of $CLUSTER who has no second factor."
+}
+log_in_to_cluster() {
+  # An interrupted run can have left these pipes.
+  if [[ -p questions ]]; then rm questions; fi
+  if [[ -p answers ]]; then rm answers; fi
+  open_session --cluster-id "$CLUSTER"
+  ask "login --username $1 --role admin" "$(password "$1")"
+}
+# sign_token KEY TOKEN: the token is already a SHA-256 digest
+sign_token() { openssl base64 -d -A <<< "$2" | openssl pkeyutl -sign -inkey "$1" -pkeyopt digest:sha256 | openssl base64 -A; }
+# edit_json FILE JQ_ARGUMENT…
+edit_json() {
+  local edited
+  edited=$(jq "${@:2}" "$1")
+  remember "$1" "$edited"
+}
+# new_key FILE BITS [OPTION…]: never replaces a key
+new_key() {
+  [[ ! -f $1 ]] || return 0
+  (umask 077 && openssl genrsa "${@:3}" -out "$1.part" "$2")
+  mv "$1.part" "$1"
+}
+register_approval_key() {
+  local token signature
+  new_key "$1.key" 2048
+  openssl pkey -in "$1.key" -pubout -out "$1.pem"
+  log_in_to_cluster "$1"
+  ask 'quorum token-sign generate --service registration --token registration.json'
+  for token in $(jq -r '.tokens[].unsigned' registration.json); do
+    signature=$(sign_token "$1.key" "$token")
+    # shellcheck disable=SC2016 # these are jq's variables
+    edit_json registration.json --arg token "$token" --arg signature "$signature" '(.tokens[] | select(.unsigned == $token)).signed = $signature'
+  done
+  ask "user change-quorum token-sign register --public-key $1.pem --signed-token registration.json"
+  log_out
+}
+count_signatures() { jq '.signatures | length' approval.json; }
+# collect_approvals COUNT APPROVER…: signs with the keys in this folder, and waits for the other approvers
+collect_approvals() {
+  local name signature
+  for name in "${@:2}"; do
+    if [[ ! -f $name.key ]] || (($(count_signatures) >= $1)); then continue; fi
+    signature=$(sign_token "$name.key" "$(jq -r .token approval.json)")
+    # shellcheck disable=SC2016 # these are jq's variables
+    edit_json approval.json --arg name "$name" --arg signature "$signature" '.signatures += [{username: $name, role: "admin", signature: $signature}]'
+  done
+  while (($(count_signatures) < $1)); do
+    [[ -t 0 ]] || abort_session "The stage $STAGE needs the approval of $1 of these admins: ${*:2}." \
+      'Run it at a terminal, where it waits for their signatures, or put their keys into this folder as NAME.key.'
+    read -rp "Have $1 of these admins sign $PWD/approval.json within ten minutes: ${*:2}. Then press Enter. "
+  done
+}
+# administer SERVICE COMMAND [PASSWORD…]: runs the command as ADMIN, with approvals if its service needs them
+administer() {
+  local needed approvers option=''
+  needed=$(quorum_value "$1")
+  [[ $needed =~ ^[0-9]+$ ]] || fail "The HSMs of $CLUSTER disagree about the quorum value of the service $1."
+  approvers=$(list_users '.role == "admin" and any(.quorum[]?; .status == "enabled")')
+  log_in_to_cluster "$ADMIN"
+  if ((needed > 1)); then
+    ask "quorum token-sign generate --service $1 --token approval.json"
+    # shellcheck disable=SC2086 # one word for each name
+    collect_approvals "$needed" $approvers
+    option=' --approval approval.json'
+  fi
+  ask "$2$option" "${@:3}"
+  log_out
+}
+
+# Copying keys
+
+# list_keys ADMIN: prints a line of "REFERENCE LABEL" for each key. The label is in JSON.
+list_keys() {
+  # A cluster has at most 16,666 keys.
+  as admin "$1" hsm key list --max-items 16666 | jq -r '
+    if (.matched_keys | length) != .total_key_count then error("key list has not returned every key") else . end
+    | .matched_keys[] | "\(."key-reference") \(.attributes["label"] // "" | tojson)"'
+}
+# find_missing_keys: writes $WORK/missing, with the keys of SOURCE that TARGET lacks
+find_missing_keys() {
+  on "$SOURCE" list_keys "$SOURCE_ADMIN" | LC_ALL=C sort > "$WORK/source-keys"
+  on "$TARGET" list_keys "$TARGET_ADMIN" | LC_ALL=C sort > "$WORK/target-keys"
+  LC_ALL=C comm -23 "$WORK/source-keys" "$WORK/target-keys" > "$WORK/missing"
+}
+# replicate DESCRIPTION WORD…: copies a key or user from SOURCE to TARGET. Call find_missing_keys first, which stops at a wrong password.
+replicate() {
+  local answer
+  if answer=$(DESTINATION_CLOUDHSM_ROLE=admin DESTINATION_CLOUDHSM_PIN=$TARGET_ADMIN:$(on "$TARGET" password "$TARGET_ADMIN") \
+    on "$SOURCE" as admin "$SOURCE_ADMIN" cloudhsm-cli "${@:2}" --source-cluster-id "$SOURCE" --destination-cluster-id "$TARGET" < /dev/null) &&
+    grep -q '"error_code": *0' <<< "$answer"; then
+    echo "Copied $1 to $TARGET."
+  else
+    printf '%s\n' "$answer" "Could not copy $1 to $TARGET."
+    return 1
+  fi
+}
+copy_key() { replicate "the key $1" key replicate --filter key-reference="$1"; }
+list_roles() { hsm user list | jq -r '.users[] | select(.role | startswith("internal") | not) | "\(.username) \(.role)"' | LC_ALL=C sort; }
+# Goes on after a failed copy, because the comparisons decide what the failure means.
+copy_missing() {
+  local name role reference quorum
+  [[ -n $SOURCE_ADMIN ]] || return 0
+  find_missing_keys
+  on "$SOURCE" list_roles > "$WORK/source-users"
+  on "$TARGET" list_roles > "$WORK/target-users"
+  quorum=$(on "$TARGET" quorum_value user)
+  while read -r name role; do
+    if [[ $quorum == 1 ]]; then
+      replicate "the $role $name" user replicate --username "$name" --role "$role" || true
+    else
+      echo "$TARGET lacks the $role $name. Run user create with --approval there, because user replicate has no such option."
+    fi
+  done < <(LC_ALL=C comm -23 "$WORK/source-users" "$WORK/target-users")
+  while read -r reference _; do copy_key "$reference" || true; done < "$WORK/missing"
+}
+# compare ARGUMENT…: ends the script unless the answer is yes
+compare() { bash "$SCRIPTS/compare-clusters.sh" "$@" || exit; }
+
+# The key store
+
+# find_store FIELD VALUE: describes that key store for `store_field`, and fails if there is none
+find_store() {
+  aws kms describe-custom-key-stores --output json > "$WORK/stores" || exit 2
+  jq --arg field "$1" --arg value "$2" '.CustomKeyStores[] | select(.[$field] == $value)' "$WORK/stores" > "$WORK/store" || exit 2
+  [[ -s $WORK/store ]]
+}
+store_field() { jq -r "$1" "$WORK/store"; }
+read_store() { find_store CustomKeyStoreId "$STORE" || fail "There is no key store $STORE in $AWS_REGION."; }
+store_state() { store_field .ConnectionState; }
+await_store() {
+  await "$STORE" True query "!ends_with(CustomKeyStores[0].ConnectionState, 'ING')" kms describe-custom-key-stores --custom-key-store-id "$STORE"
+  read_store
+}
+disconnect_store() {
+  [[ $(store_state) != DISCONNECTED ]] || return 0
+  aws kms disconnect-custom-key-store --custom-key-store-id "$STORE" > /dev/null
+  await_store
+}
+# KMS replaces this password when it connects, so nobody needs to know it. A file keeps it out of the list of processes.
+renew_kms_user() {
+  local secret action=create
+  secret=$(openssl rand -hex 16)
+  printf %s "$secret" > "$WORK/kmsuser"
+  if has_user kmsuser crypto-user; then action=change-password; fi
+  administer user "user $action --username kmsuser --role crypto-user" "$secret" "$secret"
+  require_consistency
+}
+update_store() { aws kms update-custom-key-store --custom-key-store-id "$STORE" --key-store-password "file://$WORK/kmsuser" "$@" > /dev/null; }
+# Connects the store, whose cluster is CLUSTER.
+connect_store() {
+  local error
+  await_store
+  if [[ $(store_state) != CONNECTED ]]; then
+    error=$(store_field .ConnectionErrorCode)
+    disconnect_store
+    if [[ $error =~ ^(INVALID_CREDENTIALS|USER_LOCKED_OUT|USER_NOT_FOUND|USER_LOGGED_IN)$ ]]; then
+      await_hsms
+      reach
+      need_admin
+      renew_kms_user
+      update_store
+    fi
+    echo "Connecting $STORE. On AWS, this can take 20 minutes."
+    aws kms connect-custom-key-store --custom-key-store-id "$STORE" > /dev/null
+    await_store
+  fi
+  [[ $(store_state) == CONNECTED ]] ||
+    fail "$STORE is $(store_state) with $(store_field .ConnectionErrorCode), so none of its keys works. Remove the cause, and repeat the stage."
+  echo "$STORE is connected to $CLUSTER."
+}
+# describe_kms_key ID: prints the key's metadata, or nothing if the key does not exist or you may not describe it
+describe_kms_key() {
+  aws kms describe-key --key-id "$1" --output json --query KeyMetadata 2> "$WORK/errors" ||
+    grep -qE '\((NotFoundException|AccessDeniedException)\)' "$WORK/errors" || fail "$(cat "$WORK/errors")"
+}
+
+# ca
+
+# new_certificate FILE DAYS EXTENSIONS OPTION…: signs the request on standard input
+new_certificate() {
+  printf '%s\n' "$3" subjectKeyIdentifier=hash > "$WORK/extensions"
+  openssl x509 -req -days "$2" -extfile "$WORK/extensions" -set_serial "0x$(openssl rand -hex 16)" -passin env:CA_PASSPHRASE \
+    -out "$1.part" "${@:4}" 2> "$WORK/errors" || fail "$(cat "$WORK/errors")" "Could not sign $1. Check CA_PASSPHRASE."
+  mv "$1.part" "$1"
+}
+# new_authority NAME DAYS PATH_LENGTH SIGNER_OPTION…
+new_authority() {
+  [[ ! -f $1.crt ]] || return 0
+  new_key "$1.key" 3072 -aes256 -passout env:CA_PASSPHRASE
+  openssl req -new -config /dev/null -key "$1.key" -passin env:CA_PASSPHRASE -subj "/CN=CloudHSM $1" |
+    new_certificate "$1.crt" "$2" "basicConstraints=critical,CA:TRUE,pathlen:$3"$'\n'keyUsage=critical,keyCertSign,cRLSign "${@:4}"
+}
+stage_ca() {
+  if [[ ! -f customerCA.crt ]]; then
+    need_new_secret CA_PASSPHRASE
+    # A cluster's certificate cannot be renewed, so both CAs must outlive it.
+    new_authority root-ca 9131 1 -signkey root-ca.key
+    new_authority issuing-ca 7305 0 -CA root-ca.crt -CAkey root-ca.key
+    remember customerCA.crt "$(cat issuing-ca.crt root-ca.crt)"
+  fi
+  echo 'The trust anchor is customerCA.crt. Keep the keys of its CAs offline.'
+}
+
+# cluster
+
+need_roots() {
+  local variable
+  [[ ${VERIFY_HSM:-} != no ]] || return 0
+  for variable in AWS_ROOT MANUFACTURER_ROOT; do
+    [[ -f ${!variable:-} ]] || fail "The stage $STAGE needs $variable: the file of a root certificate." \
+      "Download it as in \"Verify the identity and authenticity of your cluster's HSM\" in AWS's guide, or set VERIFY_HSM=no."
+  done
+}
+# verify_chain ROOT FIELD
+verify_chain() {
+  field ".Certificates.$2" > "$WORK/hardware.crt"
+  openssl verify -no-CApath -CAfile "$1" -untrusted "$WORK/hardware.crt" "$WORK/hsm.crt" > /dev/null ||
+    fail "The HSM's certificate does not lead to $1. If that is the right root, ask AWS's support."
+}
+has_requested_key() { [[ $(openssl x509 -in "$1" -pubkey -noout) == "$(openssl req -in "$CLUSTER.csr" -pubkey -noout)" ]]; }
+verify_hsm() {
+  need_roots
+  if [[ ${VERIFY_HSM:-} == no ]]; then echo 'The HSM is not verified, because VERIFY_HSM is no.' && return; fi
+  field .Certificates.HsmCertificate > "$WORK/hsm.crt"
+  verify_chain "$AWS_ROOT" AwsHardwareCertificate
+  verify_chain "$MANUFACTURER_ROOT" ManufacturerHardwareCertificate
+  has_requested_key "$WORK/hsm.crt" || fail "The CSR does not have the HSM's key. Ask AWS's support."
+  echo "The HSM's certificate leads to both roots, and has the key of the CSR."
+}
+sign_cluster() {
+  if [[ ! -f $CLUSTER.crt ]]; then
+    [[ -f issuing-ca.key ]] || fail "Have your CA sign $CLUSTER.csr, save the certificate as $CLUSTER.crt, and repeat the stage."
+    need_secret CA_PASSPHRASE
+    new_certificate "$CLUSTER.crt" 3652 basicConstraints=CA:FALSE -CA issuing-ca.crt -CAkey issuing-ca.key < "$CLUSTER.csr"
+  fi
+  if ! has_requested_key "$CLUSTER.crt" || ! openssl verify -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null; then
+    fail "$CLUSTER.crt must have the key of $CLUSTER.csr, and must lead to $CLUSTER_CA. Replace it, and repeat the stage."
+  fi
+}
+initialize() {
+  ensure_zones 1
+  await "the CSR of $CLUSTER" True cluster 'Certificates | ClusterCsr != null'
+  read_cluster
+  field .Certificates.ClusterCsr > "$CLUSTER.csr"
+  # Initialization cannot be undone, so everything is verified first.
+  verify_hsm
+  sign_cluster
+  aws cloudhsmv2 initialize-cluster --cluster-id "$CLUSTER" --signed-cert "file://$CLUSTER.crt" --trust-anchor "file://$CLUSTER_CA" > /dev/null
+}
+activate() {
+  await "$CLUSTER" True cluster "State != 'UNINITIALIZED' && Clusters[0].State != 'INITIALIZE_IN_PROGRESS'"
+  reach
+  if has_user admin unactivated-admin; then
+    printf '%s\n' "$(password admin)"{,} | try_hsm cluster activate || fail "$(cat "$WORK/answer")" "Could not activate $CLUSTER."
+  fi
+  await "$CLUSTER" ACTIVE cluster State
+}
+stage_cluster() {
+  local purpose
+  need_trust_anchor
+  need_new_password admin
+  recall CLUSTER cluster-id
+  if [[ -z ${CLUSTER:-} ]]; then
+    need SUBNETS 'the ids of private subnets in at least two zones, separated by spaces'
+    need_roots
+    [[ -f folder-id ]] || remember folder-id "$(openssl rand -hex 8)"
+    purpose="set up by $(< folder-id)"
+    CLUSTER=$(BACKUP='' SUBNETS='' find_tagged "$purpose")
+    [[ -n $CLUSTER ]] || CLUSTER=$(create_tagged "$purpose" '[]' --mode FIPS)
+    remember cluster-id "$CLUSTER"
+  fi
+  await "$CLUSTER" True cluster "State != 'CREATE_IN_PROGRESS'"
+  require_cluster
+  if [[ $(field .State) == UNINITIALIZED ]]; then initialize; fi
+  if [[ $(field .State) =~ INITIALIZE ]]; then activate; fi
+  ensure_zones 2
+  echo "$CLUSTER is active, with HSMs in two zones."
+}
+
+# admins, store and keys
+
+use_cluster() {
+  recall CLUSTER cluster-id
+  need CLUSTER "the cluster's id, unless the stage cluster has run in this folder"
+  await_hsms
+  [[ $(field .State) == ACTIVE ]] || fail "$CLUSTER is not an active cluster in $AWS_REGION. Run the stage cluster first."
+}
+stage_admins() {
+  local name service value
+  need ADMINS 'the names of at least two admins besides admin, separated by spaces'
+  # With a spare approver, one lost key does not block every change for ever.
+  (($(tr -s ' ' '\n' <<< "admin $ADMINS" | sort -u | wc -l) >= 3)) || fail 'ADMINS must name two different admins besides admin.'
+  for name in admin $ADMINS; do need_new_password "$name"; done
+  use_cluster
+  reach
+  require_consistency
+  ADMIN='admin'
+  for name in $ADMINS; do
+    has_user "$name" admin || administer user "user create --username $name --role admin" "$(password "$name")" "$(password "$name")"
+  done
+  # Before there is a quorum, registering again proves that each admin can log in, and that the registered key is the one here.
+  value=$(quorum_value quorum)
+  list_users 'any(.quorum[]?; .status == "enabled")' > "$WORK/approvers"
+  for name in admin $ADMINS; do
+    if [[ $value == 1 ]] || ! grep -qixF "$name" "$WORK/approvers"; then register_approval_key "$name"; fi
+  done
+  require_consistency
+  # No service's value may exceed that of the service quorum, so that one comes first.
+  for service in quorum user cluster; do
+    value=$(quorum_value "$service")
+    [[ $value =~ ^[2-8]$ ]] || administer quorum "quorum token-sign set-quorum-value --service $service --value 2"
+  done
+  echo "Changes to the users of $CLUSTER now need approval. Give each admin their NAME.key, and remove it from this folder."
+}
+stage_store() {
+  need STORE_NAME 'a name for the key store'
+  use_cluster
+  if ! find_store CustomKeyStoreName "$STORE_NAME"; then
+    # A new password for kmsuser would break that store.
+    if find_store CloudHsmClusterId "$CLUSTER"; then fail "$CLUSTER already backs the key store $(store_field .CustomKeyStoreName)."; fi
+    need_trust_anchor
+    reach
+    need_admin
+    renew_kms_user
+    aws kms create-custom-key-store --custom-key-store-name "$STORE_NAME" --cloud-hsm-cluster-id "$CLUSTER" \
+      --trust-anchor-certificate "file://$CLUSTER_CA" --key-store-password "file://$WORK/kmsuser" > /dev/null
+    find_store CustomKeyStoreName "$STORE_NAME" || fail "KMS does not list $STORE_NAME yet. Repeat the stage."
+  fi
+  [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]] || fail "The key store $STORE_NAME exists, but does not use $CLUSTER."
+  STORE=$(store_field .CustomKeyStoreId)
+  remember store-id "$STORE"
+  connect_store
+}
+# find_kms_key DESCRIPTION: finds the key of a run that was interrupted before it created the alias
+find_kms_key() {
+  local ids id
+  ids=$(query 'Keys[].KeyId' kms list-keys)
+  for id in $ids; do
+    describe_kms_key "$id" | jq -r --arg store "$STORE" --arg description "$1" \
+      'select(.CustomKeyStoreId == $store and .Description == $description and .KeyState != "PendingDeletion").KeyId'
+  done | sed -n 1p
+}
+ensure_kms_key() {
+  local description="$1, created by $TAG" found id=''
+  found=$(describe_kms_key "alias/$1")
+  if [[ -n $found ]]; then
+    [[ $(jq -r .CustomKeyStoreId <<< "$found") == "$STORE" ]] || fail "alias/$1 already names a key outside $STORE."
+    echo "alias/$1 is $(jq -r '.KeyId + ", which is " + .KeyState' <<< "$found")."
+    return
+  fi
+  # The search describes every key of the account, so it runs only after an interruption.
+  if [[ -f creating-$1 ]]; then id=$(find_kms_key "$description"); fi
+  touch "creating-$1"
+  [[ -n $id ]] || id=$(query KeyMetadata.KeyId kms create-key --origin AWS_CLOUDHSM --custom-key-store-id "$STORE" --description "$description")
+  aws kms create-alias --alias-name "alias/$1" --target-key-id "$id"
+  rm "creating-$1"
+  echo "alias/$1 is the new key $id."
+}
+stage_keys() {
+  local name
+  need KEYS 'a name for each KMS key, separated by spaces'
+  recall STORE store-id
+  need STORE "the key store's id, unless the stage store has run in this folder"
+  for name in $KEYS; do ensure_kms_key "$name"; done
+}
+
+# restore
+
+# AWS has no command for a backup, but takes one when an HSM is added. The HSM stays, because only retire deletes anything.
+take_backup() {
+  local older count
+  if [[ ! -f backing-up-$CLUSTER ]]; then
+    older=$(newest_backup BackupId clusterIds="$CLUSTER")
+    remember "backing-up-$CLUSTER" "$older $(count_hsms)"
+  fi
+  read -r older count < "backing-up-$CLUSTER"
+  (($(count_hsms) > count)) || add_hsm_in "$(list_active_zones | sed -n 1p)"
+  await_backup_after "$older"
+}
+choose_backup() {
+  if (($(count_active_hsms) > 0)); then
+    take_backup
+    return
+  fi
+  BACKUP=$(newest_backup BackupId clusterIds="$CLUSTER")
+  [[ $BACKUP != None ]] || fail "$CLUSTER has no active HSM, and no backup in $AWS_REGION. Name a backup in BACKUP."
+  echo "$CLUSTER has no active HSM, so its newest backup is used."
+}
+await_backup() {
+  case $(newest_backup BackupState backupIds="$BACKUP") in
+    None) fail "There is no backup $BACKUP in $AWS_REGION. If it is in another region, run copy-backup-to-region, and name the copy." ;;
+    PENDING_DELETION)
+      echo "Cancelling the deletion of $BACKUP."
+      aws cloudhsmv2 restore-backup --backup-id "$BACKUP" > /dev/null
+      ;;
+  esac
+  await "$BACKUP" READY newest_backup BackupState backupIds="$BACKUP"
+}
+# restore_like_cluster PURPOSE: sets RESTORED to a cluster from BACKUP, with the settings of CLUSTER
+restore_like_cluster() {
+  local BACKUP=${BACKUP:-} SUBNETS=${SUBNETS:-} mode options
+  await_hsms
+  RESTORED=$(find_tagged "$1")
+  if [[ -n $RESTORED ]]; then
+    echo "An earlier run has created $RESTORED."
+  else
+    [[ -n $SUBNETS ]] || SUBNETS=$(field '[.SubnetMapping[]?] | join(" ")')
+    [[ $SUBNETS == *' '* ]] || fail "The stage $STAGE needs SUBNETS, because $CLUSTER is not in $AWS_REGION, or has only one subnet."
+    [[ -n $BACKUP ]] || choose_backup
+    await_backup
+    mode=$(newest_backup "Mode || 'FIPS'" backupIds="$BACKUP")
+    mapfile -t options < <(field '(.BackupRetentionPolicy // empty | "--backup-retention-policy", "Type=DAYS,Value=\(.Value)"),
+      (select(.NetworkType == "DUALSTACK") | "--network-type", "DUALSTACK")')
+    RESTORED=$(create_tagged "$1" "$(field '.TagList // []')" --source-backup-id "$BACKUP" --mode "$mode" "${options[@]}")
+    echo "Creating $RESTORED from $BACKUP."
+  fi
+  rm -f "backing-up-$CLUSTER"
+  await "$RESTORED" ACTIVE on "$RESTORED" cluster State
+  on "$RESTORED" ensure_zones 2
+}
+stage_restore() {
+  need CLUSTER "the old cluster's id"
+  restore_like_cluster "replaces $CLUSTER"
+  [[ ${NEW_CLUSTER:-$RESTORED} == "$RESTORED" ]] || fail "The restored cluster is $RESTORED. Unset NEW_CLUSTER, and repeat the stage."
+  remember "replacement-of-$CLUSTER" "$RESTORED"
+  echo "$RESTORED is active, with HSMs in two zones. Add this machine to its security group, $(on "$RESTORED" field .SecurityGroup)."
+}
+
+# move
+
+need_both_clusters() {
+  need CLUSTER "the old cluster's id"
+  recall NEW_CLUSTER "replacement-of-$CLUSTER"
+  need NEW_CLUSTER "the new cluster's id, unless the stage restore has run in this folder"
+  [[ $NEW_CLUSTER != "$CLUSTER" ]] || fail 'CLUSTER and NEW_CLUSTER must differ.'
+  on "$NEW_CLUSTER" await_hsms
+  (($(on "$NEW_CLUSTER" count_active_hsms) > 0)) || fail "$NEW_CLUSTER has no active HSM, or is not in $AWS_REGION."
+  await_hsms
+}
+# require_clone OTHER: a cluster keeps its certificate when it is restored
+require_clone() {
+  if is_gone; then return; fi
+  [[ $(field .Certificates.ClusterCertificate) == "$(on "$1" field .Certificates.ClusterCertificate)" ]] ||
+    fail "$1 and $CLUSTER have different certificates, so they share no backup."
+}
+prepare_copying() {
+  SOURCE=$CLUSTER TARGET=$NEW_CLUSTER ADMIN=''
+  if (($(count_active_hsms) > 0)); then
+    reach_keys
+    find_admin
+  fi
+  SOURCE_ADMIN=$ADMIN
+  [[ -n $ADMIN ]] || echo "Nothing is copied from $CLUSTER, because that needs an active HSM and the password of an unlocked admin."
+  on "$TARGET" reach_keys
+  on "$TARGET" need_admin
+  TARGET_ADMIN=$ADMIN
+}
+# Ends the outage after a move that has stopped half way, even if an earlier run has begun it.
+reconnect_after_failure() {
+  [[ -f disconnected-$STORE ]] || return 0
+  echo "The move has stopped, so the script reconnects $STORE. If that fails, repeat the stage."
+  await_store
+  on "$(store_field .CloudHsmClusterId)" connect_store
+  rm "disconnected-$STORE"
+}
+switch_store() {
+  if jq -e --arg cluster "$NEW_CLUSTER" 'any(.CustomKeyStores[]; .CloudHsmClusterId == $cluster)' "$WORK/stores" > /dev/null; then
+    fail "$NEW_CLUSTER already backs another key store."
+  fi
+  require_clone "$NEW_CLUSTER"
+  (($(on "$NEW_CLUSTER" list_active_zones | wc -l) > 1)) || fail "KMS needs active HSMs in two zones of $NEW_CLUSTER."
+  prepare_copying
+  copy_missing
+  # KMS changes the password whenever it connects, so the backup can have an older one.
+  on "$NEW_CLUSTER" renew_kms_user
+  compare --before-move "$NEW_CLUSTER" "$STORE"
+  if [[ $(store_state) == CONNECTED ]]; then touch "disconnected-$STORE"; fi
+  echo "Disconnecting $STORE. None of its keys works until it is connected again."
+  disconnect_store
+  # Until now, anyone could create a KMS key on the old cluster.
+  copy_missing
+  compare --before-move "$NEW_CLUSTER" "$STORE"
+  update_store --cloud-hsm-cluster-id "$NEW_CLUSTER"
+}
+stage_move() {
+  recall STORE store-id
+  need STORE "the key store's id"
+  read_store
+  IS_MOVING=yes
+  need_both_clusters
+  await_store
+  case $(store_field .CloudHsmClusterId) in
+    "$NEW_CLUSTER") ;;
+    "$CLUSTER") switch_store ;;
+    *) fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER." ;;
+  esac
+  IS_MOVING=''
+  rm -f "disconnected-$STORE"
+  on "$NEW_CLUSTER" connect_store
+  echo "Point your other clients to $NEW_CLUSTER, and then run the stage gate."
+}
+
+# gate and retire
+
+run_gate() {
+  # The store has the trust anchor, which an empty folder lacks.
+  find_store CloudHsmClusterId "$NEW_CLUSTER" || find_store CloudHsmClusterId "$CLUSTER" || true
+  if (($(count_active_hsms) > 0)); then reach_keys; fi
+  on "$NEW_CLUSTER" reach_keys
+  on "$NEW_CLUSTER" need_admin
+  compare "$CLUSTER" "$NEW_CLUSTER" ${STORE:+"$STORE"}
+}
+stage_gate() {
+  need_both_clusters
+  run_gate
+}
+# True if a run that passed the gate has deleted the last HSM. The cluster then holds no key, and cannot be compared again.
+is_emptied() { [[ $(count_hsms) == 0 && -f retiring-$CLUSTER && $(< "retiring-$CLUSTER") == "$NEW_CLUSTER" ]]; }
+delete_cluster() {
+  local id
+  if is_emptied; then
+    if find_store CloudHsmClusterId "$CLUSTER"; then fail "A key store uses $CLUSTER again."; fi
+    if find_store CloudHsmClusterId "$NEW_CLUSTER"; then compare --try "$NEW_CLUSTER"; fi
+  else
+    rm -f "retiring-$CLUSTER"
+    run_gate
+    remember "retiring-$CLUSTER" "$NEW_CLUSTER"
+  fi
+  for id in $(field '.Hsms[].HsmId'); do
+    echo "Deleting $id."
+    delete_hsm "$id" > /dev/null
+  done
+  aws cloudhsmv2 delete-cluster --cluster-id "$CLUSTER" > /dev/null
+}
+stage_retire() {
+  need_both_clusters
+  [[ $(field .State) != null || -f retiring-$CLUSTER ]] || fail "There is no cluster $CLUSTER in $AWS_REGION."
+  if ! is_gone && [[ $(field .State) != DELETE_IN_PROGRESS ]]; then delete_cluster; fi
+  await "the deletion of $CLUSTER" True cluster "State == 'DELETED' || Clusters[0] == \`null\`"
+  # The CLI must not keep the addresses of HSMs that are gone.
+  if grep -qsF "$CLUSTER" "$CLI_CONFIG"; then configure_cli remove-cluster --cluster-id "$CLUSTER"; fi
+  echo "$CLUSTER is deleted. Its backups expire with its retention policy. To keep the last one, run:"
+  echo "  aws cloudhsmv2 modify-backup-attributes --never-expires --backup-id $(newest_backup BackupId clusterIds="$CLUSTER")"
+}
+
+# recover
+
+# is_wanted REFERENCE LABEL: a key may have been deleted on purpose, so only named keys and those of the store's KMS keys come back
+is_wanted() {
+  local found
+  if [[ " ${REFERENCES:-} " == *" $1 "* ]]; then return; fi
+  [[ -n ${STORE:-} && $2 =~ ^\"(arn:[a-z-]+:kms:$AWS_REGION:[0-9]+:key/[a-z0-9-]+)\"$ ]] || return 1
+  found=$(describe_kms_key "${BASH_REMATCH[1]}" < /dev/null) || exit 2
+  [[ $(jq -r .CustomKeyStoreId <<< "$found") == "$STORE" ]]
+}
+copy_lost_keys() {
+  local reference label
+  find_missing_keys
+  for reference in ${REFERENCES:-}; do
+    grep -q "^$reference " "$WORK/source-keys" || fail "$BACKUP has no key $reference."
+  done
+  while read -r reference label; do
+    if is_wanted "$reference" "$label"; then
+      copy_key "$reference" || fail "Its owner and the users who share it must exist in $TARGET."
+    else
+      echo "Not copied: the key $reference $(jq -a . <<< "$label"). To copy it, add its reference to REFERENCES."
+    fi
+  done < "$WORK/missing"
+}
+stage_recover() {
+  need CLUSTER 'the id of the cluster that has lost keys'
+  need BACKUP 'the id of a backup from a time when the keys existed'
+  require_cluster
+  if find_store CloudHsmClusterId "$CLUSTER"; then STORE=${STORE:-$(store_field .CustomKeyStoreId)}; fi
+  [[ ${STORE:-} == "$(store_field .CustomKeyStoreId)" ]] || fail "$STORE does not use $CLUSTER."
+  reach_keys
+  need_admin
+  TARGET=$CLUSTER TARGET_ADMIN=$ADMIN
+  # A wrong password should show before any HSM is billed.
+  list_keys "$ADMIN" > /dev/null
+  restore_like_cluster "recovers $CLUSTER"
+  CLONE=$RESTORED SOURCE=$RESTORED
+  echo "$CLONE is temporary, and is billed until you delete it. When you have your keys back, run:"
+  echo "  CLUSTER=$CLONE NEW_CLUSTER=$CLUSTER bash $0 retire"
+  require_clone "$CLONE"
+  on "$CLONE" reach_keys
+  on "$CLONE" need_admin
+  SOURCE_ADMIN=$ADMIN
+  copy_lost_keys
+  if [[ -n ${STORE:-} ]]; then compare --try "$CLUSTER" "$STORE"; fi
+}
+
+finish() {
+  local status=$?
+  rm -f "$WORK/kmsuser"
+  if [[ -n $IS_MOVING ]]; then reconnect_after_failure; fi
+  rm -rf "$WORK"
+  exit "$status"
+}
+report_error() {
+  ((BASH_SUBSHELL > 0)) || echo "The stage $STAGE has stopped at line $1. Remove the cause, and repeat the stage." >&2
+  exit 2
+}
+
+check_variables
+WORK=$(mktemp -d)
+IS_MOVING=''
+trap finish EXIT
+trap 'exit 2' INT TERM HUP
+trap 'report_error "$LINENO"' ERR
+for STAGE; do
+  say "$STAGE"
+  "stage_$STAGE"
+done
