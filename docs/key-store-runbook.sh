@@ -33,9 +33,6 @@ for stage; do
   [[ $stage =~ ^[a-z]+$ && $STAGES == *" $stage "* ]] || stop "There is no stage $stage." '' "$USAGE"
 done
 [[ -n ${AWS_REGION:-} ]] || stop 'Export AWS_REGION, with the region of the cluster.'
-for program in aws cloudhsm-cli configure-cli jq openssl; do
-  type -P "$program" > /dev/null || stop "$program is not on the PATH. AWS installs its CloudHSM tools in /opt/cloudhsm/bin."
-done
 SCRIPTS=$(dirname "${BASH_SOURCE[0]}")
 for script in runbook.sh compare-clusters.sh; do
   [[ -f $SCRIPTS/$script ]] || stop "Copy $script into $SCRIPTS, beside this script."
@@ -52,6 +49,12 @@ aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-u
 
 # need VARIABLE MEANING
 need() { [[ -n ${!1:-} ]] || fail "The stage $STAGE needs $1: $2."; }
+require_programs() {
+  local program
+  for program; do
+    type -P "$program" > /dev/null || fail "$program is not on the PATH."
+  done
+}
 # check_format VARIABLE PATTERN DESCRIPTION
 check_format() { [[ ${!1:-} =~ ^($2)?$ ]] || fail "$1 must be $3."; }
 check_variables() {
@@ -202,12 +205,12 @@ need_trust_anchor() {
 }
 # Adds the cluster to the CLI's configuration, unless the CLI reaches it already.
 reach() {
-  local action=(add-cluster)
+  local subcommand=(add-cluster)
   if try_hsm user list < /dev/null; then return; fi
   need_trust_anchor
   # A new installation has a placeholder, which the first cluster must replace.
-  if grep -qs %%HSM_IP_ADDRESS%% "$CLI_CONFIG"; then action=(); fi
-  if ! configure_cli "${action[@]}" --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert "$CLUSTER_CA" ||
+  if grep -qs %%HSM_IP_ADDRESS%% "$CLI_CONFIG"; then subcommand=(); fi
+  if ! configure_cli "${subcommand[@]}" --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert "$CLUSTER_CA" ||
     ! try_hsm user list < /dev/null; then
     fail "$(cat "$WORK/answer")" \
       "cloudhsm-cli cannot reach $CLUSTER. Add this machine to the security group $(field .SecurityGroup), and repeat the stage." \
@@ -435,7 +438,7 @@ describe_kms_key() {
 
 # new_certificate FILE DAYS EXTENSIONS OPTION…: signs the request on standard input
 new_certificate() {
-  printf '%s\n' "$3" subjectKeyIdentifier=hash > "$WORK/extensions"
+  printf '%s\n' "$3" subjectKeyIdentifier=hash authorityKeyIdentifier=keyid > "$WORK/extensions"
   openssl x509 -req -days "$2" -extfile "$WORK/extensions" -set_serial "0x$(openssl rand -hex 16)" -passin env:CA_PASSPHRASE \
     -out "$1.part" "${@:4}" 2> "$WORK/errors" || fail "$(cat "$WORK/errors")" "Could not sign $1. Check CA_PASSPHRASE."
   mv "$1.part" "$1"
@@ -544,6 +547,7 @@ use_cluster() {
 }
 stage_admins() {
   local name service value
+  ADMINS=${ADMINS:-}
   need ADMINS 'the names of at least two admins besides admin, separated by spaces'
   # With a spare approver, one lost key does not block every change for ever.
   (($(tr -s ' ' '\n' <<< "admin $ADMINS" | sort -u | wc -l) >= 3)) || fail 'ADMINS must name two different admins besides admin.'
@@ -764,7 +768,7 @@ run_gate() {
   find_store CloudHsmClusterId "$NEW_CLUSTER" || find_store CloudHsmClusterId "$CLUSTER" || true
   if (($(count_active_hsms) > 0)); then reach_keys; fi
   on "$NEW_CLUSTER" reach_keys
-  on "$NEW_CLUSTER" need_admin
+  on "$NEW_CLUSTER" find_admin
   compare "$CLUSTER" "$NEW_CLUSTER" ${STORE:+"$STORE"}
 }
 stage_gate() {
@@ -860,6 +864,8 @@ report_error() {
 }
 
 check_variables
+# The stage ca can run on a machine that has nothing but openssl.
+if [[ $* == ca ]]; then require_programs openssl; else require_programs aws cloudhsm-cli configure-cli jq openssl; fi
 WORK=$(mktemp -d)
 IS_MOVING=''
 trap finish EXIT

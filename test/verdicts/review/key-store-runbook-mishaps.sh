@@ -1,0 +1,125 @@
+#!/usr/bin/env bash
+# Takes key-store-runbook.sh through the whole job with mistakes and interruptions. It runs under `keyspan check`,
+# in a folder with the three scripts, after the tutorial's preparation. Each line with "=>" is an observation.
+set -euo pipefail
+
+# This `aws` forwards each request. If the request is AT_REQUEST, it then runs the command THEN.
+mkdir shim
+cat > shim/aws << EOF
+#!/bin/bash
+'$(type -P aws)' "\$@" || exit
+case \$2 in create-* | delete-* | initialize-* | update-* | *connect-*) echo "\$2" >> '$PWD/requests' ;; esac
+if [[ \$2 == "\${AT_REQUEST:-}" ]]; then AT_REQUEST= eval "\$THEN"; fi
+EOF
+chmod +x shim/aws
+PATH=$PWD/shim:$PATH
+SCRIPT=$PWD/key-store-runbook.sh
+REQUESTS=$PWD/requests
+OUTPUT=$PWD/output
+
+# observe TITLE STAGE…: prints the exit code, and the requests that have changed something
+observe() {
+  local status=0
+  : > "$REQUESTS"
+  bash -c 'export RUNBOOK=$$; exec bash "$@"' - "$SCRIPT" "${@:2}" > "$OUTPUT" 2>&1 < /dev/null || status=$?
+  cat "$OUTPUT"
+  echo "=> $1: $status $(xargs < "$REQUESTS")"
+}
+# interrupt REQUEST STAGE: kills the script when AWS has done the request, but before the script has the answer
+interrupt() { AT_REQUEST=$1 THEN='kill -KILL $RUNBOOK; exit 1' observe "$2 killed at $1" "$2"; }
+describe_store() { aws kms describe-custom-key-stores --query 'CustomKeyStores[].[CloudHsmClusterId,ConnectionState]' --output text; }
+observe_store() { echo "=> the store: $(describe_store | sed "s/$OLD/old/; s/$NEW/new/" | xargs)"; }
+empty_folder() { cd "$(mktemp -d -p "$PWD")"; }
+
+export ADMINS='carol dave' STORE_NAME=shop KEYS='orders invoices'
+observe 'ca' ca
+KEYS_BEFORE=$(cat ./*.key customerCA.crt)
+observe 'ca again' ca
+[[ $(cat ./*.key customerCA.crt) == "$KEYS_BEFORE" ]]
+interrupt create-cluster cluster
+interrupt create-hsm cluster
+AWS_ROOT=manufacturer-root.crt observe 'cluster with a wrong root' cluster
+interrupt initialize-cluster cluster
+observe 'cluster' cluster
+# A folder in place of Dave's public key stops the stage after two of the three registrations.
+mkdir dave.pem
+observe 'admins stopped half way' admins
+rmdir dave.pem
+observe 'admins' admins
+interrupt create-custom-key-store store
+observe 'store' store
+interrupt create-key keys
+observe 'keys' keys
+observe 'the set-up again' ca cluster admins store keys
+
+SET_UP=$PWD
+OLD=$(cat cluster-id)
+STORE=$(cat store-id)
+export CLUSTER=$OLD STORE
+unset SUBNETS
+echo "=> quorums: $(cloudhsm-cli quorum token-sign list-quorum-values --cluster-id "$OLD" | jq -cS .data)"
+configure-cli remove-cluster --cluster-id "$OLD"
+empty_folder
+interrupt create-hsm restore
+interrupt create-cluster restore
+observe 'restore' restore
+NEW=$(cat "replacement-of-$OLD")
+
+observe 'move without approvers' move
+cp "$SET_UP"/{carol,dave}.key .
+interrupt disconnect-custom-key-store move
+PASSWORD_OF_ADMIN=mistyped observe 'move with a wrong password' move
+observe_store
+# The first check has passed when this key is created, so only a second copy can bring it along.
+cat > shim-late << 'EOF'
+#!/bin/bash
+if [[ $2 == disconnect-custom-key-store ]]; then
+  PATH=${PATH#*:} aws kms create-key --origin AWS_CLOUDHSM --custom-key-store-id "$STORE" --query KeyMetadata.Arn --output text > late-key
+fi
+PATH=${PATH#*:} exec aws "$@"
+EOF
+mkdir late
+install shim-late late/aws
+PATH=$PWD/late:$PATH interrupt update-custom-key-store move
+LATE=$(cat late-key)
+observe 'move' move
+observe 'move again' move
+observe_store
+
+aws kms disable-key --key-id "$LATE"
+observe 'gate with a key that cannot be tried' gate
+observe 'retire with that key' retire
+aws kms enable-key --key-id "$LATE"
+interrupt delete-hsm retire
+interrupt delete-hsm retire
+interrupt delete-hsm retire
+observe 'retire' retire
+observe 'retire again' retire
+
+# Loses the material of one KMS key, as the tutorial on prototyping does.
+BACKUP=$(keyspan backup create --cluster "$NEW")
+keyspan key-store disconnect shop
+(
+  # shellcheck source=/dev/null
+  source "$SET_UP/runbook.sh"
+  open_session --cluster-id "$NEW"
+  ask 'login --username admin --role admin' "$PASSWORD_OF_ADMIN"
+  approve user carol dave
+  ask 'user change-password --username kmsuser --role crypto-user --approval approval.json' known123 known123
+  log_out
+)
+CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN=kmsuser:known123 cloudhsm-cli key delete --cluster-id "$NEW" --filter attr.label="$LATE"
+CLUSTER=$NEW observe 'store with a password that KMS lacks' store
+CLUSTER=$NEW observe 'store repeated' store
+try_key() { aws kms generate-data-key-without-plaintext --key-id "$LATE" --key-spec AES_256 > /dev/null && echo works || echo fails; }
+echo "=> the key $(try_key)"
+empty_folder
+export CLUSTER=$NEW BACKUP
+interrupt create-cluster recover
+observe 'recover' recover
+echo "=> the key $(try_key)"
+ADVICE=$(grep ' retire$' "$OUTPUT")
+: > "$REQUESTS"
+eval "$ADVICE"
+echo "=> the advised command: $(xargs < "$REQUESTS")"
+observe_store
