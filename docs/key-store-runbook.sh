@@ -310,6 +310,13 @@ collect_approvals() {
     read -rp "Have $1 of these admins sign $PWD/approval.json within ten minutes: ${*:2}. Then press Enter. "
   done
 }
+# An admin can have only one token for a service, and an interrupted run can have left one.
+# AWS does not document the answer if there is none, so a refusal does not end the session.
+discard_tokens() (
+  # shellcheck disable=SC2317,SC2329 # ask calls it
+  abort_session() { exit 0; }
+  ask 'quorum token-sign delete --scope user'
+)
 # administer SERVICE COMMAND [PASSWORD…]: runs the command as ADMIN, with approvals if its service needs them
 administer() {
   local needed approvers option=''
@@ -318,6 +325,7 @@ administer() {
   approvers=$(list_users '.role == "admin" and any(.quorum[]?; .status == "enabled")')
   log_in_to_cluster "$ADMIN"
   if ((needed > 1)); then
+    discard_tokens
     ask "quorum token-sign generate --service $1 --token approval.json"
     # shellcheck disable=SC2086 # one word for each name
     collect_approvals "$needed" $approvers

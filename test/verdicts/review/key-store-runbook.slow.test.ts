@@ -66,7 +66,8 @@ test('after mistakes and interruptions, nothing is created twice or lost', async
     'move killed at disconnect-custom-key-store: 137 disconnect-custom-key-store',
     'move with a wrong password: 2 connect-custom-key-store',
     'the store: old CONNECTED',
-    'move killed at update-custom-key-store: 137 create-key disconnect-custom-key-store update-custom-key-store',
+    'move killed at update-custom-key-store: 137 ' +
+      'create-key disconnect-custom-key-store update-custom-key-store',
     'move: 0 connect-custom-key-store',
     'move again: 0',
     'the store: new CONNECTED',
@@ -78,7 +79,8 @@ test('after mistakes and interruptions, nothing is created twice or lost', async
     'retire: 0 delete-cluster',
     'retire again: 0',
     'store with a password that KMS lacks: 2 connect-custom-key-store',
-    'store repeated: 0 disconnect-custom-key-store update-custom-key-store connect-custom-key-store',
+    'store repeated: 0 ' +
+      'disconnect-custom-key-store update-custom-key-store connect-custom-key-store',
     'the key fails',
     'recover killed at create-cluster: 137 create-cluster',
     'recover: 0 create-hsm create-hsm',

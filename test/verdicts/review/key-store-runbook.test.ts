@@ -1,4 +1,4 @@
-// What the runbook refuses before it sends a request. Its tools are stand-ins that only note a call.
+// What the runbook refuses before it sends a request. Its tools are stand-ins that note a call.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
