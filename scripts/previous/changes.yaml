@@ -17,11 +17,6 @@ changes:
     reason: corrected
     why: AWS ignores an unknown grant token if the caller does not need it.
   - file: test/cluster-review/runbook.slow.test.ts
-    test: the runbook and its second day pass the check and the review, as printed
-    failure: 'Seen: The last trust anchor expires'
-    reason: wording
-    why: For advice that does not fail the review, only the report's opening says what was seen, unless --steps is given.
-  - file: test/cluster-review/runbook.slow.test.ts
     test: the guide's examples run as printed
     failure: Create a second admin for another person
     reason: wording

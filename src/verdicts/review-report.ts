@@ -70,10 +70,14 @@ function formatFindings(findings: readonly ReviewFinding[], shownMax = FINDINGS_
 }
 
 /** The report's opening says what was seen, except for the findings that a baseline accepts. */
-function formatBriefly(findings: readonly ReviewFinding[]): string {
-  const fixes = findings.filter(({ accepted }) => !accepted).map(({ fix }) => fix);
-  const seen = findings.some(({ accepted }) => accepted) ? findings.map(describeSeen) : [];
-  return formatBlock(findings, { seen, why: [], fix: [...new Set(fixes)] });
+function formatBriefly(findings: readonly ReviewFinding[], { isPiped }: ReportOptions): string {
+  const open = findings.filter(({ accepted }) => !accepted);
+  const showsSeen = isPiped === true || open.length < findings.length;
+  return formatBlock(findings, {
+    seen: showsSeen ? findings.map(describeSeen) : [],
+    why: isPiped ? open.slice(0, 1).map(({ harm }) => harm) : [],
+    fix: [...new Set(open.map(({ fix }) => fix))],
+  });
 }
 
 /**
@@ -238,6 +242,8 @@ interface ReportOptions {
   readonly all?: boolean | undefined;
   /** print every step of every finding, and none of the runbook's stages */
   readonly steps?: boolean | undefined;
+  /** give every finding its lines `Seen:` and `Why:`, which scripts may search for */
+  readonly isPiped?: boolean | undefined;
   /** the installation that has the cluster; absent for the review of a folder */
   readonly home?: string | undefined;
 }
@@ -253,20 +259,23 @@ const formatAllSteps = (review: Review, home?: string): string[] => [
 const hasHiddenSteps = ({ accepted, fails, steps, runbookSteps }: ReviewFinding): boolean =>
   !accepted && steps.length > 0 && (!fails || runbookSteps !== undefined);
 
-function formatNeededSteps(review: Review, home?: string): string[] {
+function formatNeededSteps(review: Review, options: ReportOptions): string[] {
   const short = shortenSteps(review);
   const blocks = groupByRule(short).map((findings) =>
-    findings.some(({ fails }) => fails) ? formatFindings(findings) : formatBriefly(findings),
+    findings.some(({ fails }) => fails)
+      ? formatFindings(findings)
+      : formatBriefly(findings, options),
   );
   const hint = review.findings.some(hasHiddenSteps) ? [MORE_STEPS] : [];
-  return [...explainRemedies(short, home), ...blocks, ...hint];
+  return [...explainRemedies(short, options.home), ...blocks, ...hint];
 }
 
-export function formatReview(review: Review, { all, steps, home }: ReportOptions = {}): string {
+export function formatReview(review: Review, options: ReportOptions = {}): string {
+  const { all, steps, home } = options;
   const entries = Object.entries(review.summary).map(
     ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );
-  const findings = steps ? formatAllSteps(review, home) : formatNeededSteps(review, home);
+  const findings = steps ? formatAllSteps(review, home) : formatNeededSteps(review, options);
   const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];
   const end = [...(review.passed ? [] : [explainFailure(review)]), formatClosing(review)];
   return [

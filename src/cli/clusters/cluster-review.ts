@@ -73,7 +73,8 @@ export async function review(options: ReviewOptions): Promise<number> {
     certificates,
     accepted,
   });
-  const formatted = formatReview(result, { all: options.all, steps: options.steps, home });
+  const isPiped = !process.stdout.isTTY;
+  const formatted = formatReview(result, { all: options.all, steps: options.steps, home, isPiped });
   printResult(options, result, formatted);
   addTextToJobSummary('Cluster review', formatted);
   if (report !== undefined) writeReport(report, result);

@@ -146,3 +146,11 @@ test('--steps prints the steps for any number of keys', async () => {
   const text = formatReview(await reviewWith({ keys: cli({ matched_keys }) }), { steps: true });
   expect(text.match(/key set-attribute/g)).toHaveLength(13);
 });
+
+test('advice keeps its lines Seen and Why only in a pipe, and has no steps in either', async () => {
+  const result = await reviewWith(ADVICE['one zone']);
+  expect(formatReview(result)).toMatch(/^Advice \[.+\n {2}Fix: +\D.+\n\n/m);
+  expect(formatReview(result, { isPiped: true })).toMatch(
+    /^Advice \[.+\n {2}Seen: .+\n {2}Why: .+\n {2}Fix: +\D.+\n\n/m,
+  );
+});
