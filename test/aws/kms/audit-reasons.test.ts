@@ -57,7 +57,7 @@ test('the audit log explains mistakes with an RSA key', async () => {
     [KeyId, OAEP, foreign.subarray(1), 'this one has 255 bytes'],
     [KeyId, OAEP, Buffer.from(foreign.toString('base64')), 'base64 text'],
     [KeyId, undefined, foreign, 'the encryption algorithm is SYMMETRIC_DEFAULT'],
-    [undefined, OAEP, foreign, 'does not name its key'],
+    [undefined, OAEP, foreign, 'does not name its key. Pass KeyId'],
     [undefined, undefined, foreign, 'has the length of an RSA ciphertext'],
     [undefined, undefined, foreign.subarray(1), 'not a complete Keyspan ciphertext'],
   ] as const;

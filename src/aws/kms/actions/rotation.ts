@@ -178,9 +178,7 @@ async function getKeyRotationStatus(
   kms: KmsContext,
   request: KmsRequest<'GetKeyRotationStatus'>,
 ): Promise<KmsResponse> {
-  const found = findAuthorized(kms, request);
-  if (!request.call.isPassive) await kms.waits?.poll(listRotationSteps(kms, found));
-  const key = kms.records.key(found.account, found.region, found.id) ?? found;
+  const key = await pollRotation(kms, request);
   // an imported key has a status while it has material that can be rotated on demand
   const isRotatableImport =
     key.origin === 'EXTERNAL' && isSymmetric(key) && key.imported?.isComplete;
@@ -215,12 +213,22 @@ export async function rotateDueKey(kms: KmsContext, due: DueKey, call: Call): Pr
   });
 }
 
+/** Finds the key, and counts the request as a poll of its on-demand rotation, which may end it. */
+async function pollRotation(
+  kms: KmsContext,
+  request: KmsRequest<'GetKeyRotationStatus' | 'ListKeyRotations'>,
+): Promise<StoredKey> {
+  const found = findAuthorized(kms, request);
+  if (!request.call.isPassive) await kms.waits?.poll(listRotationSteps(kms, found));
+  return kms.records.key(found.account, found.region, found.id) ?? found;
+}
+
 async function listKeyRotations(
   kms: KmsContext,
   request: KmsRequest<'ListKeyRotations'>,
 ): Promise<KmsResponse> {
   const { IncludeKeyMaterial, Limit = LIST_LIMIT, Marker } = request.params;
-  const key = findAuthorized(kms, request);
+  const key = await pollRotation(kms, request);
   const after = readMarker(Marker);
   const all = kms.records.materials(key);
   const begin = after === undefined ? 0 : all.findIndex((material) => material.id === after) + 1;

@@ -116,7 +116,9 @@ function diagnoseForeign(blob: Uint8Array, { action }: KmsRequest): string {
 
 /** An RSA ciphertext is plain OAEP, so only its length can be checked. */
 function diagnoseRsa(blob: Uint8Array, keyId: string | undefined): string {
-  if (keyId === undefined) return 'an RSA ciphertext does not name its key, so the request must';
+  if (keyId === undefined) {
+    return 'an RSA ciphertext does not name its key. Pass KeyId, or SourceKeyId to ReEncrypt';
+  }
   if (!hasModulusLength(blob)) {
     const { length } = blob;
     return `an RSA ciphertext is as long as the key's modulus, but this one has ${length} bytes`;

@@ -32,6 +32,13 @@ test('a rotation in progress survives a restart, and follows snapshots', async (
     expect(await countRotations()).toBe(1);
   });
 
+  await step('polling the list of rotations ends it too', async () => {
+    const other = { KeyId: (await kms.createKey()).KeyMetadata?.KeyId };
+    await kms.rotateKeyOnDemand(other);
+    expect((await kms.listKeyRotations(other)).Rotations).toHaveLength(0);
+    expect((await kms.listKeyRotations(other)).Rotations).toHaveLength(1);
+  });
+
   await step('a snapshot from before it undoes it', async () => {
     const { id } = await callOperator(daemon.home, 'SnapshotTake', {});
     await kms.rotateKeyOnDemand({ KeyId });
