@@ -408,7 +408,10 @@ check_key_material() {
   if ! is_listed "$NEW"; then
     object "Not seen: the material of $1. Export the password of an admin of $NEW who is unlocked and has no second factor."
   elif ! lacks_material "$1"; then
-    return 0
+    # Without the old cluster's list, only a label would vouch for the material.
+    if [[ $QUESTION == go ]] && ! is_listed "$OLD"; then
+      object "Not seen: whether the material of $1 is that of $OLD. Export the password of one of its admins, or make the key usable for a trial."
+    fi
   elif ! is_in_doubt "$2" || [[ -n $(find_material "$OLD" "$1") ]]; then
     report_missing_material "$1"
   elif [[ $QUESTION == go ]] && ! is_listed "$OLD"; then

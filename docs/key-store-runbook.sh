@@ -175,7 +175,8 @@ create_tagged() {
   # AWS sets its own tags, and refuses them in a request.
   tags=$(jq -c --arg key "$TAG" --arg purpose "$1" \
     'map(select(.Key != $key and (.Key | startswith("aws:") | not)) | .Value //= "") + [{Key: $key, Value: $purpose}]' <<< "$2")
-  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:3}"
+  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:3}" ||
+    fail 'Could not create the cluster. If the AWS CLI does not know the option --mode, it is too old.'
 }
 
 # The CloudHSM CLI

@@ -65,6 +65,8 @@ then
   print_trial $own > .key-trials
   mv .key-trials key-trials.json
   rm -f .kms-error
+else
+  rm key-trials.json
 fi`;
 
 /** It comes last, because it ends the script where a cluster or a login can show no more. */
@@ -111,8 +113,9 @@ set -eu
 cluster=${id}
 try_keys=\${TRY_KEYS:-yes}
 case $try_keys in yes | no) ;; *) echo 'TRY_KEYS must be yes or no.' >&2; exit 2 ;; esac
-# A review must not take the trial of an earlier run for that of this one.
-rm -f key-trials.json
+# A review must not take the trial of an earlier run for that of this one. If this run is
+# interrupted, the empty file tells the review that the trial is incomplete.
+: > key-trials.json
 describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }
 describe --output json > clusters.json
 if ! grep -q '"ClusterId"' clusters.json; then

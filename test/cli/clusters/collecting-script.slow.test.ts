@@ -1,6 +1,6 @@
 // @module-tag aws-cli
 // The collecting script tries a key store's keys, with plain sh and the real AWS CLI.
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
@@ -109,8 +109,8 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
     expect(await refuse('ThrottlingException')).toMatchObject({ result: 'not checked' });
   });
 
-  await step('a run that stops early leaves no trial', async () => {
+  await step('a run that stops early leaves an empty trial', async () => {
     await expect(collect('REFUSED=describe-clusters CODE=Expired')).rejects.toThrow('Expired');
-    expect(existsSync(at('collected/key-trials.json'))).toBe(false);
+    expect(readFileSync(at('collected/key-trials.json'), 'utf8')).toBe('');
   });
 });

@@ -210,6 +210,8 @@ async function varyAccepted(clusters: Clusters, arn: string, erins: string): Pro
     expectAnswer(await compare(vary({ ...disabled, ...lost }, id)), 1, missing);
     const unseen = await compare({ ...vary(disabled, arn), PASSWORD_OF_ADMIN: '' });
     expectAnswer(unseen, 1, `Not seen: the material of ${arn}`);
+    const lockout = { ...disabled, [`user list*${old.id}`]: editUser('admin', LOCK) };
+    expectAnswer(await compare(vary(lockout, id)), 1, `whether the material of ${arn} is that of`);
     const noStore = { 'key-stores': '.CustomKeyStores = []', ...lost };
     const { BREAKAGE, ...variables } = vary(noStore, id);
     const logIn = `[[ $call != *'--max-items 1 '* ]] || { ${answerWith({})}; }`;

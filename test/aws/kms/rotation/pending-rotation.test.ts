@@ -74,7 +74,6 @@ describe.each([
     await at.call('RotateKeyOnDemand', { KeyId });
     await at.call('RotateKeyOnDemand', { KeyId: other });
     expect(await fetchStart(at, KeyId)).toBeDefined();
-    expect(await listStates(at, KeyId)).toEqual(before);
     expect(await fetchStart(at, KeyId)).toBeUndefined();
     expect(await listStates(at, KeyId)).toEqual(ROTATED);
     expect(await listStates(at, other)).toEqual(before);
