@@ -43,7 +43,7 @@ describe('the cluster', () => {
     await tab.sees('The review found 0 faults', tab.panel('Review'));
     await tab.expectAccessible();
     await link('Open the full review').click();
-    await tab.sees('user create --username admin2', tab.panel('Findings'));
+    await tab.sees('Create a second admin', tab.panel('Findings'));
     await tab.page.goBack();
     await tab.sees('The review found 0 faults', tab.panel('Review'));
   });

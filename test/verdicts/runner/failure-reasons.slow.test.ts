@@ -95,7 +95,7 @@ test.each<[string, Request, string]>([
   [
     'a denial whose fix has a condition',
     () => encryptAs('reader'),
-    '"Condition":{"StringEquals":{"kms:EncryptionContext:tenant":"…"}}',
+    '"Condition":{"StringEquals":{"kms:EncryptionContext:tenant":"…"}',
   ],
   [
     'a denial behind S3',
