@@ -12,7 +12,7 @@ import { hasWorkingIdentity } from '../token/cryptography/identity.js';
 import { findMaskingKeys, type MaskingKeys } from '../token/keys/masking-keys.js';
 import type { JoinKey } from '../token/keys/masking-transport.js';
 import { destroyObject, listAllData } from '../token/objects.js';
-import type { Handle, Token } from '../token/token.js';
+import type { Token } from '../token/token.js';
 import { TokenFiles } from '../token/token-files.js';
 import type { HsmAuditLog } from './audit-log.js';
 import type { newClusterKey } from './cluster-key.js';
@@ -80,8 +80,6 @@ export interface Installed {
   readonly handle: Uint8Array;
   /** computed with the token object */
   readonly proof: Uint8Array;
-  /** a working copy, which the receiver must keep or destroy */
-  readonly hot?: Handle;
 }
 
 /**

@@ -9,7 +9,7 @@ import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Install, Installed, UnmaskedKey, WrappedRsa, GenerateRsa } from './hsm.js';
 import type { MaskingContext } from './masking.js';
-import { writeCopyForUse } from './write-copy.js';
+import { writeCopy } from './write-copy.js';
 
 type Result = Installed | WrappedRsa;
 
@@ -121,13 +121,9 @@ export class Installer {
   readonly generateRsa: GenerateRsa = async (make, deadline) =>
     (await this.#generating.request({ make }, deadline)) as WrappedRsa;
 
-  /**
-   * Only these first keys get a working copy at once. Thousands of keys that may never be used
-   * would cost 9 KiB each on every HSM.
-   */
   #writeHere(key: UnmaskedKey): Installed {
     const begin = monotonicOfProcess();
-    const installed = writeCopyForUse(this.#masking(), key);
+    const installed = writeCopy(this.#masking(), key);
     this.#writingMs += monotonicOfProcess() - begin;
     if (this.#writingMs > WRITING_BEFORE_THREAD_MS) this.#writing.start();
     return installed;

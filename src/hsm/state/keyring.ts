@@ -321,20 +321,10 @@ export class Keyring {
       if (this.#random() * MISSES_PER_COPY >= 1) return entry.handle;
       this.#evictCopy(this.#leastUsed());
     }
-    return this.#keepCopy(entry, this.#copy(entry));
-  }
-
-  /** Takes over the working copy of a key that was just added. It never evicts another copy. */
-  adoptCopy(entry: KeyEntry, hot: Handle): void {
-    if (this.#hot.length < LIMITS.hsm_hot_keys_max) this.#keepCopy(entry, hot);
-    else destroyObject(this.#token, hot);
-  }
-
-  #keepCopy(entry: KeyEntry, hot: Handle): Handle {
-    entry.hot = hot;
+    entry.hot = this.#copy(entry);
     entry.place = this.#hot.length;
     this.#hot.push(entry);
-    return hot;
+    return entry.hot;
   }
 
   #copy({ handle, record }: KeyEntry): Handle {

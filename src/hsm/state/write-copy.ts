@@ -1,7 +1,6 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { AES_256 } from '../token/key-kind.js';
-import { storeWorkingCopy, unwrapToToken, unwrapWorkingCopy } from '../token/keys/wrapping.js';
+import { unwrapToToken } from '../token/keys/wrapping.js';
 import { destroyObject } from '../token/objects.js';
 import type { Handle, Token } from '../token/token.js';
 import { decodeKeyRecord, type KeyRecord } from '../authority/records.js';
@@ -24,24 +23,6 @@ export function writeCopy({ token, masking }: MaskingContext, key: UnmaskedKey):
   const named = { recordBytes: key.record, label: record.label };
   const handle = unwrapToToken(token, masking.wrap, key.blob, named, kind);
   return { handle, proof: proveOrDestroy(token, handle, record) };
-}
-
-/**
- * Like `writeCopy`. For a symmetric KMS key, it also returns the object in memory from which the
- * token's copy was made, so that the key's first use need not make a working copy.
- */
-export function writeCopyForUse(context: MaskingContext, key: UnmaskedKey): Installed {
-  const record = decodeKeyRecord(key.record);
-  if (record.kind !== 'aes-256') return writeCopy(context, key);
-  const { token, masking } = context;
-  const hot = unwrapWorkingCopy(token, masking.wrap, key.blob, AES_256);
-  try {
-    const handle = storeWorkingCopy(token, hot, { recordBytes: key.record, label: record.label });
-    return { handle, proof: proveOrDestroy(token, handle, record), hot };
-  } catch (error) {
-    destroyObject(token, hot);
-    throw error;
-  }
 }
 
 /** Computes a token object's proof, and destroys the object unless it matches the record. */

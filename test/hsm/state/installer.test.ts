@@ -47,14 +47,6 @@ test('an HSM writes its first keys on the main thread, and later ones on a worke
   expect(await keys()).toBe(opened.length);
 });
 
-test('a new key has one working copy, before and after its first use', async () => {
-  const hotKeys = async (): Promise<number> => (await client.ask<'info'>('info', {})).hotKeys;
-  const made = [await client.newKey(session), await client.newKey(session)];
-  expect(await hotKeys()).toBe(2);
-  for (const { keyId } of made) await client.encrypt(session, keyId, 'hello');
-  expect(await hotKeys()).toBe(2);
-});
-
 test('a key is not written after its deadline', async () => {
   let last: Uint8Array | undefined;
   // once the worker thread writes the keys, they queue behind each other

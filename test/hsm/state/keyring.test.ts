@@ -7,7 +7,7 @@ import { encodeKeyRecord } from '../../../src/hsm/authority/records.js';
 import { gcmDecrypt, gcmEncrypt } from '../../../src/hsm/token/cryptography/cipher.js';
 import { proveKey } from '../../../src/hsm/token/cryptography/mac.js';
 import { createMaskingKeys, type MaskingKeys } from '../../../src/hsm/token/keys/masking-keys.js';
-import { copyToSession, findObjects } from '../../../src/hsm/token/objects.js';
+import { findObjects } from '../../../src/hsm/token/objects.js';
 import type { Handle } from '../../../src/hsm/token/token.js';
 import {
   generateSessionKey,
@@ -165,21 +165,6 @@ describe('a keyring', () => {
     expect([...kept, HOT + 1].map(isHot)).toEqual([false, true, true, true]);
     expect(keyring.hotSize).toBe(HOT);
     expect(sessionObjects()).toBe(HOT);
-    for (const id of ids) keyring.delete(id);
-    expect([keyring.hotSize, sessionObjects()]).toEqual([0, 0]);
-  });
-
-  test('adopts working copies while there is room, and destroys the others', () => {
-    const ids = Array.from({ length: HOT + 2 }, () => store().id);
-    const keyring = Keyring.load(fixture.token, { random: () => 0.5 });
-    const isAdopted = ids.map((id) => {
-      const entry = getEntry(keyring, id);
-      const hot = copyToSession(fixture.token, entry.handle);
-      keyring.adoptCopy(entry, hot);
-      return keyring.working(entry).equals(hot);
-    });
-    expect(isAdopted).toEqual([true, true, true, true, false, false]);
-    expect([keyring.hotSize, sessionObjects()]).toEqual([HOT, HOT]);
     for (const id of ids) keyring.delete(id);
     expect([keyring.hotSize, sessionObjects()]).toEqual([0, 0]);
   });

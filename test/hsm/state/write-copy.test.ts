@@ -3,16 +3,15 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { newClusterId, newHsmKeyId, newMaskingKeyId } from '../../../src/core/ids.js';
-import { CKA } from '../../../src/core/pkcs11.js';
 import { encodeKeyRecord } from '../../../src/hsm/authority/records.js';
 import type { MaskingContext } from '../../../src/hsm/state/masking.js';
-import { writeCopy, writeCopyForUse } from '../../../src/hsm/state/write-copy.js';
+import { writeCopy } from '../../../src/hsm/state/write-copy.js';
 import { proveKey } from '../../../src/hsm/token/cryptography/mac.js';
 import { AES_256 } from '../../../src/hsm/token/key-kind.js';
 import { importKey } from '../../../src/hsm/token/keys/key-transport.js';
 import { createMaskingKeys } from '../../../src/hsm/token/keys/masking-keys.js';
 import { generateSessionKey, wrapKey } from '../../../src/hsm/token/keys/wrapping.js';
-import { findObjects, readAttributes } from '../../../src/hsm/token/objects.js';
+import { findObjects } from '../../../src/hsm/token/objects.js';
 import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { listKeys } from '../../support/hsm/token-state.js';
@@ -39,10 +38,10 @@ function newKey() {
 
 const countObjects = (): number => findObjects(fixture.token, []).length;
 
-describe.each([writeCopy, writeCopyForUse])('$name', (write) => {
+describe('writeCopy', () => {
   test('stores keys that survive a restart, and are encrypted in their files', () => {
     const keys = [newKey(), newKey()];
-    for (const key of keys) expect(write(context, key).proof).toEqual(key.proof);
+    for (const key of keys) expect(writeCopy(context, key).proof).toEqual(key.proof);
     fixture.restart();
     const files = readdirSync(fixture.directory, { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.object'))
@@ -59,7 +58,7 @@ describe.each([writeCopy, writeCopyForUse])('$name', (write) => {
   test('leaves nothing of a key that its record does not describe', () => {
     const mixed = { record: newKey().record, blob: newKey().blob };
     const before = countObjects();
-    expect(() => write(context, mixed)).toThrow(refused('HsmKeyUnproven'));
+    expect(() => writeCopy(context, mixed)).toThrow(refused('HsmKeyUnproven'));
     expect(countObjects()).toBe(before);
   });
 
@@ -69,20 +68,7 @@ describe.each([writeCopy, writeCopyForUse])('$name', (write) => {
     const copy = token.copy.bind(token);
     vi.spyOn(token, 'copy').mockImplementation((_handle, changes) => copy(other, changes));
     const before = countObjects();
-    expect(() => write(context, key)).toThrow(refused('HsmKeyUnproven'));
+    expect(() => writeCopy(context, key)).toThrow(refused('HsmKeyUnproven'));
     expect(countObjects()).toBe(before);
   });
-});
-
-test('both ways store the same object', () => {
-  const key = newKey();
-  const types = [
-    [CKA.CLASS, CKA.KEY_TYPE, CKA.TOKEN, CKA.PRIVATE, CKA.ID, CKA.LABEL, CKA.CHECK_VALUE],
-    [CKA.SENSITIVE, CKA.EXTRACTABLE, CKA.WRAP_WITH_TRUSTED],
-    [CKA.ENCRYPT, CKA.DECRYPT, CKA.SIGN, CKA.VERIFY, CKA.WRAP, CKA.UNWRAP, CKA.DERIVE],
-  ].flat();
-  const [plain, forUse] = [writeCopy, writeCopyForUse].map((write) =>
-    readAttributes(fixture.token, Buffer.from(write(context, key).handle), types),
-  );
-  expect(forUse).toEqual(plain);
 });

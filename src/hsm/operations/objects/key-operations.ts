@@ -153,11 +153,9 @@ async function install(
   key: UnmaskedKey,
   deadline: Deadline,
 ): Promise<HsmResults['insert']> {
-  const { handle, proof, hot } = await hsm.install(key, deadline);
+  const { handle, proof } = await hsm.install(key, deadline);
   const record = decodeKeyRecord(key.record);
-  const { keyring } = hsm.member;
-  const entry = keyring.add(record, Buffer.from(handle), 'good');
-  if (hot) keyring.adoptCopy(entry, hot);
+  hsm.member.keyring.add(record, Buffer.from(handle), 'good');
   return { keyId: record.id, revision: record.revision, proof };
 }
 

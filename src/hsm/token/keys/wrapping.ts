@@ -1,7 +1,6 @@
 import { asBuffer } from '../../../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { CKA } from '../../../core/pkcs11.js';
 import { attempt, tokenError } from '../ckr.js';
 import { undecryptable } from '../cryptography/undecryptable.js';
 import { moveToToken } from '../objects.js';
@@ -13,11 +12,6 @@ import type { Handle, Token } from '../token.js';
 
 /** the longest wrapped key, RSA-4096, takes about 2.4 KiB */
 const WRAPPED_MAX_BYTES = 8 * 1024;
-
-interface StoredAttributes {
-  readonly recordBytes: Uint8Array;
-  readonly label: string;
-}
 
 /**
  * Generates an AES-256 key as a session object, with the attributes of a token object. Takes 30 µs.
@@ -49,33 +43,15 @@ export function unwrapToToken(
   token: Token,
   unwrapping: Handle,
   blob: Uint8Array,
-  attributes: StoredAttributes,
+  attributes: { readonly recordBytes: Uint8Array; readonly label: string },
   kind: KeyKind = AES_256,
 ): Handle {
-  checkRecordLength(attributes);
-  const template = storedKey(kind, { place: 'session', ...attributes });
-  return moveToToken(token, unwrapInMemory(token, unwrapping, blob, template));
-}
-
-/**
- * Copies a working copy to a private token object, like the one that `unwrapToToken` creates. The
- * working copy stays.
- */
-export function storeWorkingCopy(token: Token, hot: Handle, attributes: StoredAttributes): Handle {
-  checkRecordLength(attributes);
-  const changes = [
-    { type: CKA.TOKEN, value: true },
-    { type: CKA.PRIVATE, value: true },
-    { type: CKA.ID, value: asBuffer(attributes.recordBytes) },
-    { type: CKA.LABEL, value: attributes.label },
-  ];
-  return token.write(() => token.copy(hot, changes));
-}
-
-function checkRecordLength({ recordBytes }: StoredAttributes): void {
+  const { recordBytes } = attributes;
   if (recordBytes.length === 0 || recordBytes.length > LIMITS.hsm_record_max_bytes) {
     throw new KeyspanError('HsmBadFrame', "the length of the key's record is out of range");
   }
+  const template = storedKey(kind, { place: 'session', ...attributes });
+  return moveToToken(token, unwrapInMemory(token, unwrapping, blob, template));
 }
 
 /** Like `unwrapToToken`, but creates a session object. */
@@ -96,18 +72,8 @@ export function unwrapToSession(
  * @param maskWrap the trusted key that may wrap all users' keys
  */
 export function workingCopy(token: Token, maskWrap: Handle, key: Handle, kind: KeyKind): Handle {
-  return unwrapWorkingCopy(token, maskWrap, wrapKey(token, maskWrap, key), kind);
-}
-
-/** Like `workingCopy`, for a key that is already wrapped. */
-export function unwrapWorkingCopy(
-  token: Token,
-  maskWrap: Handle,
-  blob: Uint8Array,
-  kind: KeyKind,
-): Handle {
   const template = asPublicObject(storedKey(kind, { place: 'session' }));
-  return unwrapInMemory(token, maskWrap, blob, template);
+  return unwrapInMemory(token, maskWrap, wrapKey(token, maskWrap, key), template);
 }
 
 /** Whether `unwrapping` can unwrap the blob. Nothing is written to the token. */
