@@ -1,5 +1,5 @@
 import { adviseOnCondition } from '../../../protocol/aws/condition-advice.js';
-import { warnOfKeyId } from '../../../protocol/aws/key-id-advice.js';
+import { omitAliasCondition, warnOfKeyId } from '../../../protocol/aws/key-id-advice.js';
 import type {
   ExplainedPart,
   ExplainedStatement,
@@ -115,7 +115,8 @@ function Fix({
   principal,
   onAdd,
 }: { fix: PolicyFix; principal: string } & Pick<DecisionProps, 'onAdd'>) {
-  const { Effect, Principal = { AWS: principal }, Action, Condition } = fix.statement;
+  const { Effect, Principal = { AWS: principal }, Action } = fix.statement;
+  const Condition = omitAliasCondition(fix.statement.Condition);
   const text = JSON.stringify(fix.statement, null, 2);
   // within one account, a key policy can allow whatever an IAM policy can
   const isForKms = [Action].flat().every((name) => name.startsWith('kms:'));
