@@ -1,7 +1,8 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** Small files that run for minutes. */
-const LONG = /terraform|\/(?:archive-damage|examples|kits|lab|operators|package|projects)\.slow/;
+const LONG =
+  /terraform|runbook|\/(?:archive-damage|examples|kits|lab|operators|package|projects)\.slow/;
 
 /**
  * Starts the longest files of each project first, so that no worker is idle at the end. In a fresh
