@@ -15,6 +15,7 @@
 # Any state that the script does not know to be sound means no. Name what is intended in ACCEPT, separated by spaces: KMS keys' ids or
 # ARNs, users' names, keys' references and HSMs' ids. Accepting a KMS key waives its trial, but never missing material. Accepting a
 # user does not accept that user's keys. A name that matches nothing is an error.
+# shellcheck disable=SC2016 # the variables in single quotes are jq's
 set -Eeuo pipefail
 export AWS_PAGER=
 unset CLOUDHSM_ROLE CLOUDHSM_PIN
