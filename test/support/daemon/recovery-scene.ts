@@ -62,7 +62,7 @@ export async function openScene(options = {}, daemon = DaemonFixture.ofTest()) {
       return async () => (await decrypt().catch(() => undefined))?.Plaintext === Plaintext;
     },
     /** Copies a folder of the home. @returns a function that stops the daemon and puts it back */
-    async save(folder: 'hsms' | 'store'): Promise<() => Promise<void>> {
+    async save(this: void, folder: 'hsms' | 'store'): Promise<() => Promise<void>> {
       const copy = join(temporaryDirectory(), folder);
       await daemon.down();
       cpSync(home[folder], copy, { recursive: true });
