@@ -168,14 +168,14 @@ find_tagged() {
       and ($subnets == "" or ([.SubnetMapping[]] | sort) == ([$subnets | splits(" +")] | sort))
     )) | max_by(.CreateTimestamp).ClusterId // ""'
 }
-# create_tagged PURPOSE TAGS OPTION…: prints the id of a new cluster in SUBNETS
+# create_tagged PURPOSE TAGS MODE OPTION…: prints the id of a new cluster in SUBNETS
 create_tagged() {
   local subnets tags
   read -ra subnets <<< "$SUBNETS"
   # AWS sets its own tags, and refuses them in a request.
   tags=$(jq -c --arg key "$TAG" --arg purpose "$1" \
     'map(select(.Key != $key and (.Key | startswith("aws:") | not)) | .Value //= "") + [{Key: $key, Value: $purpose}]' <<< "$2")
-  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:3}" ||
+  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$3" --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:4}" ||
     fail 'Could not create the cluster. If the AWS CLI does not know the option --mode, it is too old.'
 }
 
@@ -535,7 +535,7 @@ stage_cluster() {
     [[ -f folder-id ]] || remember folder-id "$(openssl rand -hex 8)"
     purpose="set up by $(< folder-id)"
     CLUSTER=$(BACKUP='' SUBNETS='' find_tagged "$purpose")
-    [[ -n $CLUSTER ]] || CLUSTER=$(create_tagged "$purpose" '[]' --mode FIPS)
+    [[ -n $CLUSTER ]] || CLUSTER=$(create_tagged "$purpose" '[]' FIPS)
     remember cluster-id "$CLUSTER"
   fi
   await "$CLUSTER" True cluster "State != 'CREATE_IN_PROGRESS'"
@@ -681,7 +681,7 @@ restore_like_cluster() {
     mode=$(newest_backup "Mode || 'FIPS'" backupIds="$BACKUP")
     mapfile -t options < <(field '(.BackupRetentionPolicy // empty | "--backup-retention-policy", "Type=DAYS,Value=\(.Value)"),
       (select(.NetworkType == "DUALSTACK") | "--network-type", "DUALSTACK")')
-    RESTORED=$(create_tagged "$1" "$(field '.TagList // []')" --source-backup-id "$BACKUP" --mode "$mode" "${options[@]}")
+    RESTORED=$(create_tagged "$1" "$(field '.TagList // []')" "$mode" --source-backup-id "$BACKUP" "${options[@]}")
     echo "Creating $RESTORED from $BACKUP."
   fi
   rm -f "backing-up-$CLUSTER"

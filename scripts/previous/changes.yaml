@@ -20,7 +20,9 @@ changes:
     test: the guide's examples run as printed
     failure: Create a second admin for another person
     reason: wording
-    why: Advice that does not fail the review has a fix of one line. --steps prints the earlier text.
+    why: >-
+      Advice that does not fail the review has a fix of one line.
+      --steps prints the earlier text.
   - file: test/verdicts/runner/failure-reasons.slow.test.ts
     test: a denial whose fix has a condition is explained without values
     failure: kms:ResourceAliases

@@ -18,18 +18,31 @@ const WRAPPER =
 /** These start the program itself, and not the shell's function. */
 const BYPASS = new RegExp(`(?:\\b(?:xargs|env|sudo|timeout|sh -c)\\b[^|;\\n]*| -- )${CALL.source}`);
 
-/** It is meant for the real AWS, so it must work without the variable. */
-const FOR_REAL_CLUSTERS = 'docs/compare-clusters.sh';
+/** These are meant for the real AWS, so they must work without the variable. */
+const COMPARISON = 'docs/compare-clusters.sh';
+const RUNBOOK = 'docs/key-store-runbook.sh';
+const FOR_REAL_CLUSTERS = [COMPARISON, RUNBOOK];
 
 test('the script for real clusters names the endpoint whenever the variable is set', () => {
-  const { text } = files.find(({ path }) => path === FOR_REAL_CLUSTERS);
+  const { text } = files.find(({ path }) => path === COMPARISON);
   expect(text.match(/^ *(?:attempt |command |timeout .*)?aws .*/gm)).toEqual([
     expect.stringContaining('${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}'),
   ]);
 });
 
+test('so does the runbook, whose calls all go through one function', () => {
+  const { text } = files.find(({ path }) => path === RUNBOOK);
+  expect(text.slice(0, text.search(CALL))).toMatch(
+    /^aws\(\) \{ command aws .* \$\{AWS_ENDPOINT_URL:\+--endpoint-url "\$AWS_ENDPOINT_URL"\}; \}$/m,
+  );
+  expect(text.match(/command aws /g)).toHaveLength(1);
+  expect(text).not.toMatch(BYPASS);
+});
+
 test('every page that calls aws first makes it name the endpoint', () => {
-  const calling = files.filter(({ path, text }) => path !== FOR_REAL_CLUSTERS && CALL.test(text));
+  const calling = files.filter(
+    ({ path, text }) => !FOR_REAL_CLUSTERS.includes(path) && CALL.test(text),
+  );
   expect(calling.length).toBeGreaterThan(5);
   const unsafe = calling.filter(
     ({ text }) => !WRAPPER.test(text.slice(0, text.search(CALL))) || BYPASS.test(text),
