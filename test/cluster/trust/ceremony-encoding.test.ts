@@ -19,9 +19,7 @@ const CLUSTER_NAME = [
   `310f300d060355040b0c06${hex('N3FIPS')}`,
   `3110300e06035504070c07${hex('SanJose')}`,
   `3133303106035504030c2a${hex('HSM:hsm-abcdefghij2:PARTN:1, for FIPS mode')}`,
-]
-  .join('')
-  .replace('308183', '308183');
+].join('');
 const EMULATED = `311b3019060355040a0c12${hex('Keyspan (emulated)')}`;
 const AWS_NAME = `302b${EMULATED}310c300a06035504030c03${hex('AWS')}`;
 const HARDWARE_NAME = `3030${EMULATED}3111300f06035504030c08${hex('Hardware')}`;
