@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events';
-import { Command as BaseCommand, InvalidArgumentError, Option } from 'commander';
+import { Command as BaseCommand, Option } from 'commander';
 import { expandTilde } from '../core/home-paths.js';
 import { STANDARD_OUTPUT } from '../terminal/file-target.js';
 
@@ -23,15 +23,12 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
 /** These verbs all accept `--yes`, so that nobody has to know which of them ask. */
 const DELETES = /^(?:delete|remove|wipe|clear|uninstall|untag|discard-\w+|down)$/;
 
-/** Gives `~` and an output's `-` the same meaning in every command. */
+/** Gives `~` and an output file's `-` the same meaning in every command. */
 function expandPath(option: Option, path: string): string {
   const isOutput = ['out', 'output'].includes(option.name());
+  if (isOutput && path === '-' && option.flags.endsWith('<file>')) return STANDARD_OUTPUT;
   // a shell does not expand `~` in `--option=~/file`
-  if (!isOutput || path !== '-') return expandTilde(path);
-  if (option.flags.endsWith('<file>')) return STANDARD_OUTPUT;
-  throw new InvalidArgumentError(
-    'A folder cannot go to standard output. For a folder named -, write ./-',
-  );
+  return expandTilde(path);
 }
 
 /** A command or a group of commands of `keyspan`. */

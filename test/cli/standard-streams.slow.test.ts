@@ -86,7 +86,6 @@ interface Output {
 
 const outputs = listOutputs(await loadProgram(['--all']));
 const ofFiles = outputs.filter(({ isFile }) => isFile).map(({ name }) => name);
-const ofFolders = outputs.filter(({ isFile }) => !isFile).map(({ name }) => name);
 
 test('the table has every command with an output file', () => {
   expect(Object.keys(WRITERS).toSorted()).toEqual(ofFiles.toSorted());
@@ -99,10 +98,10 @@ test.each(Object.entries(WRITERS))('%s writes - to standard output', async (name
   expect(files).toEqual([]);
 });
 
-test.each(ofFolders)('%s refuses - as its folder', async (name) => {
-  const { stdout, stderr, files } = await run(`keyspan ${name} --output -; echo $?`);
-  expect(stderr).toContain('./-');
-  expect([stdout, files]).toEqual(['252\n', []]);
+test('- is still the name of a folder, as in 0.11.0', async () => {
+  const issue = 'keyspan cert issue --principal arn:aws:iam::123456789012:root --out -';
+  const { stdout, stderr } = await run(`${issue} > /dev/null; ls ./-`);
+  expect(stdout, stderr).toContain('client.crt');
 });
 
 test('./- is a file', async () => {
