@@ -14,11 +14,12 @@ beforeEach(async () => {
 });
 afterEach(() => daemon?.[Symbol.asyncDispose]());
 
-/** Runs `keyspan clock` and returns its output. */
+const run = (...args: readonly string[]) =>
+  quickKeyspan(['clock', ...args], { home: daemon.home.root });
+
+/** Runs a `keyspan clock` command that destroys nothing, and returns its output. */
 async function clock(...args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await quickKeyspan(['clock', ...args], {
-    home: daemon.home.root,
-  });
+  const { code, stdout, stderr } = await run(...args);
   expect([code, stderr]).toEqual([0, '']);
   return stdout.toString();
 }
@@ -32,7 +33,10 @@ test('moving the simulated clock takes effect immediately, and persists', async 
   await client.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
   const first = await eventually(async () => (await backups())[0]?.id, 'the first backup');
   expect(await clock('show')).toMatch(/, the same as the machine's clock\n$/);
-  expect(await clock('advance', '13w')).toMatch(/, 91d ahead of the machine's clock \(/);
+  const advanced = await run('advance', '13w');
+  expect(advanced.code).toBe(0);
+  expect(advanced.stdout.toString()).toMatch(/, 91d ahead of the machine's clock \(/);
+  expect(advanced.stderr).toContain(first);
   // the effects are visible as soon as the command returns
   const { result } = await client.call('ListKeyRotations', { KeyId });
   expect(result['Rotations']).toHaveLength(1);
@@ -51,8 +55,8 @@ test('moving the simulated clock takes effect immediately, and persists', async 
 });
 
 test('the clock moves back only with force, which is audited', async () => {
-  await clock('advance', '13w');
-  const back = await quickKeyspan(['clock', 'reset'], { home: daemon.home.root });
+  expect((await run('advance', '13w')).code).toBe(0);
+  const back = await run('reset');
   expect(back).toMatchObject({ code: 254, stderr: expect.stringContaining('KeyspanRefused') });
   expect(await clock('advance', '--force', '--', '-1w')).toContain(', 84d ahead');
   expect(await clock('reset', '--force')).toMatch(/, the same as the machine's clock\n$/);
