@@ -5,14 +5,15 @@ import { Refusal } from './refusal.mjs';
 export const LIST = 'scripts/previous/changes.yaml';
 
 const FIELDS = ['file', 'test', 'failure', 'reason', 'why'];
-const REASONS = ['corrected', 'wording'];
+const REASONS = ['corrected', 'wording', 'moved'];
 
 function findMistake(entry) {
   const missing = FIELDS.find((name) => typeof entry?.[name] !== 'string' || !entry[name].trim());
   if (missing) return `needs a text in "${missing}"`;
   const unknown = Object.keys(entry).find((name) => !FIELDS.includes(name));
   if (unknown) return `has an unknown field "${unknown}"`;
-  return REASONS.includes(entry.reason) ? undefined : `needs the reason ${REASONS.join(' or ')}`;
+  if (REASONS.includes(entry.reason)) return undefined;
+  return `needs one of the reasons ${REASONS.join(', ')}`;
 }
 
 function parseList(text) {

@@ -19,7 +19,7 @@ changes:
   - file: test/cluster-review/runbook.slow.test.ts
     test: the guide's examples run as printed
     failure: Create a second admin for another person
-    reason: wording
+    reason: moved
     why: >-
       Advice that does not fail the review has a fix of one line.
       --steps prints the earlier text.

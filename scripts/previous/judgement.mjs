@@ -27,9 +27,17 @@ const covers = (entry, { file, test, error }) =>
 function findObjection(failure, changes, promised) {
   const entry = changes.find((change) => covers(change, failure));
   if (!entry) return `fails, and ${LIST} lacks it: ${failure.error.message.split('\n')[0]}`;
-  const lost = entry.reason === 'wording' ? findLostLine(failure.error, promised) : undefined;
-  return lost && `is listed as a change of wording, but scripts may rely on the line "${lost}"`;
+  if (entry.reason === 'corrected') return undefined;
+  const kept = entry.reason === 'moved' ? exceptStillShown(promised) : promised;
+  const lost = findLostLine(failure.error, kept);
+  return lost && `has the reason ${entry.reason}, but scripts may rely on the line "${lost}"`;
 }
+
+/** Tests run today's manual, so some command still prints each line that the manual shows. */
+const exceptStillShown = ({ stableLines, manualStarts, currentStarts }) => ({
+  stableLines,
+  manualStarts: manualStarts.filter((start) => !currentStarts.includes(start)),
+});
 
 /** An entry is not judged if its test was skipped, or if file names have left its file out. */
 function findStaleness(entry, { results, failures, chosen }) {

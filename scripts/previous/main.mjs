@@ -83,7 +83,8 @@ async function run(stage, countsPath, ...options) {
   await assembleStage({ root, stage, release });
   const results = runVitest(stage, tests, options);
   const manualStarts = listManualStarts(join(stage, RELEASED));
-  const promised = { stableLines: readStableLines(), manualStarts };
+  const currentStarts = listManualStarts(root);
+  const promised = { stableLines: readStableLines(), manualStarts, currentStarts };
   const judgement = judge(results, { changes, chosen, promised });
   printJudgement(judgement, release);
   const { passed, listed, failed, skipped } = judgement;

@@ -9,9 +9,11 @@ import { outputPattern } from '../../support/manual/walkthrough.js';
 
 const FILE = 'test/a.test.ts';
 const ENTRY = { file: FILE, test: 'one', failure: 'differs', reason: 'wording', why: 'Reworded.' };
+const currentStarts = listManualStarts(packageFile('.'));
 const promised = {
   stableLines: readStableLines(),
-  manualStarts: listManualStarts(packageFile('.')),
+  manualStarts: [...currentStarts, 'Removed:'],
+  currentStarts,
 };
 
 const toError = (message: string, expected = '', actual = '') => ({ message, expected, actual });
@@ -93,6 +95,16 @@ describe.each([
   ])('wording excuses a change from "%s" to "%s"', (was, now) => {
     expect(judgeChange(was, now)).toEqual([]);
   });
+
+  test.each([
+    ['  Fix:  Use a longer key.', 0],
+    ['Calls by program: openssl (3)', 0],
+    ["Removed: a line that today's manual lacks", 1],
+    ['Refused: a key (1 time) [key-size]', 1],
+    ['FAULT [hsm-degraded]: An HSM', 1],
+  ])('a move of "%s" behind an option meets %i objections', (line, objections) => {
+    expect(judgeChange(line, '', 'moved')).toHaveLength(objections);
+  });
 });
 
 test('a line with quotes is not lost just because vitest has escaped them', () => {
@@ -118,7 +130,7 @@ describe('the list', () => {
 
   test.each([
     [toList([ENTRY], '0.8.0'), 'Set "since" to 0.9.0, and empty the list'],
-    [toList([{ ...ENTRY, reason: 'flaky' }]), 'needs the reason corrected or wording'],
+    [toList([{ ...ENTRY, reason: 'flaky' }]), 'needs one of the reasons corrected, wording, moved'],
     [toList([{ ...ENTRY, failure: '' }]), 'needs a text in "failure"'],
     [toList([ENTRY, { ...ENTRY, skip: 'yes' }]), /Entry 2 .* unknown field "skip"/],
     ['', 'needs a list'],
