@@ -2,7 +2,10 @@
 // AWS's tools.
 import { REGION_QUERY } from '../../verdicts/review/outputs.js';
 
-/** Writes `collectedTrial` (src/verdicts/review/outputs.ts). The review ignores hidden files. */
+/**
+ * Writes `collectedTrial` (src/verdicts/review/outputs.ts). Its file has a name of its own, so that
+ * copying in an older key-trials.json cannot hide a failure. The review ignores hidden files.
+ */
 const KEY_TRIAL = String.raw`# Tries the KMS keys of the cluster's key store.
 # The AWS CLI fetches all pages of a list.
 kms() { aws kms "$@" --output text 2> .kms-error; }
@@ -63,10 +66,10 @@ if grep -q "\"$cluster\"" key-stores.json &&
   [ -n "$own" ]
 then
   print_trial $own > .key-trials
-  mv .key-trials key-trials.json
+  mv .key-trials collected-trials.json
   rm -f .kms-error
 else
-  rm key-trials.json
+  rm collected-trials.json
 fi`;
 
 /** It comes last, because it ends the script where a cluster or a login can show no more. */
@@ -115,7 +118,8 @@ try_keys=\${TRY_KEYS:-yes}
 case $try_keys in yes | no) ;; *) echo 'TRY_KEYS must be yes or no.' >&2; exit 2 ;; esac
 # A review must not take the trial of an earlier run for that of this one. If this run is
 # interrupted, the empty file tells the review that the trial is incomplete.
-: > key-trials.json
+rm -f key-trials.json
+: > collected-trials.json
 describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }
 describe --output json > clusters.json
 if ! grep -q '"ClusterId"' clusters.json; then

@@ -53,18 +53,22 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
   const script = await cluster.keyspan('cluster', 'review', cluster.id, '--commands');
   writeFileSync(at('collect.sh'), script);
 
-  // all runs share a folder, so each must replace the trial of the one before
-  async function collect(variables = '') {
-    await cluster.shell(`cd collected; rm -f ../calls
-      export CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:${PASSWORD}
-      ${variables} REAL_PATH=$PATH PATH=../shims:$PATH sh ../collect.sh`);
-    const uses = readFileSync(at('calls'), 'utf8').match(/generate-data-key/g)?.length ?? 0;
+  async function judge() {
     const review: Review = JSON.parse(
       await cluster.keyspan('cluster', 'review', at('collected'), '--json'),
     );
     const rule = review.rules.find(({ id }) => id === 'key-store-unfit');
     const findings = review.findings.filter((finding) => finding.rule === rule.id);
-    return { ...rule, findings, uses };
+    return { ...rule, findings };
+  }
+
+  // all runs share a folder, so each must replace the trials of the one before
+  async function collect(variables = '') {
+    await cluster.shell(`cd collected; rm -f ../calls
+      export CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:${PASSWORD}
+      ${variables} REAL_PATH=$PATH PATH=../shims:$PATH sh ../collect.sh`);
+    const uses = readFileSync(at('calls'), 'utf8').match(/generate-data-key/g)?.length ?? 0;
+    return { ...(await judge()), uses };
   }
 
   await step('two dead keys are two faults', async () => {
@@ -77,6 +81,14 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
     expect(readdirSync(at('collected')).filter((name) => name.startsWith('.'))).toEqual([]);
     const [command] = findings[0].steps[0].commands;
     await expect(cluster.shell(command)).rejects.toThrow('KMSInvalidStateException');
+  });
+
+  await step('an older trial, in which every key worked, does not hide them', async () => {
+    const { Keys: listed } = await cluster.kms('ListKeys', {});
+    const Keys = listed.map(({ KeyArn }) => ({ KeyArn, Result: 'working' }));
+    const KeyStoreTrials = [{ ...cluster.store, CloudHsmClusterId: cluster.id, Keys }];
+    writeFileSync(at('collected/key-trials.json'), JSON.stringify({ KeyStoreTrials }));
+    expect((await judge()).findings).toHaveLength(2);
   });
 
   await step('TRY_KEYS=no counts the keys, and uses none', async () => {
@@ -111,6 +123,6 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
 
   await step('a run that stops early leaves an empty trial', async () => {
     await expect(collect('REFUSED=describe-clusters CODE=Expired')).rejects.toThrow('Expired');
-    expect(readFileSync(at('collected/key-trials.json'), 'utf8')).toBe('');
+    expect(readFileSync(at('collected/collected-trials.json'), 'utf8')).toBe('');
   });
 });
