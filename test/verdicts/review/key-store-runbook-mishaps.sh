@@ -39,6 +39,14 @@ observe 'ca again' ca
 interrupt create-cluster cluster
 interrupt create-hsm cluster
 AWS_ROOT=manufacturer-root.crt observe 'cluster with a wrong root' cluster
+# The CA is offline, and at first signs the wrong request.
+mkdir offline
+mv ./*-ca.key offline
+observe 'cluster with an offline CA' cluster
+sign() { openssl x509 -req -days 3650 -CA issuing-ca.crt -CAkey offline/issuing-ca.key -passin env:CA_PASSPHRASE -set_serial 7; }
+openssl req -newkey rsa:2048 -nodes -subj /CN=other -keyout offline/other.key | sign > "$(cat cluster-id).crt"
+observe 'cluster with the certificate of another key' cluster
+sign < "$(cat cluster-id).csr" > "$(cat cluster-id).crt"
 interrupt initialize-cluster cluster
 observe 'cluster' cluster
 # A folder in place of Dave's public key stops the stage after two of the three registrations.
@@ -89,15 +97,16 @@ observe_store
 aws kms disable-key --key-id "$LATE"
 observe 'gate with a key that cannot be tried' gate
 observe 'retire with that key' retire
+ACCEPT="$LATE nobody" observe 'retire with a mistyped name' retire
+ACCEPT=$LATE interrupt delete-hsm retire
+observe 'retire without accepting the key again' retire
 aws kms enable-key --key-id "$LATE"
-interrupt delete-hsm retire
 interrupt delete-hsm retire
 interrupt delete-hsm retire
 observe 'retire' retire
 observe 'retire again' retire
 
-# Loses the material of one KMS key, as the tutorial on prototyping does.
-BACKUP=$(keyspan backup create --cluster "$NEW")
+# Loses the material of one KMS key, as the tutorial on prototyping does, and two other keys.
 keyspan key-store disconnect shop
 (
   # shellcheck source=/dev/null
@@ -108,7 +117,12 @@ keyspan key-store disconnect shop
   ask 'user change-password --username kmsuser --role crypto-user --approval approval.json' known123 known123
   log_out
 )
-CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN=kmsuser:known123 cloudhsm-cli key delete --cluster-id "$NEW" --filter attr.label="$LATE"
+as_kms_user() { CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN=kmsuser:known123 cloudhsm-cli "$@" --cluster-id "$NEW"; }
+create_key() { as_kms_user key generate-symmetric aes --key-length-bytes 32 --label "$1" | jq -r '.data.key."key-reference"'; }
+WANTED=$(create_key wanted)
+UNWANTED=$(create_key unwanted)
+BACKUP=$(keyspan backup create --cluster "$NEW")
+for label in "$LATE" wanted unwanted; do as_kms_user key delete --filter attr.label="$label"; done
 CLUSTER=$NEW observe 'store with a password that KMS lacks' store
 CLUSTER=$NEW observe 'store repeated' store
 try_key() { aws kms generate-data-key-without-plaintext --key-id "$LATE" --key-spec AES_256 > /dev/null && echo works || echo fails; }
@@ -116,8 +130,11 @@ echo "=> the key $(try_key)"
 empty_folder
 export CLUSTER=$NEW BACKUP
 interrupt create-cluster recover
-observe 'recover' recover
+REFERENCES=$WANTED observe 'recover' recover
 echo "=> the key $(try_key)"
+grep "^Not copied: the key $UNWANTED " "$OUTPUT"
+LISTED=$(CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:$PASSWORD_OF_ADMIN cloudhsm-cli key list --cluster-id "$NEW")
+echo "=> the other keys: $(jq -r '.data.matched_keys[].attributes["label"] | select(endswith("wanted"))' <<< "$LISTED" | xargs)"
 ADVICE=$(grep ' retire$' "$OUTPUT")
 : > "$REQUESTS"
 eval "$ADVICE"
