@@ -15,13 +15,18 @@ interface Trial {
   readonly keys: readonly TriedKey[];
   /** why the account's keys could not be listed */
   readonly listErrorCode: string | undefined;
+  /** whether the evidence has the trials of both scripts */
+  readonly isMerged: boolean;
 }
 
-/** If both scripts have a result for a key, the one that is later in this list counts. */
+/**
+ * If both scripts have a result for a key, the one that is later in this list counts. A trial has
+ * no date, so a key that worked in one of them makes up for nothing in the other.
+ */
 const RESULTS: readonly TriedKey['Result'][] = [
+  'working',
   'undescribed',
   'skipped',
-  'working',
   'untried',
   'failed',
   'missing',
@@ -62,14 +67,17 @@ function findTrial(given: Case, store: Store): Trial | undefined {
   const compared = findOutput(given, 'trials', store);
   const collected = findOutput(given, 'collectedTrials', store);
   if (!compared && !collected) return undefined;
+  // the collecting script has its own result for a key that the other may not use
+  const comparedKeys = (compared?.Keys ?? []).filter((key) => !collected || !isDenied(key.Reason));
   const byArn = new Map<string, TriedKey>();
-  for (const key of [...(compared?.Keys ?? []), ...(collected?.Keys ?? [])]) {
+  for (const key of [...comparedKeys, ...(collected?.Keys ?? [])]) {
     const other = byArn.get(key.KeyArn) ?? key;
     if (RESULTS.indexOf(key.Result) >= RESULTS.indexOf(other.Result)) byArn.set(key.KeyArn, key);
   }
   return {
     keys: [...byArn.values()].filter(({ Reason }) => Reason !== 'PendingDeletion'),
-    listErrorCode: compared ? undefined : collected?.ListError,
+    listErrorCode: collected?.ListError,
+    isMerged: compared !== undefined && collected !== undefined,
   };
 }
 
@@ -147,6 +155,8 @@ function* describeGaps({ keys }: Trial): Iterable<string> {
   }
 }
 
+const MAY_BE_OLD = 'A key that works only in key-trials.json does not count, as that may be old.';
+
 /** Says how many keys were not tried, or that the evidence does not give their number. */
 export function describeUntriedKeys(given: Case): string | undefined {
   const store = findOwnStore(given);
@@ -155,7 +165,10 @@ export function describeUntriedKeys(given: Case): string | undefined {
   const id = store.CustomKeyStoreId;
   const none = `The KMS keys of ${id} were not tried, and their number is unknown.`;
   if (!trial) return `${none} Collect the evidence again, with a new script from --commands.`;
-  if (trial.listErrorCode !== undefined)
-    return `${none} ListKeys has failed with ${trial.listErrorCode}.`;
-  return [...describeGaps(trial)].join(' ') || undefined;
+  const gaps =
+    trial.listErrorCode === undefined
+      ? [...describeGaps(trial)].join(' ')
+      : `${none} ListKeys has failed with ${trial.listErrorCode}.`;
+  if (!gaps) return undefined;
+  return trial.isMerged ? `${gaps} ${MAY_BE_OLD}` : gaps;
 }

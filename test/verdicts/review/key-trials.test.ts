@@ -72,9 +72,33 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
   ['a denied list', collected([], { ListError: DENIED }), 'passed', NOT_TRIED],
   ['a failed list', collected([], { ListError: 'UnknownError' }), 'not checked', NOT_TRIED],
   [
-    'a key that only one script may use',
-    { ...tried([WORKING]), ...collected([skipped(DENIED)]) },
+    'keys that worked only in a trial of unknown age',
+    { ...tried([WORKING, WORKING]), ...collected([skipped('TRY_KEYS'), skipped('Disabled')]) },
     'passed',
+    expect.stringMatching(/^2 KMS keys were not tried.* key-trials.json/),
+  ],
+  [
+    'a denied list, and a trial of unknown age',
+    { ...tried([WORKING]), ...collected([], { ListError: DENIED }) },
+    'passed',
+    NOT_TRIED,
+  ],
+  [
+    'a key that neither script may use',
+    { ...tried([untried(DENIED)]), ...collected([skipped(DENIED)]) },
+    'passed',
+    ONE_UNTRIED,
+  ],
+  [
+    'a key that only the collecting script may use',
+    { ...tried([untried(DENIED)]), ...collected([WORKING]) },
+    'passed',
+    undefined,
+  ],
+  [
+    'missing material of a key that the collecting script has skipped',
+    { ...tried([MISSING]), ...collected([skipped('Disabled')]) },
+    'fault',
     undefined,
   ],
   [
