@@ -82,7 +82,7 @@ object_unless_accepted() {
   fi
 }
 check_accepted() {
-  local name unmatched=() seen='no KMS key, user, key or HSM that the script has seen'
+  local name unmatched=() seen="no KMS key, user, HSM or application's key that the script has seen"
   for name in "${ACCEPTED_NAMES[@]}"; do
     case ${ACCEPTED[${name,,}]} in
       unmatched) unmatched+=("$name") ;;
@@ -432,7 +432,8 @@ try_kms_key() {
     [[ -n $reason ]] || stop_after_call "aws kms generate-data-key-without-plaintext has failed for $arn."
   fi
   # Without its material, a key fails with this error, and later becomes Unavailable. Both have other causes too.
-  if [[ $reason == KMSInvalidStateException || $reason == Unavailable ]] && lacks_material "$arn"; then
+  # A disabled key gives no such sign.
+  if [[ $reason =~ ^(KMSInvalidStateException|Unavailable|Disabled)$ ]] && lacks_material "$arn"; then
     echo "$arn missing" >> "$WORK/trials"
   else
     echo "$arn untried $reason" >> "$WORK/trials"

@@ -208,6 +208,7 @@ async function varyAccepted(clusters: Clusters, arn: string, erins: string): Pro
 
   await step('an accepted KMS key needs its material', async () => {
     expectAnswer(await compare(vary({ ...disabled, ...lost }, id)), 1, missing);
+    expect(clusters.readTrials()).toContainEqual({ KeyArn: arn, Result: 'missing', Reason: null });
     const unseen = await compare({ ...vary(disabled, arn), PASSWORD_OF_ADMIN: '' });
     expectAnswer(unseen, 1, `Not seen: the material of ${arn}`);
     const lockout = { ...disabled, [`user list*${old.id}`]: editUser('admin', LOCK) };
