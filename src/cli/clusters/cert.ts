@@ -23,7 +23,7 @@ export function define(program: Command): void {
     )
     .option(
       '--endpoint <url>',
-      "the AWS endpoint's URL for this client (http://HOST:PORT), " +
+      "the AWS endpoint's URL for this client, as http://HOST:PORT, " +
         'for example if Docker maps the port',
     )
     .option(
