@@ -674,6 +674,9 @@ restore_like_cluster() {
   if [[ -n $RESTORED ]]; then
     echo "An earlier run has created $RESTORED."
   else
+    if [[ -z $BACKUP ]] && is_gone && [[ $(newest_backup BackupId clusterIds="$CLUSTER") == None ]]; then
+      fail "There is no cluster $CLUSTER in $AWS_REGION, and no backup of it. Correct the id, or name a backup in BACKUP."
+    fi
     [[ -n $SUBNETS ]] || SUBNETS=$(field '[.SubnetMapping[]?] | join(" ")')
     [[ $SUBNETS == *' '* ]] || fail "The stage $STAGE needs SUBNETS, because $CLUSTER is not in $AWS_REGION, or has only one subnet."
     [[ -n $BACKUP ]] || choose_backup
@@ -685,12 +688,16 @@ restore_like_cluster() {
     echo "Creating $RESTORED from $BACKUP."
   fi
   rm -f "backing-up-$CLUSTER"
+}
+# start_restored ZONES: gives RESTORED an HSM in that many zones
+start_restored() {
   await "$RESTORED" ACTIVE on "$RESTORED" cluster State
-  on "$RESTORED" ensure_zones 2
+  on "$RESTORED" ensure_zones "$1"
 }
 stage_restore() {
   need CLUSTER "the old cluster's id"
   restore_like_cluster "replaces $CLUSTER"
+  start_restored 2
   [[ ${NEW_CLUSTER:-$RESTORED} == "$RESTORED" ]] || fail "The restored cluster is $RESTORED. Unset NEW_CLUSTER, and repeat the stage."
   remember "replacement-of-$CLUSTER" "$RESTORED"
   echo "$RESTORED is active, with HSMs in two zones. Add this machine to its security group, $(on "$RESTORED" field .SecurityGroup)."
@@ -759,6 +766,7 @@ stage_move() {
   IS_MOVING=yes
   need_both_clusters
   await_store
+  [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until this stage has connected it."
   case $(store_field .CloudHsmClusterId) in
     "$NEW_CLUSTER") ;;
     "$CLUSTER") switch_store ;;
@@ -775,6 +783,9 @@ stage_move() {
 run_gate() {
   # The store has the trust anchor, which an empty folder lacks.
   find_store CloudHsmClusterId "$NEW_CLUSTER" || find_store CloudHsmClusterId "$CLUSTER" || true
+  if [[ -s $WORK/store && $(store_field '.CloudHsmClusterId + " " + .ConnectionState') != "$NEW_CLUSTER CONNECTED" ]]; then
+    echo "The key store is not connected to $NEW_CLUSTER. The stage move connects it."
+  fi
   if (($(count_active_hsms) > 0)); then reach_keys; fi
   on "$NEW_CLUSTER" reach_keys
   on "$NEW_CLUSTER" find_admin
@@ -852,6 +863,7 @@ stage_recover() {
   CLONE=$RESTORED SOURCE=$RESTORED
   echo "$CLONE is temporary, and is billed until you delete it. When you have your keys back, run:"
   echo "  CLUSTER=$CLONE NEW_CLUSTER=$CLUSTER bash $0 retire"
+  start_restored 1
   require_clone "$CLONE"
   on "$CLONE" reach_keys
   on "$CLONE" need_admin
@@ -862,13 +874,15 @@ stage_recover() {
 
 finish() {
   local status=$?
+  # A signal can arrive while a function's output is redirected.
+  exec 1>&"$OWN_OUTPUT" 2>&"$OWN_ERRORS"
   rm -f "$WORK/kmsuser"
   if [[ -n $IS_MOVING ]]; then reconnect_after_failure; fi
   rm -rf "$WORK"
   exit "$status"
 }
 report_error() {
-  ((BASH_SUBSHELL > 0)) || echo "The stage $STAGE has stopped at line $1. Remove the cause, and repeat the stage." >&2
+  ((BASH_SUBSHELL > 0)) || echo "The stage $STAGE has stopped at line $2 of ${1##*/}. Remove the cause, and repeat the stage." >&2
   exit 2
 }
 
@@ -877,9 +891,10 @@ check_variables
 if [[ $* == ca ]]; then require_programs openssl; else require_programs aws cloudhsm-cli configure-cli jq openssl; fi
 WORK=$(mktemp -d)
 IS_MOVING=''
+exec {OWN_OUTPUT}>&1 {OWN_ERRORS}>&2
 trap finish EXIT
 trap 'exit 2' INT TERM HUP
-trap 'report_error "$LINENO"' ERR
+trap 'report_error "${BASH_SOURCE[0]}" "$LINENO"' ERR
 for STAGE; do
   say "$STAGE"
   "stage_$STAGE"

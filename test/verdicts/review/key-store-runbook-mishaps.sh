@@ -68,6 +68,8 @@ unset SUBNETS
 echo "=> quorums: $(cloudhsm-cli quorum token-sign list-quorum-values --cluster-id "$OLD" | jq -cS .data)"
 configure-cli remove-cluster --cluster-id "$OLD"
 empty_folder
+CLUSTER=cluster-aaaaaaaaaaa observe 'restore with a mistyped id' restore
+grep '^There is no cluster cluster-aaaaaaaaaaa ' "$OUTPUT"
 interrupt create-hsm restore
 interrupt create-cluster restore
 observe 'restore' restore
@@ -75,7 +77,11 @@ NEW=$(cat "replacement-of-$OLD")
 
 observe 'move without approvers' move
 cp "$SET_UP"/{carol,dave}.key .
+AT_REQUEST=disconnect-custom-key-store THEN='kill -TERM $RUNBOOK' observe 'move terminated' move
+grep "^$STORE is connected to $OLD" "$OUTPUT"
 interrupt disconnect-custom-key-store move
+observe 'retire while the store is down' retire
+grep 'The stage move connects it' "$OUTPUT"
 PASSWORD_OF_ADMIN=mistyped observe 'move with a wrong password' move
 observe_store
 # The first check has passed when this key is created, so only a second copy can bring it along.

@@ -61,11 +61,14 @@ test('after mistakes and interruptions, nothing is created twice or lost', async
     'keys: 0 create-alias create-key create-alias',
     'the set-up again: 0',
     'quorums: {"cluster":2,"quorum":2,"user":2}',
+    'restore with a mistyped id: 2',
     'restore killed at create-hsm: 137 create-hsm',
     'restore killed at create-cluster: 137 create-cluster',
     'restore: 0 create-hsm create-hsm',
     'move without approvers: 2',
+    'move terminated: 2 disconnect-custom-key-store connect-custom-key-store',
     'move killed at disconnect-custom-key-store: 137 disconnect-custom-key-store',
+    'retire while the store is down: 1',
     'move with a wrong password: 2 connect-custom-key-store',
     'the store: old CONNECTED',
     'move killed at update-custom-key-store: 137 ' +
@@ -87,10 +90,10 @@ test('after mistakes and interruptions, nothing is created twice or lost', async
       'disconnect-custom-key-store update-custom-key-store connect-custom-key-store',
     'the key fails',
     'recover killed at create-cluster: 137 create-cluster',
-    'recover: 0 create-hsm create-hsm',
+    'recover: 0 create-hsm',
     'the key works',
     'the other keys: wanted',
-    'the advised command: delete-hsm delete-hsm delete-cluster',
+    'the advised command: delete-hsm delete-cluster',
     'the store: new CONNECTED',
   ]);
   expect(printed).not.toContain('-rehearses');
