@@ -107,6 +107,7 @@ export const formatCommands = (id: string): string => `#!/bin/sh
 # Saves what "keyspan cluster review ." reads about ${id}, in the current folder.
 # It tries each KMS key of the cluster's key store with GenerateDataKeyWithoutPlaintext. That
 # counts as a use of the key, and CloudTrail logs it. To use no key, set TRY_KEYS=no.
+# In this folder, it replaces its earlier files, and removes key-trials.json.
 # It changes nothing else, and uses this shell's AWS account and region. On AWS, first run
 # configure-cli --cluster-id. For a cluster in Keyspan, first run: eval "$(keyspan env)"
 # Then set CLOUDHSM_ROLE and CLOUDHSM_PIN for a user of this cluster, or unset them for no login.
