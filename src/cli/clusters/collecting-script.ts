@@ -107,7 +107,6 @@ export const formatCommands = (id: string): string => `#!/bin/sh
 # Saves what "keyspan cluster review ." reads about ${id}, in the current folder.
 # It tries each KMS key of the cluster's key store with GenerateDataKeyWithoutPlaintext. That
 # counts as a use of the key, and CloudTrail logs it. To use no key, set TRY_KEYS=no.
-# In this folder, it replaces its earlier files, and removes key-trials.json.
 # It changes nothing else, and uses this shell's AWS account and region. On AWS, first run
 # configure-cli --cluster-id. For a cluster in Keyspan, first run: eval "$(keyspan env)"
 # Then set CLOUDHSM_ROLE and CLOUDHSM_PIN for a user of this cluster, or unset them for no login.
@@ -119,8 +118,9 @@ try_keys=\${TRY_KEYS:-yes}
 case $try_keys in yes | no) ;; *) echo 'TRY_KEYS must be yes or no.' >&2; exit 2 ;; esac
 # A review must not take the trial of an earlier run for that of this one. If this run is
 # interrupted, the empty file tells the review that the trial is incomplete.
-rm -f key-trials.json
 : > collected-trials.json
+[ ! -e key-trials.json ] ||
+  echo 'key-trials.json is from before this run. The review counts its failures, even old ones.' >&2
 describe() { aws cloudhsmv2 describe-clusters --filters clusterIds="$cluster" "$@"; }
 describe --output json > clusters.json
 if ! grep -q '"ClusterId"' clusters.json; then

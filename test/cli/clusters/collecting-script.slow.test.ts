@@ -1,6 +1,6 @@
 // @module-tag aws-cli
 // The collecting script tries a key store's keys, with plain sh and the real AWS CLI.
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
@@ -62,13 +62,18 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
     return { ...rule, findings };
   }
 
-  // all runs share a folder, so each must replace the trials of the one before
+  // all runs share a folder, so each must replace the trial of the one before
   async function collect(variables = '') {
     await cluster.shell(`cd collected; rm -f ../calls
       export CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:${PASSWORD}
       ${variables} REAL_PATH=$PATH PATH=../shims:$PATH sh ../collect.sh`);
     const uses = readFileSync(at('calls'), 'utf8').match(/generate-data-key/g)?.length ?? 0;
     return { ...(await judge()), uses };
+  }
+
+  function saveComparedTrial(Keys: object[]): void {
+    const KeyStoreTrials = [{ ...cluster.store, CloudHsmClusterId: cluster.id, Keys }];
+    writeFileSync(at('collected/key-trials.json'), JSON.stringify({ KeyStoreTrials }));
   }
 
   await step('two dead keys are two faults', async () => {
@@ -85,10 +90,15 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
 
   await step('an older trial, in which every key worked, does not hide them', async () => {
     const { Keys: listed } = await cluster.kms('ListKeys', {});
-    const Keys = listed.map(({ KeyArn }) => ({ KeyArn, Result: 'working' }));
-    const KeyStoreTrials = [{ ...cluster.store, CloudHsmClusterId: cluster.id, Keys }];
-    writeFileSync(at('collected/key-trials.json'), JSON.stringify({ KeyStoreTrials }));
+    saveComparedTrial(listed.map(({ KeyArn }) => ({ KeyArn, Result: 'working' })));
     expect((await judge()).findings).toHaveLength(2);
+  });
+
+  await step("the other script's trial stays, and its failures count", async () => {
+    const arns = dead.map((id) => `arn:aws:kms:r-1:1:key/${id}`);
+    saveComparedTrial(arns.map((KeyArn) => ({ KeyArn, Result: 'missing' })));
+    expect((await collect('TRY_KEYS=no')).findings).toHaveLength(2);
+    rmSync(at('collected/key-trials.json'));
   });
 
   await step('TRY_KEYS=no counts the keys, and uses none', async () => {

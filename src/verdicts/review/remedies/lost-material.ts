@@ -92,9 +92,9 @@ function recoverWithRunbook(plan: Plan, sources: Sources): void {
     }),
   ]);
   plan.add(
-    'Collect the evidence, and review this cluster again. If material is still missing, repeat ' +
-      'the stage with another backup. A key whose material is found nowhere stays a fault until ' +
-      'you schedule its deletion.',
+    'Collect the evidence in an empty folder, and review this cluster again. If material is ' +
+      'still missing, repeat the stage with another backup. A key whose material is found ' +
+      'nowhere stays a fault until you schedule its deletion.',
   );
 }
 
