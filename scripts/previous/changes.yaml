@@ -66,6 +66,8 @@ changes:
     why: The test shares its key store with the ones before, which have left it unrepaired.
   - file: test/operator/diagnosis/key-stores.slow.test.ts
     test: the cluster was deleted, and the daemon has restarted since
-    failure: keyspan cluster create --from-backup
+    failure: keyspan cluster
     reason: wording
-    why: The test shares its key store with the ones before, which have left it unrepaired.
+    why: >-
+      The test shares its key store with the ones before, which have left it unrepaired.
+      Depending on the timing, it gets other advice, or may not delete the cluster. It passes alone.
