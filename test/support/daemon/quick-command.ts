@@ -1,6 +1,8 @@
 import type { EventEmitter } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { runProgram } from '../../../src/cli/program.js';
+import { setAdvisedHome } from '../../../src/terminal/advised-home.js';
+import { errorStyle } from '../../../src/terminal/output.js';
 import { keyspan, type Outcome, type RunOptions } from './command.js';
 import { isArchiveTested } from './tested-copy.js';
 
@@ -30,6 +32,7 @@ async function run(
     changedEnvironment({ KEYSPAN_HOME: home, ...env }),
     replaced(process, 'stdin', stdin),
     ...emitters.map(keptListeners),
+    forgetOptions,
   ];
   const [stdout, stderr] = [captured(process.stdout), captured(process.stderr)];
   try {
@@ -41,6 +44,12 @@ async function run(
 }
 
 type Undo = () => void;
+
+/** A command keeps `--home` and `--json` until its process ends, for errors that come late. */
+function forgetOptions(): void {
+  setAdvisedHome(undefined);
+  Object.assign(errorStyle, { json: false, command: 'keyspan', isRemote: false });
+}
 
 function changedEnvironment(changes: Readonly<Record<string, string | undefined>>): Undo {
   const before = { ...process.env };
