@@ -74,6 +74,20 @@ async function whileStopped(one: Member, work: () => Promise<void>): Promise<voi
   await eventually(async () => one.channel, 'the HSM is active');
 }
 
+/**
+ * Simulates the loss of one type of request to this HSM.
+ * @returns the function that ends the loss
+ */
+function dropRequests(one: Member, type: string): () => void {
+  const ask = one.ask.bind(one);
+  const lossyAsk = (...asked: Parameters<typeof ask>): unknown =>
+    asked[0] === type ? Promise.reject(new Error('lost')) : ask(...asked);
+  one.ask = lossyAsk as typeof ask;
+  return () => void (one.ask = ask);
+}
+
+const dropRecordUpdates = (one: Member): (() => void) => dropRequests(one, 'record-apply');
+
 describe('a change of a record', () => {
   test('takes effect on every HSM before it is acknowledged', async () => {
     const key = await fixture.makeKeyEverywhere();
@@ -171,15 +185,6 @@ describe('an HSM that missed a change', () => {
     await fixture.clean();
   });
 
-  /** Simulates the loss of the frames that notify this HSM of a changed record. */
-  function dropRecordUpdates(one: Member): () => void {
-    const ask = one.ask.bind(one);
-    const lossyAsk = (...asked: Parameters<typeof ask>): unknown =>
-      asked[0] === 'record-apply' ? Promise.reject(new Error('lost')) : ask(...asked);
-    one.ask = lossyAsk as typeof ask;
-    return () => void (one.ask = ask);
-  }
-
   test('is not used for the key until it has the change, and is reported', async () => {
     const [other, key] = [await fixture.makeKeyEverywhere(), await fixture.makeKeyEverywhere()];
     await change(key, { share: [FRIEND] });
@@ -253,15 +258,14 @@ test("an HSM's newer record replaces the ledger's", async () => {
   await change(key, { unshare: [FRIEND] });
   await fixture.clean();
   for (const old of [before, shared]) {
+    // a repair in the background would otherwise take the newer record before the check sees it
+    const restore = fixture.cluster.members.map((one) => dropRequests(one, 'record-extract'));
     // simulates the adoption of an older store
     const value = old?.value ?? expect.unreachable();
     await fixture.store.commit({ compares: [], writes: [{ op: 'put', key: ledgerKey, value }] });
-    // an entry that refers to a changed record is repaired promptly; an entry that refers to none
-    // is left as it was
-    if (old === before) {
-      const { hsms } = await fixture.cluster.check(false);
-      expect(hsms.map(({ ahead }) => ahead)).toEqual([1, 1, 1]);
-    }
+    const { hsms } = await fixture.cluster.check(false);
+    expect(hsms.map(({ ahead }) => ahead)).toEqual([1, 1, 1]);
+    for (const each of restore) each();
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
     expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
     expect(fixture.cluster.ledger.get(key)?.revision).toBe(3);

@@ -1,5 +1,5 @@
 // What a search does about keys that no HSM in service has.
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { KMS_PURPOSE } from '../../../src/cluster/keys/key-ledger.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
@@ -14,7 +14,7 @@ let fixture: PartsFixture;
 let alice: ClusterSession;
 let intact: HsmKeyId;
 
-beforeAll(async () => {
+beforeEach(async () => {
   fixture = await PartsFixture.start(['--hsms', '2']);
   const { own, secrets } = fixture;
   const admin = await own.login(USERS.admin, await secrets.getPassword(own.id, USERS.admin));
@@ -22,7 +22,7 @@ beforeAll(async () => {
   alice = await own.login('alice', 'her-password');
   intact = await createObject();
 });
-afterAll(() => fixture?.[Symbol.asyncDispose]());
+afterEach(() => fixture?.[Symbol.asyncDispose]());
 
 function createObject(): Promise<HsmKeyId> {
   const key = { label: 'object', given: { destroyable: true }, pkcs11: true };
