@@ -3,8 +3,9 @@ import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Member } from '../../../src/cluster/records/member.js';
-import { deadlineIn } from '../../../src/core/deadline.js';
+import { deadlineIn, pause } from '../../../src/core/deadline.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
@@ -75,6 +76,13 @@ async function expectKeyWorks(on: Member, key: HsmKeyId): Promise<void> {
     call(other),
   );
   expect(Buffer.from(opened)).toEqual(PLAINTEXT);
+}
+
+/** Removes a copy, after the repairs that earlier tests asked for, which would bring it back. */
+async function loseCopy(on: Member, key: HsmKeyId): Promise<void> {
+  await pause(2 * LIMITS.repair_pause_ms);
+  await fixture.cluster.repair();
+  await on.ask('discard', { keyId: key }, deadlineIn(30_000));
 }
 
 describe('a copy that was damaged while its HSM was stopped is replaced', () => {
@@ -150,7 +158,7 @@ test('an unknown copy is kept, reported and not used', async () => {
 test('an active HSM that lost a copy gets it again after an error', async () => {
   const key = await fixture.makeKeyEverywhere();
   const on = member(1);
-  await on.ask('discard', { keyId: key }, deadlineIn(30_000));
+  await loseCopy(on, key);
   expect(await fixture.cluster.check(false)).toMatchObject({
     clean: false,
     live: expect.any(Number),
@@ -165,7 +173,7 @@ test('an active HSM that lost a copy gets it again after an error', async () => 
 
 test('a requested repair copies missing keys', async () => {
   const key = await fixture.makeKeyEverywhere();
-  await member(2).ask('discard', { keyId: key }, deadlineIn(30_000));
+  await loseCopy(member(2), key);
   const before = await fixture.cluster.check(false);
   expect(before).toMatchObject({ clean: false, scarce: 0, lost: 0 });
   expect(before.hsms.map(({ missing }) => missing)).toEqual([0, 0, 1]);
