@@ -6,8 +6,8 @@ import type { Member } from '../records/member.js';
 export class MissingCopies {
   readonly #ledger: KeyLedger;
   readonly #members: () => readonly Member[];
-  /** for each key, the HSMs that may lack it */
-  readonly #missing = new Map<HsmKeyId, Set<HsmId>>();
+  /** for each key, the HSMs that may lack it. Requests keep these sets, so none is ever changed */
+  readonly #missing = new Map<HsmKeyId, ReadonlySet<HsmId>>();
   readonly #creating = new Set<HsmKeyId>();
   /** keys for which some HSM was found unfit, as opposed to a copy still being on its way */
   readonly #marked = new Set<HsmKeyId>();
@@ -60,10 +60,15 @@ export class MissingCopies {
   markPresent(member: HsmId, ids: readonly HsmKeyId[]): void {
     for (const id of ids) {
       const without = this.#missing.get(id);
-      without?.delete(member);
-      if (without?.size !== 0) continue;
-      this.#missing.delete(id);
-      this.#marked.delete(id);
+      if (!without) continue;
+      const others = new Set(without);
+      others.delete(member);
+      if (others.size > 0) {
+        this.#missing.set(id, others);
+      } else {
+        this.#missing.delete(id);
+        this.#marked.delete(id);
+      }
     }
     this.#reportGain();
   }
@@ -71,9 +76,7 @@ export class MissingCopies {
   /** Records that an HSM lacks these keys, so that it is not used for them. */
   markMissing(member: HsmId, ids: readonly HsmKeyId[]): void {
     for (const id of ids) {
-      const without = this.#missing.get(id);
-      if (without) without.add(member);
-      else this.#missing.set(id, new Set([member]));
+      this.#missing.set(id, new Set(this.#missing.get(id)).add(member));
       this.#marked.add(id);
     }
   }

@@ -360,7 +360,8 @@ export class Replicator {
       if (!isRight || !equalConstantTime(answer.proof, made.proof)) {
         throw new KeyspanError('HsmKeyUnproven');
       }
-      this.#options.missingCopies.markPresent(member.id, [create.id]);
+      if (!this.#hasChanged(create))
+        this.#options.missingCopies.markPresent(member.id, [create.id]);
       return 'held';
     } catch (error) {
       this.#options.log.warn({ err: error, hsm: member.id, key: create.id }, 'a copy failed');
@@ -370,6 +371,12 @@ export class Replicator {
       void create.ended.then(() => this.#options.repair(member, 'a copy failed'));
       return 'refused';
     }
+  }
+
+  /** Whether the key's record has changed already, so that a late copy has an old one. */
+  #hasChanged({ id, revision }: PendingCreate): boolean {
+    if (this.#pending.has(id)) return false;
+    return (this.#options.ledger.get(id)?.revision ?? revision) > revision;
   }
 
   #prepared(create: PendingCreate, part: CommitPart): PreparedKey {

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { Member } from '../../../src/cluster/records/member.js';
@@ -209,6 +210,53 @@ describe('an HSM that missed a change', () => {
     restoreUpdates();
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
     expect(await revisions(key)).toEqual([3, 3, 3]);
+  });
+
+  /** Revokes a share, which the second HSM does not learn until the test has ended. */
+  async function revokeWithoutSecondHsm(key: HsmKeyId): Promise<void> {
+    const restoreUpdates = dropRecordUpdates(member(1));
+    onTestFinished(async () => {
+      restoreUpdates();
+      await fixture.cluster.check(true);
+      await fixture.clean();
+    });
+    await change(key, { unshare: [FRIEND] });
+  }
+
+  test('is not used by a request that fails over after a repair has failed', async () => {
+    const key = await fixture.makeKeyEverywhere();
+    await change(key, { share: [FRIEND] });
+    await fixture.clean();
+    await revokeWithoutSecondHsm(key);
+    const spies = [...friend.logins.values()].map((one) => {
+      const request = one.request.bind(one);
+      return vi.spyOn(one, 'request').mockImplementation(async (...asked) => {
+        await fixture.cluster.repair();
+        return await request(...asked);
+      });
+    });
+    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+  });
+
+  test('is not used when it confirms its first copy after the change', async () => {
+    const slow = member(1);
+    const ask = slow.ask.bind(slow);
+    const held: (() => void)[] = [];
+    slow.ask = (async (...asked: Parameters<typeof ask>) => {
+      const answer = await ask(...asked);
+      if (asked[0] === 'insert') await new Promise<void>((confirm) => held.push(confirm));
+      return answer;
+    }) as typeof ask;
+    const key = await fixture.makeKey();
+    await expect.poll(() => held.length).toBeGreaterThan(0);
+    slow.ask = ask;
+    await change(key, { share: [FRIEND] });
+    await fixture.clean();
+    await revokeWithoutSecondHsm(key);
+    for (const confirm of held) confirm();
+    await setImmediate();
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
   });
 
   test('receives it after the key is copied, even if the source HSM lacks it', async () => {
