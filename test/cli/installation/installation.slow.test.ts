@@ -116,18 +116,13 @@ describe('a running installation', () => {
   });
 
   test('logs', async () => {
-    const line = {
-      level: 30,
-      time: '2030-01-01T00:00:00Z',
-      pid: 1,
-      name: 'd',
-      msg: 'up',
-      hsm: 'hsm-b',
-    };
+    // a whole id, because a shorter one may be the start of the running HSM's
+    const hsm = 'hsm-bbbbbbbbbbb';
+    const line = { level: 30, time: '2030-01-01T00:00:00Z', pid: 1, name: 'd', msg: 'up', hsm };
     appendFileSync(daemon.home.daemonLog, `${JSON.stringify(line)}\nplain\n`);
     const shown = (await runProcess(['logs'])).stdout.toString();
-    expect(shown).toContain('\n2030-01-01T00:00:00Z info  d up hsm="hsm-b"\nplain\n');
-    const filtered = await run(['logs', '--hsm', 'hsm-b', '--json']);
+    expect(shown).toContain(`\n2030-01-01T00:00:00Z info  d up hsm="${hsm}"\nplain\n`);
+    const filtered = await run(['logs', '--hsm', hsm, '--json']);
     expect(json(filtered)).toEqual(line);
   });
 });
