@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
+import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { P11_SUBPROTOCOL } from '../../src/protocol/keyspan/client-frames.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';
@@ -42,6 +43,19 @@ const openRaw = (name: Listener): Socket => ignoreErrors(connect(addresses[name]
 const closed = (stream: Duplex | WebSocket): Promise<unknown> =>
   new Promise((resolve) => void stream.once('close', resolve));
 
+/** A unix socket refuses a connection while its backlog is full, where TCP would try again. */
+async function connectPatiently(name: Listener): Promise<Socket> {
+  for (; ; await pause(10)) {
+    const socket = openRaw(name).resume();
+    try {
+      await once(socket, 'connect');
+      return socket;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
+    }
+  }
+}
+
 /** Connects, with TLS where the listener needs it. */
 function open(name: Listener): Socket {
   if (name !== 'xks' && name !== 'eni') return openRaw(name);
@@ -72,8 +86,7 @@ describe('under a flood', () => {
     ['pkcs11', LIMITS.p11_connections_max, ''],
   ] as const)('%s frees its %i slots when clients close after %j', async (name, max, sent) => {
     for (let i = 0; i < max + 8; i += 1) {
-      const socket = openRaw(name).resume();
-      await once(socket, 'connect');
+      const socket = await connectPatiently(name);
       socket.write(sent, () => socket.destroy());
       await closed(socket);
     }
