@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -161,7 +161,8 @@ describe('a store that is an older copy', () => {
     await callOperator(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.operator_timeout_ms);
     expect(await check()).toMatchObject({ clean: true, live: LIVE });
     await scene.expectDecryptsEverywhere();
-    const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
+    await daemon.flushAuditLog();
+    const audit = daemon.auditLog();
     expect(audit.match(/"step":"discarded"/g)).toHaveLength(4);
     expect(audit).toContain('"action":"cluster discard-unknown"');
   });

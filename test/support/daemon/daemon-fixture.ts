@@ -156,6 +156,11 @@ export class DaemonFixture implements AsyncDisposable {
     return readAll(this.homes.map(({ audit }) => join(audit, 'audit.jsonl')));
   }
 
+  /** Waits until the audit logs have all events so far. */
+  async flushAuditLog(): Promise<void> {
+    await Promise.all(this.homes.map((home) => callOperator(home, 'AuditHead')));
+  }
+
   async status(): Promise<StatusDocument> {
     const { cluster, ...status } = await callOperator(this.home, 'Status');
     if (!cluster) throw new Error('the installation has no default cluster');
