@@ -14,6 +14,7 @@ import {
   VECTORS,
 } from './released-suite.js';
 
+const RELEASES = ['0.9.0', '0.10.0', '0.11.0', '0.12.0'];
 const DESCRIBE_KEY = ['call', 'DescribeKey', '{"KeyId":"alias/seeded"}'];
 const LIST_USERS = ['cloudhsm-cli', 'user', 'list'];
 const DESCRIBED = { code: 0, output: expect.stringContaining('1234abcd') };
@@ -34,7 +35,7 @@ function useClients(release: string, endpoint: string) {
   };
 }
 
-describe.each(['0.9.0', '0.10.0', '0.11.0'])('a home of %s', (release) => {
+describe.each(RELEASES)('a home of %s', (release) => {
   const getRunning = testReleasedHome(release);
 
   test('keeps its client folders, a revocation and a changed password', async () => {
@@ -95,9 +96,24 @@ describe.each(['0.9.0', '0.10.0', '0.11.0'])('a home of %s', (release) => {
     const tags = connect('us-east-1').listResourceTags({ KeyId: saved.managedKey });
     await expect(tags).rejects.toMatchObject({ name: 'AccessDeniedException' });
   });
+
+  if (release === '0.11.0') return;
+
+  test('completes a rotation that was in progress, and decrypts a file from before it', async () => {
+    const saved = JSON.parse(readFileSync(join(VECTORS, `home-${release}/expect.json`), 'utf8'));
+    const { home, endpoint } = getRunning();
+    const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+    const kms = new KMS({ endpoint, region: 'us-east-1', credentials });
+    await expect
+      .poll(() => kms.listKeyRotations({ KeyId: saved.rotating.key }))
+      .toMatchObject({ Rotations: [{ RotationType: 'ON_DEMAND' }] });
+
+    const input = Buffer.from(saved.rotating.encryptedNote, 'base64');
+    expect(String((await keyspan(['decrypt', '-'], { home, input })).stdout)).toBe(saved.note);
+  });
 });
 
-describe.each(['0.9.0', '0.10.0', '0.11.0'])('what %s has saved', (release) => {
+describe.each(RELEASES)('what %s has saved', (release) => {
   test('a home keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', () =>
     expectKemKeyEndpointAndTags(release));
 
@@ -112,7 +128,7 @@ describe.each(['0.9.0', '0.10.0', '0.11.0'])('what %s has saved', (release) => {
     expectRecordKept(release));
 });
 
-test.each(['0.10.0', '0.11.0'])('a record file of %s keeps its waste', async (release) => {
+test.each(RELEASES.slice(1))('a record file of %s keeps its waste', async (release) => {
   const folder = join(VECTORS, `waste-${release}`);
   const report = ['report', folder, '--fail-on-waste'];
   const { code, stdout } = await quickKeyspan(report);
