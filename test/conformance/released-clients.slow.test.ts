@@ -1,10 +1,14 @@
+// @module-tag faketime
 import { KMS } from '@aws-sdk/client-kms';
 import { createHmac } from 'node:crypto';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { keyspan } from '../support/daemon/command.js';
+import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
+import { unpackHome } from '../support/daemon/released-home.js';
+import { fakeDate } from '../support/faketime.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectExternalKeysKept, expectRecordKept, expectReviewKept } from './released-reports.js';
 import {
@@ -15,6 +19,8 @@ import {
 } from './released-suite.js';
 
 const RELEASES = ['0.9.0', '0.10.0', '0.11.0', '0.12.0'];
+/** A date on which the certificates of all stored client folders are valid. */
+const CLIENTS_DATE = '@2030-01-01 00:00:00';
 const DESCRIBE_KEY = ['call', 'DescribeKey', '{"KeyId":"alias/seeded"}'];
 const LIST_USERS = ['cloudhsm-cli', 'user', 'list'];
 const DESCRIBED = { code: 0, output: expect.stringContaining('1234abcd') };
@@ -29,24 +35,37 @@ function useClients(release: string, endpoint: string) {
     const installation = JSON.parse(readFileSync(path, 'utf8'));
     writeFileSync(path, JSON.stringify({ ...installation, endpoint }));
     const { code, stdout, stderr } = await keyspan(command, {
-      env: { KEYSPAN_CLIENT_DIR: folder },
+      env: { ...fakeDate(CLIENTS_DATE), KEYSPAN_CLIENT_DIR: folder },
     });
     return { code, output: stdout.toString() + stderr };
   };
 }
 
-describe.each(RELEASES)('a home of %s', (release) => {
-  const getRunning = testReleasedHome(release);
+describe.each(RELEASES)('before its certificates expire, a home of %s', (release) => {
+  let daemon: DaemonFixture;
+  let home: string;
+  let runAs: ReturnType<typeof useClients>;
+
+  beforeAll(async () => {
+    daemon = unpackHome(join(VECTORS, `home-${release}/home.tar.gz`));
+    const { endpoints } = await daemon.up({ port: 0, xksPort: 0, env: fakeDate(CLIENTS_DATE) });
+    await daemon.allActive();
+    home = daemon.home.root;
+    runAs = useClients(release, endpoints.aws);
+  });
+  afterAll(() => daemon?.[Symbol.asyncDispose]());
 
   test('keeps its client folders, a revocation and a changed password', async () => {
-    const { home, endpoint } = getRunning();
-    const runAs = useClients(release, endpoint);
     expect(await runAs('kept', DESCRIBE_KEY)).toEqual(DESCRIBED);
     expect(await runAs('revoked', DESCRIBE_KEY)).toEqual(REVOKED);
 
     const { code, stdout } = await keyspan(['cloudhsm-cli', 'key', 'list'], {
       home,
-      env: { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: 'carol:second-password' },
+      env: {
+        ...fakeDate(CLIENTS_DATE),
+        CLOUDHSM_ROLE: 'crypto-user',
+        CLOUDHSM_PIN: 'carol:second-password',
+      },
     });
     expect(code, String(stdout)).toBe(0);
   });
@@ -54,8 +73,6 @@ describe.each(RELEASES)('a home of %s', (release) => {
   if (release === '0.9.0') return;
 
   test('keeps its KMS-only certificates and its revoked principal', async () => {
-    const { home, endpoint } = getRunning();
-    const runAs = useClients(release, endpoint);
     expect(await runAs('kms-only', DESCRIBE_KEY)).toEqual(DESCRIBED);
     expect(await runAs('kept', LIST_USERS)).toMatchObject({ code: 0 });
     expect(await runAs('kms-only', LIST_USERS)).toEqual({
@@ -75,8 +92,12 @@ describe.each(RELEASES)('a home of %s', (release) => {
     expect(limited.map(({ state }) => state).sort()).toEqual(['revoked', 'valid']);
     expect(await list()).toMatch(/unlisted.*\/leaver/);
   });
+});
 
-  if (release === '0.10.0') return;
+describe.each(RELEASES)('a home of %s', (release) => {
+  const getRunning = testReleasedHome(release);
+
+  if (release === '0.9.0' || release === '0.10.0') return;
 
   test("keeps an imported key in another region, and an AWS-managed key's policy", async () => {
     const saved = JSON.parse(readFileSync(join(VECTORS, `home-${release}/expect.json`), 'utf8'));

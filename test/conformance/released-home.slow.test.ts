@@ -1,4 +1,5 @@
 // @module-tag disk
+// @module-tag faketime
 import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { CKA, CKO } from '../../src/core/pkcs11.js';
 import { awsRequest } from '../support/aws/aws-request.js';
 import { keyspan } from '../support/daemon/command.js';
 import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { fakeDate } from '../support/faketime.js';
 import { requireBytes, P11Client } from '../support/pkcs11/p11-client.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 
@@ -77,7 +79,6 @@ test('keys with their states, alias, tags, grant and rotation', async () => {
       .KeyState;
   expect(await readKeyState('alias/letters')).toBe('Enabled');
   expect(await readKeyState(made.disabled)).toBe('Disabled');
-  expect(await readKeyState(made.pending)).toBe('PendingDeletion');
   const KeyId = made.key;
   const { result: tags } = await client.call('ListResourceTags', { KeyId });
   expect(tags).toMatchObject({ Tags: [{ TagKey: 'a' }] });
@@ -85,6 +86,21 @@ test('keys with their states, alias, tags, grant and rotation', async () => {
   expect(grants).toMatchObject({ Grants: [{ GrantId: made.grant }] });
   const { result: rotation } = await client.call('GetKeyRotationStatus', { KeyId });
   expect(rotation).toMatchObject({ RotationPeriodInDays: 100 });
+});
+
+test('a key stays pending deletion until its stored date, and is deleted then', async () => {
+  await using old = unpackHome(join(FOLDER, 'home.tar.gz'));
+  const describeKey = () =>
+    callOperator(old.home, 'KmsCall', { action: 'DescribeKey', params: { KeyId: made.pending } });
+
+  await old.up({ port: 0, env: fakeDate('@2027-01-16 00:00:00') });
+  expect(await describeKey()).toMatchObject({ KeyMetadata: { KeyState: 'PendingDeletion' } });
+  await old.down();
+
+  await old.up({ port: 0, env: fakeDate('@2027-01-19 00:00:00') });
+  await expect
+    .poll(() => describeKey().catch((error) => error))
+    .toMatchObject({ code: 'NotFoundException' });
 });
 
 test("a user's access key, and the seed file that created it", async () => {
