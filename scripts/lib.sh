@@ -5,6 +5,8 @@
 
 NODE_MAJOR=20
 NODE_MINOR=19
+APT_WAIT_MINUTES=5
+APT_RETRY_SECONDS=3
 
 say() { printf '%s\n' "$*" >&2; }
 die() {
@@ -261,7 +263,23 @@ install_tools() {
   packages+=$backport$modules
   say "keyspan: installing these packages with $manager, and what they depend on:$packages"
   for step in "${steps[@]}"; do
-    quietly '' $sudo env DEBIAN_FRONTEND=noninteractive "$BASH" -c "$step"
+    run_install_step $sudo env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$BASH" -c "$step"
+  done
+}
+
+# run_install_step COMMAND...: like `quietly`, but repeats the command while another program holds
+# one of apt's locks. apt's own option for that covers only dpkg's lock.
+run_install_step() {
+  local output waited=0
+  until output=$("$@" 2>&1 </dev/null); do
+    [[ $output == *'E: Could not get lock'* ]] ||
+      die "$output"$'\n'"keyspan: this command failed: $*"
+    ((waited < APT_WAIT_MINUTES * 60)) ||
+      die "$output"$'\n'"keyspan: apt is still in use. Try again when that program has finished."
+    ((waited > 0)) ||
+      say "keyspan: another program is using apt; waiting for up to $APT_WAIT_MINUTES minutes"
+    sleep "$APT_RETRY_SECONDS"
+    waited=$((waited + APT_RETRY_SECONDS))
   done
 }
 
@@ -303,14 +321,16 @@ conda_prefix() {
 # install_modules [--build-only]: installs the npm packages, or only those that a build needs.
 install_modules() {
   local stamp=node_modules/.package-lock.json
-  local -a options=(--ignore-scripts --prefer-offline --no-audit --no-fund) install=(npm ci)
+  # with NODE_ENV=production, npm would leave out the development packages
+  local -a options=(--include=dev --ignore-scripts --prefer-offline --no-audit --no-fund)
+  local -a install=(npm ci)
   [[ ${1:-} != --build-only ]] || install=(node scripts/install-build-packages.mjs)
   if [[ ! -f $stamp || package-lock.json -nt $stamp ]]; then
     quietly "installing packages" "${install[@]}" "${options[@]}"
     touch "$stamp"
   elif [[ ${1:-} != --build-only && ! -d node_modules/oxlint ]]; then
     # unlike `npm ci`, this leaves the packages of a running cluster in place
-    quietly "installing the tests' packages" npm install --no-save --include=dev "${options[@]}"
+    quietly "installing the tests' packages" npm install --no-save "${options[@]}"
   fi
   # link the commands, so that npx finds them in a checkout with any version of npm
   mkdir -p node_modules/.bin

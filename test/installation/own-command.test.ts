@@ -15,7 +15,7 @@ test('suggests npx only in a project that has keyspan installed', () => {
   expect(ownCommand(within, {})).toBe('npx --no -- keyspan');
   expect(ownCommand(within, { PATH: packageFile('bin') })).toBe('keyspan');
   const elsewhere = temporaryDirectory();
-  const program = `node ${packageFile('dist/cli/keyspan.cjs')}`;
+  const program = `node ${quoteWord(packageFile('dist/cli/keyspan.cjs'))}`;
   expect(ownCommand(elsewhere, { PATH: binaries })).toBe(program);
   writeFileSync(join(elsewhere, 'keyspan'), '', { mode: 0o755 });
   expect(ownCommand(elsewhere, { PATH: `${binaries}:${elsewhere}` })).toBe('keyspan');

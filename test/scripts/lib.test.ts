@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { listOnPath } from '../../scripts/programs.mjs';
 import { packageFile } from '../../src/core/package-file.js';
+import { quoteWord } from '../../src/core/text/shell-words.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 interface Machine {
@@ -81,8 +82,34 @@ describe('missing packages', () => {
   test("include one from Debian 12's backports in that command", () => {
     const programs = { sudo: undefined, find: '' };
     const ask = (system: string) => run('jq pkcs11-provider', { programs, system }).stderr;
-    expect(ask('debian bookworm')).toMatch(/ jq && \S+\/install-backport pkcs11-provider\n/);
+    expect(ask('debian bookworm')).toMatch(/ jq && .+\/install-backport pkcs11-provider\n/);
     expect(ask('debian trixie')).toContain(' jq pkcs11-provider\n');
+  });
+});
+
+describe.each(['update', 'install'])("while another program holds the lock of apt's %s", (verb) => {
+  /** Each pause takes no time, and the lock is released after this many. */
+  function installAfter(pauses: number) {
+    const count = quoteWord(join(temporaryDirectory(), 'pauses'));
+    const readCount = `$(cat ${count} 2>/dev/null || echo 0)`;
+    const programs = {
+      sleep: `count=${readCount}; echo $((count + 1)) > ${count}`,
+      'apt-get': `[ "$1" = ${verb} ] && [ ${readCount} -lt ${pauses} ] || exit 0
+        echo 'E: Could not get lock /a/lock. It is held by process 812' >&2; exit 100`,
+    };
+    return run('jq', { programs });
+  }
+
+  test('the set-up waits, and says so once', () => {
+    const { status, stderr } = installAfter(3);
+    expect(stderr.match(/using apt; waiting for up to 5 minutes/g)).toHaveLength(1);
+    expect(status).toBe(0);
+  });
+
+  test('the set-up gives up in the end, and names the holder', () => {
+    const { status, stderr } = installAfter(1_000);
+    expect(stderr).toContain('process 812\nkeyspan: apt is still in use');
+    expect(status).toBe(1);
   });
 });
 
@@ -96,7 +123,7 @@ describe('on other systems', () => {
   });
 
   function askBrew(tools: string, prefix = temporaryDirectory()): string {
-    const find = `exec ${listOnPath('find')[0]} "$@"`;
+    const find = `exec ${quoteWord(listOnPath('find')[0])} "$@"`;
     const programs = { 'apt-get': undefined, brew: `echo ${prefix}`, find };
     return run(tools, { programs }).stderr;
   }

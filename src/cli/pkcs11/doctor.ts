@@ -84,7 +84,8 @@ async function diagnoseApplications(env: Environment): Promise<Finding[]> {
  * @throws KeyspanError KeyspanConfig if it cannot be installed
  */
 export async function fixMachine(): Promise<Finding[]> {
-  (await import('../../installation/softhsm/provide-softhsm.js')).provideSoftHsm();
+  const { provideSoftHsm } = await import('../../installation/softhsm/provide-softhsm.js');
+  await provideSoftHsm();
   return await machine();
 }
 

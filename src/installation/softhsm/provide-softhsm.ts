@@ -1,4 +1,6 @@
+import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { findUsualLibrary, readModuleProfile } from '../../core/pkcs11-libraries/module-profile.js';
 import {
@@ -19,11 +21,11 @@ import { unpackSoftHsm } from './unpack-softhsm.js';
  * not install packages, it is unpacked into the user's cache.
  * @throws KeyspanError KeyspanConfig if neither is possible
  */
-export function provideSoftHsm(): void {
+export async function provideSoftHsm(): Promise<void> {
   const profile = readModuleProfile('softhsm2');
   if (readVariable('KEYSPAN_HSM_MODULE') !== undefined || findUsualLibrary(profile)) return;
   const manager = findPackageManager();
-  if (manager) install(manager, profile.packages[manager]);
+  if (manager) await install(manager, profile.packages[manager]);
   if (findUsualLibrary(profile)) return;
   if (manager !== 'apt-get') {
     const advice = installCommand(profile.packages);
@@ -38,13 +40,33 @@ export function provideSoftHsm(): void {
 }
 
 /** Does nothing if it would need a password. */
-function install(manager: PackageManager, name: string): void {
+async function install(manager: PackageManager, name: string): Promise<void> {
   const sudo = needsSudo(manager) ? ['sudo', '-n'] : [];
   if (sudo.length > 0 && trySetupCommand([...sudo, 'true']) !== undefined) return;
   note(`Installing SoftHSM2 with ${manager}`);
+  const prefix = [...sudo, 'env', 'DEBIAN_FRONTEND=noninteractive', 'LC_ALL=C'];
   for (const step of listInstallSteps(manager, name)) {
     // after a failed update, the lists may still be good enough
-    const failure = trySetupCommand([...sudo, 'env', 'DEBIAN_FRONTEND=noninteractive', ...step]);
+    const failure = await tryWhenUnlocked([...prefix, ...step]);
     if (failure !== undefined) note(line`Warning: ${failure}`);
+    if (isAptLocked(failure)) return;
   }
+}
+
+/** apt has one exit code for all errors, so only its output shows that it is locked. */
+const isAptLocked = (output = ''): boolean => output.includes('E: Could not get lock');
+
+/** Like `trySetupCommand`, but repeats the command while another program holds a lock of apt. */
+async function tryWhenUnlocked(words: readonly string[]): Promise<string | undefined> {
+  const deadline = deadlineIn(LIMITS.apt_lock_timeout_ms);
+  let failure = trySetupCommand(words);
+  if (isAptLocked(failure)) {
+    const minutes = LIMITS.apt_lock_timeout_ms / 60_000;
+    note(`Another program is using apt; waiting for up to ${minutes} minutes`);
+  }
+  while (isAptLocked(failure) && !hasPassed(deadline)) {
+    await pause(LIMITS.apt_lock_retry_ms);
+    failure = trySetupCommand(words);
+  }
+  return failure;
 }

@@ -160,6 +160,19 @@ describe('without SoftHSM2', { tags: 'debian' }, () => {
     expect(stdout).toMatch(/\nupdate\ninstall -y softhsm2\n$/);
   });
 
+  test("doctor --fix waits while another program holds apt's lock", () => {
+    const machine = new Machine();
+    machine.addProgram(
+      'apt-get',
+      `[ "$1" = install ] || exit 0
+      [ -e refused ] && exec touch ${USUAL}
+      touch refused; echo 'E: Could not get lock /var/lib/dpkg/lock-frontend' >&2; exit 100`,
+    );
+    const { stdout, stderr } = machine.run('keyspan doctor --fix', { uid: 0 });
+    expect(stderr).toContain('Another program is using apt; waiting for up to 5 minutes');
+    expect(stdout).toContain(`module is ${USUAL}\n`);
+  });
+
   test('on other systems, a user without privileges is told the command', () => {
     const machine = new Machine();
     machine.addProgram('apk', 'touch called');
