@@ -77,7 +77,6 @@ export class KeyspanClient {
       identity: options,
       tunnel: options.tunnel,
       isSetUp: options.isSetUp,
-      isHomeCa: options.isHomeCa,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,
       ...(options.hsmName === undefined ? {} : { hsmName: options.hsmName }),

@@ -34,8 +34,6 @@ export interface ConnectOptions extends LookupOptions {
   readonly hsmName?: string;
   /** @internal */
   readonly isSetUp?: boolean;
-  /** @internal */
-  readonly isHomeCa?: boolean;
   /**
    * The client's certificate chain and private key for mutual TLS. The chain must lead to one of
    * the cluster's trust anchors. If you pass `mtls`, also pass `credentials`.

@@ -45,7 +45,6 @@ export interface ConnectionOptions {
   /** the connection is dropped if the peer is silent for this long */
   readonly silenceMs: number;
   readonly isSetUp?: boolean | undefined;
-  readonly isHomeCa?: boolean | undefined;
 }
 
 /** The callbacks of a connection. */
@@ -121,13 +120,12 @@ export class Connection {
     const signed = credentials && (await signUpgrade(endpoint, credentials));
     const marks = options.isSetUp && { [SET_UP_HEADER]: 'yes' };
     const headers = { ...signed, ...marks, [FOLLOW_HEADER]: ENDPOINTS_EVENT };
-    const { tls, subprotocol, hsmName, tunnel, isHomeCa } = options;
+    const { tls, subprotocol, hsmName, tunnel } = options;
     const settings = {
       ...tls,
       subprotocol,
       hsmName,
       tunnel,
-      isHomeCa,
       headers,
       maxPayload: LIMITS.client_answer_max_bytes,
       // CBOR messages are binary

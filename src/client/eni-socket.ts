@@ -1,6 +1,6 @@
 // Opens a WebSocket to an ENI, for requests or for a PKCS #11 stream.
 import { once } from 'node:events';
-import { request, type ClientRequest, type IncomingMessage } from 'node:http';
+import { request, type IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
@@ -9,7 +9,6 @@ import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import { sendHandshake } from './handshake.js';
-import { requireUsualCertificate, UnusualCertificate } from './home-ca.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { UnexpectedResponse } from './service-error.js';
@@ -20,8 +19,6 @@ export interface EniSocketOptions extends ClientOptions {
   readonly hsmName?: string | undefined;
   /** the AWS endpoint through which to reach the ENI */
   readonly tunnel?: string | undefined;
-  /** whether `ca` is the CA that Keyspan has created for a home on this machine */
-  readonly isHomeCa?: boolean | undefined;
 }
 
 /**
@@ -31,33 +28,12 @@ export interface EniSocketOptions extends ClientOptions {
  */
 export async function openEniSocket<T>(
   endpoint: string,
-  { isHomeCa, ...options }: EniSocketOptions,
-  take: (socket: WebSocket, stream: Duplex) => T,
-): Promise<T> {
-  const { ca, hsmName } = options;
-  if (!isHomeCa || typeof ca !== 'string') return await open(endpoint, options, take);
-  const finishRequest = (sent: ClientRequest): void => {
-    requireUsualCertificate(sent, { ca, hsmName });
-    sendHandshake(sent);
-  };
-  try {
-    const verifiedByUs = { ca: [], rejectUnauthorized: false, finishRequest };
-    return await open(endpoint, { ...options, ...verifiedByUs }, take);
-  } catch (error) {
-    if (!(error instanceof UnusualCertificate)) throw error;
-    return await open(endpoint, options, take);
-  }
-}
-
-async function open<T>(
-  endpoint: string,
   { subprotocol, hsmName, tunnel, ...options }: EniSocketOptions,
   take: (socket: WebSocket, stream: Duplex) => T,
 ): Promise<T> {
   const socket = new WebSocket(endpoint, subprotocol, {
     ...KEY_EXCHANGE,
     ciphers: pinSecurityLevel(),
-    finishRequest: sendHandshake,
     ...options,
     // ws passes this option on to `tls.connect`
     ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint)) }),
@@ -67,6 +43,7 @@ async function open<T>(
       return checkHsmIdentity(peer, hsmName) as unknown as boolean;
     },
     perMessageDeflate: false,
+    finishRequest: sendHandshake,
     followRedirects: false,
   });
   return await new Promise<T>((resolve, reject) => {

@@ -37,11 +37,9 @@ export async function connectToCluster(
     // the help and completion load this file too, and need neither TLS nor WebSocket
     import('../client/client.js'),
   ]);
-  const anchor = named?.trustAnchor ?? ca;
   return await client.KeyspanClient.connect({
     endpoints: selectRegion(named?.websocket ?? orderEndpoints(status), options.region),
-    ca: anchor,
-    isHomeCa: anchor === ca,
+    ca: named?.trustAnchor ?? ca,
     ...(credentials ? { credentials } : certificate),
     ...how,
     connectTimeoutMs: 0,

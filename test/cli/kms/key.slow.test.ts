@@ -20,20 +20,21 @@ test('an empty list says how to create a key', async () => {
   expect(await run('key list --json')).toEqual({ code: 0, stdout: '[]\n', stderr: '' });
 });
 
-test('a command gives Node.js no CA, with which it would parse its public roots', async () => {
+test("a command lets OpenSSL verify the server against the home's CA", async () => {
   const spy = join(home, 'spy.cjs');
   writeFileSync(
     spy,
     `const tls = require('node:tls');
     const { connect } = tls;
     tls.connect = (options) => {
-      console.error(JSON.stringify(options.ca));
+      console.error(JSON.stringify([options.ca, options.rejectUnauthorized ?? true]));
       return connect(options);
     };`,
   );
   const env = { NODE_OPTIONS: `--require ${spy}` };
   const outcome = await keyspan(['call', 'ListKeys'], { home, env });
-  expect(outcome).toMatchObject({ code: 0, stderr: '[]\n' });
+  expect(outcome.code).toBe(0);
+  expect(JSON.parse(outcome.stderr)).toEqual([readFileSync(daemon.home.customerCa, 'utf8'), true]);
 });
 
 describe('key create', () => {

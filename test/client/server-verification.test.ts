@@ -2,8 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import tls from 'node:tls';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { openEniSocket } from '../../src/client/eni-socket.js';
 import {
@@ -50,7 +49,7 @@ interface Scene {
 }
 
 /** Connects to a new server. Returns the error, if any, and how many requests have arrived. */
-async function connect({ server, chain = '', ca = HOME, hsmName }: Scene, isHomeCa: boolean) {
+async function connect({ server, chain = '', ca = HOME, hsmName }: Scene) {
   const identity = certify({ issuer: ca, ...server });
   const listener = createServer({
     cert: `${identity.certificate}\n${chain}`,
@@ -60,39 +59,49 @@ async function connect({ server, chain = '', ca = HOME, hsmName }: Scene, isHome
   new WebSocketServer({ server: listener }).on('headers', () => (requests += 1));
   await once(listener.listen(0, '127.0.0.1'), 'listening');
   const url = `wss://127.0.0.1:${(listener.address() as AddressInfo).port}`;
-  const options = { subprotocol: 'test', ca: ca.certificate, hsmName, isHomeCa };
+  const options = { subprotocol: 'test', ca: ca.certificate, hsmName };
   const error = await openEniSocket(url, options, (socket) => socket.terminate()).catch(String);
   await once(listener.close(), 'close');
   return { error, requests };
 }
 
-test.each<[string, Scene]>([
-  ['another CA', { server: { issuer: makeAuthority('Other') } }],
-  ['another CA of the same name', { server: { issuer: makeAuthority('Home') } }],
-  ['a wrong signature', { server: { issuer: { ...HOME, privateKey: MIDDLE.privateKey } } }],
-  ['an expired certificate', { server: { issuedAtMs: PAST } }],
-  ['a future certificate', { server: { issuedAtMs: FUTURE } }],
-  ["a client's certificate", { server: { extensions: [extendedKeyUsage('clientAuth')] } }],
-  ['a server that is no cluster', { server: { subject: { CN: 'localhost' } } }],
-  ['another cluster', { hsmName: 'HSM:two' }],
-  ['an expired CA', { ca: EXPIRED }],
-  ['an issuer that is no CA', { ca: NO_CA }],
-  ['a CA without its root', { ca: MIDDLE }],
-])("%s gets OpenSSL's error, and no request", async (_name, scene) => {
-  const usual = await connect(scene, false);
-  expect(usual).toEqual({ error: expect.any(String), requests: 0 });
-  expect(await connect(scene, true)).toEqual(usual);
+test.each<[string, Scene, RegExp]>([
+  ['another CA', { server: { issuer: makeAuthority('Other') } }, /unable to verify/],
+  [
+    'another CA of the same name',
+    { server: { issuer: makeAuthority('Home') } },
+    /unable to verify/,
+  ],
+  [
+    'a wrong signature',
+    { server: { issuer: { ...HOME, privateKey: MIDDLE.privateKey } } },
+    /signature failure/,
+  ],
+  ['an expired certificate', { server: { issuedAtMs: PAST } }, /has expired/],
+  ['a future certificate', { server: { issuedAtMs: FUTURE } }, /not yet valid/],
+  [
+    "a client's certificate",
+    { server: { extensions: [extendedKeyUsage('clientAuth')] } },
+    /purpose/,
+  ],
+  [
+    'a server that is no cluster',
+    { server: { subject: { CN: 'localhost' } } },
+    /not a cluster certificate/,
+  ],
+  ['another cluster', { hsmName: 'HSM:two' }, /names another cluster/],
+  ['an expired CA', { ca: EXPIRED }, /has expired/],
+  ['an issuer that is no CA', { ca: NO_CA }, /invalid CA|purpose/],
+  ['a CA without its root', { ca: MIDDLE }, /issuer certificate/],
+])('%s is refused before any request is sent', async (_name, scene, reason) => {
+  expect(await connect(scene)).toEqual({ error: expect.stringMatching(reason), requests: 0 });
 });
 
-test.each<[string, Scene, boolean[]]>([
-  ['the usual certificate', {}, [false]],
-  ['the named cluster', { hsmName: 'HSM:one' }, [false]],
-  ['a certificate without usages', { server: { extensions: [] } }, [false]],
-  ['a longer chain', { server: { issuer: MIDDLE }, chain: MIDDLE.certificate }, [false, true]],
-])('%s is accepted, and Node.js gets the CA only if needed', async (_name, scene, givesCa) => {
-  const spy = vi.spyOn(tls, 'connect');
-  onTestFinished(() => spy.mockRestore());
-  expect(await connect(scene, true)).toEqual({ error: undefined, requests: 1 });
-  const given = spy.mock.calls.map(([options]) => (options as tls.ConnectionOptions).ca);
-  expect(given.map((ca) => ca?.length !== 0)).toEqual(givesCa);
+test.each<[string, Scene]>([
+  ['the usual certificate', {}],
+  ['the named cluster', { hsmName: 'HSM:one' }],
+  ['a certificate without usages', { server: { extensions: [] } }],
+  ['a longer chain', { server: { issuer: MIDDLE }, chain: MIDDLE.certificate }],
+])('%s is accepted', async (_name, scene) => {
+  expect(await connect(scene)).toEqual({ error: undefined, requests: 1 });
 });
