@@ -1,10 +1,16 @@
-// What a client certificate of Keyspan says besides its principal. Every release has issued them
-// with these values, so none may change.
+// What a client certificate of Keyspan says besides its principal. Certificates of earlier
+// releases are read with these values, so only `OWN_BACKDATING_MS` may change.
 import { DAY_MS } from './clock.js';
 import { LIMITS } from './limits.js';
 
 /** A certificate is valid this long before its issue, for clients whose clocks are behind. */
 export const BACKDATING_MS = 300_000;
+
+/**
+ * How far a home backdates the certificates that it makes for itself, in case its clock is fast. A
+ * client certificate also ends that much earlier, because `hasOwnValidity` goes by its length.
+ */
+export const OWN_BACKDATING_MS = 2 * DAY_MS;
 
 /** The validity of a home's own certificate and those of `--as`. `cert issue` allows less. */
 export const OWN_CERTIFICATE_DAYS = 3652;

@@ -150,8 +150,21 @@ export function readExtensions({ raw }: X509Certificate): Extension[] | undefine
 export const formatName = (name: string | undefined): string =>
   (name ?? '').replaceAll('\\,', ',').replaceAll('\n', ', ');
 
+function generateSerial(): Buffer {
+  const serial = randomBytes(16);
+  // make it positive, with no leading zero byte
+  serial[0] = ((serial[0] ?? 0) & 0x3f) | 0x40;
+  return serial;
+}
+
+/** Returns a certificate's serial number as the content of a positive DER integer. */
+export const readSerialNumber = ({ serialNumber }: X509Certificate): Buffer =>
+  Buffer.from(/^[0-7]/.test(serialNumber) ? serialNumber : `00${serialNumber}`, 'hex');
+
 /** @returns PEM */
 export function writeCertificate(options: {
+  /** by default a random one */
+  readonly serial?: Buffer | undefined;
   readonly subject: Uint8Array;
   readonly spki: Uint8Array;
   readonly issuer: Issuer;
@@ -169,13 +182,10 @@ export function writeCertificate(options: {
       sequence(der(0x80, computeKeyIdentifier(issuer.spki))),
     ),
   ];
-  const serial = randomBytes(16);
-  // make it positive, with no leading zero byte
-  serial[0] = ((serial[0] ?? 0) & 0x3f) | 0x40;
   const algorithm = chooseAlgorithm(issuer.key);
   const content = sequence(
     der(0xa0, der(0x02, Buffer.of(2))),
-    der(0x02, serial),
+    der(0x02, options.serial ?? generateSerial()),
     algorithm.id,
     issuer.name,
     sequence(encodeTime(notBeforeMs), encodeTime(notAfterMs)),

@@ -8,7 +8,7 @@ import { newPassword, type Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { signCsr } from '../cluster/trust/ceremony-certificates.js';
 import { certifyClient, privateKeyPem } from '../cluster/trust/certificates.js';
-import { OWN_CERTIFICATE_DAYS } from '../core/client-certificate-format.js';
+import { OWN_BACKDATING_MS, OWN_CERTIFICATE_DAYS } from '../core/client-certificate-format.js';
 import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { Home } from '../core/home-paths.js';
@@ -28,10 +28,10 @@ interface CertificateRequest {
 export function certificateHandlers(home: Home, secrets: Secrets, events: Events, store: Store) {
   const records = new CertificateRecords(store);
   const revocations = new PrincipalRevocations(store);
-  const certify = async (params: CertificateRequest) => {
+  const certify = async (params: CertificateRequest, earliestMs: number) => {
     const principal = parsePrincipal(params.principal);
     const { arn } = principal;
-    const issuedAtMs = await revocations.chooseIssueTime(principal);
+    const issuedAtMs = await revocations.chooseIssueTime(principal, earliestMs);
     const authority = await secrets.authority('clients');
     const issued = certifyClient({ ...params, authority, principal: arn, issuedAtMs });
     const record = toCertificateRecord(new X509Certificate(issued.certificate));
@@ -48,9 +48,10 @@ export function certificateHandlers(home: Home, secrets: Secrets, events: Events
     };
   };
   return {
-    IssueCertificate: certify,
+    IssueCertificate: (params) => certify(params, Date.now()),
     // its access key never expires, so it lasts as long as the root's certificate
-    IssueRoleCertificate: (params) => certify({ ...params, days: OWN_CERTIFICATE_DAYS }),
+    IssueRoleCertificate: (params) =>
+      certify({ ...params, days: OWN_CERTIFICATE_DAYS }, Date.now() - OWN_BACKDATING_MS),
   } satisfies Partial<OperatorHandlers>;
 }
 

@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { KeyspanClient } from '../../src/client/client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
+import { DAY_MS } from '../../src/core/clock.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { query } from '../support/aws/query-client.js';
 import { issueFolder } from '../support/daemon/client-folder.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
@@ -135,6 +137,13 @@ test('a certificate of 0.1.0 is revoked by its file, and the home replaces its o
 const connect = async (clientDir: string) =>
   await KeyspanClient.connect({ clientDir, tunnel: (await daemon.status()).endpoints.aws });
 const arnOf = (name: string) => `arn:aws:iam::123456789012:${name}`;
+
+test('a certificate of --as is backdated by two days', async () => {
+  const request = { principal: arnOf('user/early'), accessKeyId: 'AKIAIOSFODNN7EXAMPLE' };
+  const { certificate } = await callOperator(daemon.home, 'IssueRoleCertificate', request);
+  const { validFrom } = new X509Certificate(certificate);
+  expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 2 * DAY_MS);
+});
 
 test("revoking a principal ends all its certificates so far, and nobody else's", async () => {
   const issue = (principal: string) => issueFolder(daemon.home.root, { principal });

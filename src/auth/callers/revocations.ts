@@ -97,10 +97,13 @@ export class PrincipalRevocations {
     return entries.flatMap((entry) => (entry ? decode(entry) : []));
   }
 
-  /** A certificate's times are whole seconds, so one may have to be dated a moment ahead. */
-  async chooseIssueTime(principal: Principal): Promise<number> {
+  /**
+   * Returns the first time from `earliestMs` on that no revocation covers. A certificate's times
+   * are whole seconds, so one may have to be dated a moment ahead.
+   */
+  async chooseIssueTime(principal: Principal, earliestMs = Date.now()): Promise<number> {
     const revocations = await this.#find(principal);
-    return Math.max(Date.now(), ...revocations.map(({ untilMs }) => untilMs + SECOND_MS));
+    return Math.max(earliestMs, ...revocations.map(({ untilMs }) => untilMs + SECOND_MS));
   }
 
   /**

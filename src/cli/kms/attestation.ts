@@ -1,5 +1,6 @@
 import { generateKeyPair, sign, type KeyObject, type X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
+import { OWN_BACKDATING_MS } from '../../core/client-certificate-format.js';
 import { contentOfPem, octetString } from '../../core/cryptography/der.js';
 import { computeKeyIdentifier } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -42,7 +43,7 @@ async function certify(name: string, issuer?: Issuer): Promise<{ pem: string; ke
     subject,
     spki,
     issuer: issuer ?? { name: subject, spki, key: pair.privateKey },
-    notBeforeMs: Date.now() - SKEW_MS,
+    notBeforeMs: Date.now() - (issuer ? SKEW_MS : OWN_BACKDATING_MS),
     notAfterMs: Date.now() + (issuer ? SIGNER_HOURS : ROOT_HOURS) * HOUR_MS,
     extensions: [basicConstraints(!issuer), keyUsages(issuer ? 'digitalSignature' : 'keyCertSign')],
   });

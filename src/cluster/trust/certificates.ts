@@ -4,7 +4,11 @@ import {
   X509Certificate,
   type KeyObject,
 } from 'node:crypto';
-import { BACKDATING_MS, KMS_ONLY_URI } from '../../core/client-certificate-format.js';
+import {
+  BACKDATING_MS,
+  KMS_ONLY_URI,
+  OWN_BACKDATING_MS,
+} from '../../core/client-certificate-format.js';
 import { DAY_MS } from '../../core/clock.js';
 import { importPublicKey } from '../../core/cryptography/spki.js';
 import { Memo } from '../../core/memo.js';
@@ -15,6 +19,7 @@ import {
   encodeName,
   extendedKeyUsage,
   keyUsages,
+  readSerialNumber,
   readSubject,
   writeCertificate,
   type Issuer,
@@ -49,7 +54,7 @@ export const authorityNames = new Memo((certificate) => {
 }, ISSUERS_MAX);
 
 /**
- * Issues an X.509 certificate that is valid from now.
+ * Issues an X.509 certificate.
  * @param options.issuer the issuing CA or, for a self-signed certificate, the subject's private key
  */
 export function issue(options: {
@@ -60,8 +65,11 @@ export function issue(options: {
   readonly extensions: readonly Buffer[];
   /** by default now */
   readonly issuedAtMs?: number | undefined;
+  /** how long before its issue it becomes valid */
+  readonly backdatingMs?: number;
+  readonly serial?: Buffer | undefined;
 }): string {
-  const { spki, issuer, days, extensions } = options;
+  const { spki, issuer, days, extensions, serial, backdatingMs = OWN_BACKDATING_MS } = options;
   const subject = encodeName(options.subject);
   const parent: Issuer =
     'certificate' in issuer
@@ -69,10 +77,11 @@ export function issue(options: {
       : { name: subject, spki, key: issuer };
   const now = options.issuedAtMs ?? Date.now();
   return writeCertificate({
+    serial,
     subject,
     spki,
     issuer: parent,
-    notBeforeMs: now - BACKDATING_MS,
+    notBeforeMs: now - backdatingMs,
     notAfterMs: now + days * DAY_MS,
     extensions,
   });
@@ -200,26 +209,39 @@ export function certifyServer(options: {
   return { certificate, privateKey };
 }
 
-/**
- * Issues a client certificate with the principal's ARN as a URI alternative name.
- * @param options.accessKeyId the access key that it stands for, which becomes the subject's OU
- */
-export function certifyClient(options: {
-  authority: KeyAndCertificate;
-  principal: string;
-  days: number;
-  accessKeyId?: string | undefined;
-  kmsOnly?: boolean | undefined;
-  issuedAtMs?: number;
-}): KeyAndCertificate {
-  const { authority, principal, days, accessKeyId, kmsOnly, issuedAtMs } = options;
+interface ClientTerms {
+  readonly authority: KeyAndCertificate;
+  readonly principal: string;
+  readonly days: number;
+  /** the access key that the certificate stands for, which becomes the subject's OU */
+  readonly accessKeyId?: string | undefined;
+  readonly kmsOnly?: boolean | undefined;
+  readonly issuedAtMs?: number;
+}
+
+/** Issues a client certificate with the principal's ARN as a URI alternative name. */
+export function certifyClient(terms: ClientTerms): KeyAndCertificate {
   const { spki, privateKey } = newPair();
-  const certificate = issue({
+  return { certificate: certifyClientKey(spki, terms), privateKey };
+}
+
+/**
+ * Issues a client certificate again for the same key. It keeps its serial number, so that revoking
+ * either certificate shuts out everyone who has that key.
+ */
+export const recertifyClient = (certificate: X509Certificate, terms: ClientTerms): string =>
+  certifyClientKey(certificate.publicKey.export(SPKI), terms, readSerialNumber(certificate));
+
+function certifyClientKey(spki: Uint8Array, terms: ClientTerms, serial?: Buffer): string {
+  const { authority, principal, days, accessKeyId, kmsOnly, issuedAtMs } = terms;
+  return issue({
+    serial,
     subject: { ...emulated('client'), ...(accessKeyId !== undefined && { OU: accessKeyId }) },
     spki,
     issuer: authority,
     days,
     issuedAtMs,
+    backdatingMs: BACKDATING_MS,
     extensions: [
       basicConstraints(false),
       keyUsages('digitalSignature'),
@@ -227,7 +249,6 @@ export function certifyClient(options: {
       alternativeNames('uri', kmsOnly ? [principal, KMS_ONLY_URI] : [principal]),
     ],
   });
-  return { certificate, privateKey };
 }
 
 /** Converts a PKCS #8 key from DER to PEM. */

@@ -1,10 +1,7 @@
 // The installation's certificate authorities, and the files of the home that are derived from them.
-import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Secrets } from '../../cluster/records/secrets.js';
-import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust/certificates.js';
-import { rootArn } from '../../core/arn.js';
-import { OWN_CERTIFICATE_DAYS } from '../../core/client-certificate-format.js';
+import { makeAuthority } from '../../cluster/trust/certificates.js';
 import { joinParts } from '../../core/commit.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
@@ -12,6 +9,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
+import { ensureRootCertificate } from './root-certificate.js';
 
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
 
@@ -35,7 +33,7 @@ export async function ensureAuthorities(
   } else if (!aws) {
     await makeAwsRoot(store, secrets);
   }
-  await publishCertificates(secrets, config.home, config.account);
+  await publishCertificates(store, secrets, config.home, config.account);
 }
 
 /** A new installation on top of an old one would look healthy, but have none of its keys. */
@@ -68,10 +66,11 @@ async function makeAwsRoot(store: Store, secrets: Secrets): Promise<void> {
 
 /**
  * Writes the files that clients need, if they are missing or damaged: the two roots, the operator's
- * CA, and a client certificate for the account's root. Every start does this, so nothing is
+ * CA, and a client certificate for the account's root. Every start does this, so new files are not
  * flushed.
  */
 export async function publishCertificates(
+  store: Store,
   secrets: Secrets,
   home: Home,
   account: string,
@@ -88,23 +87,5 @@ export async function publishCertificates(
     if (!isIntact) writeFileSync(path, certificate, { mode: 0o644 });
   }
 
-  const authority = await secrets.authority('clients');
-  if (tryOr(() => hasClientCertificate(home, authority.certificate), false)) return;
-  const root = certifyClient({
-    authority,
-    principal: rootArn(account),
-    days: OWN_CERTIFICATE_DAYS,
-  });
-  writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
-  writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
-}
-
-/** @throws if one of the two files cannot be read */
-function hasClientCertificate(home: Home, authorityPem: string): boolean {
-  const certificate = new X509Certificate(readFileSync(home.clientCertificate));
-  if (!certificate.checkPrivateKey(createPrivateKey(readFileSync(home.clientKey)))) return false;
-  const authority = new X509Certificate(authorityPem);
-  // the key of a certificate that the user put there could not be issued again
-  const isUsersOwn = certificate.issuer !== authority.subject;
-  return isUsersOwn || certificate.verify(authority.publicKey);
+  await ensureRootCertificate(store, await secrets.authority('clients'), home, account);
 }

@@ -102,6 +102,14 @@ test('a new certificate works at once, until the next revocation in the same sec
   expect(isRevoked(renewed)).toBe(true);
 });
 
+test('a certificate is backdated only as far as the last revocation', async () => {
+  const earliestMs = THIS_SECOND - DAY_MS;
+  expect(await principals.chooseIssueTime(ALICE, earliestMs)).toBe(earliestMs);
+  await principals.revoke(ALICE, []);
+  const atMs = await principals.chooseIssueTime(ALICE, earliestMs);
+  expect(isRevoked(issue(ALICE, { atMs }))).toBe(false);
+});
+
 test("revoking a role covers a session's certificate that is newer than the session's revocation", async () => {
   const session = named('assumed-role/Deploy/one');
   await principals.revoke(session, []);
