@@ -82,9 +82,7 @@ export async function openOperatorSocket(
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
     ...tracing.handlers,
-    ...context.tests.handlers(async () => {
-      if (config.ephemeral) await clusters.own?.users.resetFailedLogins();
-    }),
+    ...context.tests.handlers(() => (config.ephemeral ? clusters.own?.users : undefined)),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...daemonHandlers(context, status),
     HomeCopy: ({ to }) => copyHome(config.home, context.store, to).then(() => ({})),
@@ -180,6 +178,7 @@ export function serviceHandlers(
     kms: kms.memory,
     s3,
     clusters: () => control.present(),
+    guard: context.tests,
   };
   const roles = new Roles({ callers, account, events, simulated, isEphemeral: config.ephemeral });
   parts.recorder.roles = roles;

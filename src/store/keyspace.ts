@@ -103,10 +103,12 @@ export const KEYSPACE = {
    */
   userSecrets: (cluster: ClusterId): string => `user-secret/${cluster}/`,
   userSecret: (cluster: ClusterId, user: string): string => `user-secret/${cluster}/${user}`,
+  userTables: 'user-table/',
   /** all HSM users after the last change, encrypted by an HSM */
   userTable: (cluster: ClusterId): string => `user-table/${cluster}`,
   lease: (cluster: ClusterId): string => `lease/${cluster}`,
 
+  ledgers: 'ledger/',
   ledger: (cluster: ClusterId): string => `ledger/${cluster}/`,
   ledgerKey: (cluster: ClusterId, key: HsmKeyId): string => `ledger/${cluster}/${key}`,
 
@@ -179,6 +181,7 @@ export const KEYSPACE = {
     `kms-due/${String(atMs).padStart(16, '0')}/${vault}/${spec}/${id}`,
   /** the newest wrapping key, with which users encrypt material to import */
   kmsWrappingKey: (vault: string, spec: string): string => `kms-wrapping-key/${vault}/${spec}`,
+  allKmsUsage: 'kms-usage/',
   /** a key's last use; not under `kms/`, which every daemon watches */
   kmsUsage: (account: string, region: string, id: KmsKeyId): string =>
     `kms-usage/${account}/${region}/${id}`,

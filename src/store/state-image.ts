@@ -2,7 +2,7 @@ import { asBuffer } from '../core/bytes.js';
 import type { CommitPart, Write } from '../core/commit.js';
 import { KEYSPACE } from './keyspace.js';
 import { currentRevision } from './revision.js';
-import { waitForAllCaches, WatchCache } from './watch-cache.js';
+import { waitForAllCaches, WatchCache, type WatchCacheOptions } from './watch-cache.js';
 import type { Store } from './store.js';
 
 /**
@@ -25,7 +25,7 @@ export const RESTORED_PREFIXES = [
   'kms/grant/',
   'kms-grant-name/',
   'kms-due/',
-  'kms-usage/',
+  KEYSPACE.allKmsUsage,
   'kms-key-store-key/',
   'kms-wrapping-key/',
   'xks-key/',
@@ -55,8 +55,13 @@ export class StateMirror implements AsyncDisposable {
   }
 
   /** @throws StoreClosed, StoreFailed */
-  static async open(store: Store): Promise<StateMirror> {
-    return new StateMirror(store, await WatchCache.open(store, '', ({ value }) => value));
+  static async open(store: Store, options: WatchCacheOptions = {}): Promise<StateMirror> {
+    return new StateMirror(store, await WatchCache.open(store, '', ({ value }) => value, options));
+  }
+
+  /** @throws the watch's error while it is broken */
+  get(key: string): Uint8Array | undefined {
+    return this.#entries.get(key)?.value;
   }
 
   /** Reads the current entries under these prefixes, once all caches have caught up with them. */

@@ -24,17 +24,23 @@ export async function takeStep(home: Home, test: number, step: UndoStep): Promis
 
 /**
  * Undoes and ends a test whose worker has died.
- * @returns a warning for each step that has failed, which must not fail the caller's own test
+ * @returns a warning for each step that was unsafe or has failed. Neither fails the caller's test
  */
-export async function endOrphan(home: Home, { id, name, steps }: Orphan): Promise<string[]> {
+export async function endOrphan(home: Home, orphan: Orphan): Promise<string[]> {
+  const { id, name, steps, isGuarded } = orphan;
   const { ephemeral } = await callOperator(home, 'Status');
-  // in a persistent installation, a restore would destroy the keys that anybody has created since
-  const safe = steps.filter((step) => ephemeral || !(step.restoreSnapshot ?? step.deleteSnapshot));
   const warnings: string[] = [];
-  for (const step of orderUndo(safe, (same) => same)) {
-    await takeStep(home, id, step).catch(({ message }: Error) =>
-      warnings.push(line`Warning: a worker died during ${name}, and a change remains: ${message}`),
-    );
+  const warn = (reason: string): void => {
+    warnings.push(line`Warning: a worker died during ${name}, and a change remains: ${reason}`);
+  };
+  for (const step of orderUndo(steps, (same) => same)) {
+    // the user of a persistent installation decides what becomes of the snapshot
+    if (step.deleteSnapshot && !ephemeral) continue;
+    if (step.restoreSnapshot && !(ephemeral && isGuarded)) {
+      warn("Its snapshot was not restored, because that might undo other clients' changes.");
+      continue;
+    }
+    await takeStep(home, id, step).catch(({ message }: Error) => warn(message));
   }
   await callOperator(home, 'TestEnd', { id });
   return warnings;

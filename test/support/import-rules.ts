@@ -74,7 +74,7 @@ export const PROCESSES: ImportRulesByProcess = {
     ),
     'verdicts/recorder': rule(
       'core protocol home home/run-state verdicts/analysis auth audit cluster operator ' +
-        `operator/faults pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
+        `operator/faults operator/snapshots pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
       'koffi',
     ),
     websocket: rule(

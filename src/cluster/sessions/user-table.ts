@@ -69,6 +69,12 @@ export class UserTable extends UserReader<UserTableOptions> {
   #mayHaveFailures = false;
   /** the HSMs that have missed the lock of that user, but no other change to it */
   readonly #missedOnlyLock = new Set<HsmId>();
+  #failedLoginCount = 0;
+
+  /** How often the default crypto-user's password has been refused since the daemon started. */
+  get failedLoginCount(): number {
+    return this.#failedLoginCount;
+  }
 
   /** The users whose changes an HSM has missed. */
   missedOn(hsm: HsmId): readonly string[] {
@@ -255,7 +261,10 @@ export class UserTable extends UserReader<UserTableOptions> {
   async syncLock(name: string): Promise<void> {
     const username = name.toLowerCase();
     const { members, log } = this.options;
-    if (username === USERS.cryptoUser) this.#mayHaveFailures = true;
+    if (username === USERS.cryptoUser) {
+      this.#mayHaveFailures = true;
+      this.#failedLoginCount += 1;
+    }
     const serving = members().filter(({ channel }) => channel);
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);

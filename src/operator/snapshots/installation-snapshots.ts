@@ -28,6 +28,7 @@ import {
 } from '../../store/state-image.js';
 import type { Store } from '../../store/store.js';
 import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
+import { classifyChange, type RestoreGuard } from './restore-guard.js';
 import { findChanges, restoreRecords } from './restore-records.js';
 
 const LAST_COPIES = 'A snapshot may hold the last copy of a deleted key.';
@@ -39,6 +40,7 @@ export interface InstallationSnapshotsOptions {
   readonly kms: KmsMemory;
   readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'sweep'>> };
   readonly events: Pick<Events, 'operatorEvent'>;
+  readonly guard: RestoreGuard;
 }
 
 interface TakenSnapshot extends SnapshotStatus {
@@ -163,8 +165,27 @@ export class InstallationSnapshots implements AsyncDisposable {
     throw new KeyspanError('KeyspanRefused', message);
   }
 
+  async #openMirror(): Promise<StateMirror> {
+    const { store, guard } = this.#options;
+    // no snapshot exists yet while it opens, so those changes do not matter
+    let mirror: StateMirror | undefined = undefined;
+    const onChange = (keys: readonly string[]): void => {
+      const kinds = new Set(keys.map((key) => classifyChange(key, () => mirror?.get(key))));
+      for (const kind of kinds) if (kind) guard.noteChange(kind);
+    };
+    mirror = await StateMirror.open(store, { onChange });
+    return mirror;
+  }
+
+  /** Asks the guard after each read, because requests go on while a restore is being prepared. */
+  async #readForRestore(snapshot: string): Promise<StateImage> {
+    const image = await this.#read();
+    this.#options.guard.requireRestorable(snapshot);
+    return image;
+  }
+
   async #read(): Promise<StateImage> {
-    this.#mirror ??= StateMirror.open(this.#options.store);
+    this.#mirror ??= this.#openMirror();
     const ledgers = this.#options.clusters().map(({ id }) => KEYSPACE.ledger(id));
     const prefixes = [
       ...RESTORED_PREFIXES,
@@ -188,11 +209,11 @@ export class InstallationSnapshots implements AsyncDisposable {
         const cluster = present.get(one.id);
         return cluster ? [{ ...one, cluster }] : [];
       });
-      const now = await this.#read();
+      const now = await this.#readForRestore(id);
       requireKeyStores(image, now);
       const revived = listRevivedKeys({ earlier: image, present: now }, this.#options.sealer);
       this.#options.kms.forget();
-      await this.#takeBack(image, saved, clustersOfKeyStores(now));
+      await this.#takeBack({ id, image }, saved, clustersOfKeyStores(now));
       // the files of newer objects
       (await this.#options.s3.load()).sweep();
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
@@ -202,7 +223,7 @@ export class InstallationSnapshots implements AsyncDisposable {
 
   /** @param connected the clusters of key stores */
   async #takeBack(
-    earlier: StateImage,
+    { id: snapshot, image: earlier }: Pick<TakenSnapshot, 'id' | 'image'>,
     saved: readonly (SavedCluster & { readonly cluster: RunningCluster })[],
     connected: ReadonlySet<string>,
   ): Promise<void> {
@@ -213,7 +234,7 @@ export class InstallationSnapshots implements AsyncDisposable {
     try {
       for (const { cluster } of saved) leaves.push(cluster.gate.enter());
       const { store, kms } = this.#options;
-      const records = { store, earlier, keys, read: () => this.#read() };
+      const records = { store, earlier, keys, read: () => this.#readForRestore(snapshot) };
       // copying keys takes time, and user changes are blocked during the commit
       await findChanges(records);
       /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */

@@ -68,7 +68,10 @@ export const TEST_ACTIONS = {
       readonly abandoned?: string | undefined;
     }>(),
   ),
-  /** in a temporary installation, this also resets the default user's failed logins */
+  /**
+   * in a temporary installation, this also resets the default user's failed logins, unless another
+   * running test may have caused them
+   */
   TestEnd: action(object({ id }), returns()),
 };
 
@@ -84,6 +87,8 @@ export interface Orphan {
   readonly id: number;
   readonly name: string;
   readonly steps: readonly UndoStep[];
+  /** whether the daemon refuses a restore that would undo later changes. 0.12.0 does not */
+  readonly isGuarded?: boolean;
 }
 
 export interface TestRefusal {
@@ -98,6 +103,9 @@ export interface Worker {
   readonly pid: number;
   readonly thread?: number | undefined;
 }
+
+export const isSameWorker = (test: Worker, other: Worker): boolean =>
+  test.pid === other.pid && test.thread === other.thread;
 
 /** The application id with which a thread's AWS clients show who has sent a request. */
 export const formatWorkerTag = ({ pid, thread }: Worker): string => `keyspan-${pid}-${thread}`;

@@ -6,13 +6,17 @@ import { BoundedMap } from '../../core/memo.js';
 import { hasEnded, identify, type ProcessIdentity } from '../../core/processes/process-identity.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../../operator/server.js';
+import type { ChangeKind, RestoreGuard } from '../../operator/snapshots/restore-guard.js';
 import {
+  isSameWorker,
   readWorkerTag,
   type TestRefusal,
   type UndoStep,
   type Waiting,
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
+import { LoginSuspects, type FailedLogins } from './login-suspects.js';
+import { PendingRestores } from './pending-restores.js';
 import { findSocketOwner } from './socket-owner.js';
 
 interface NewTest extends Worker {
@@ -42,9 +46,6 @@ export interface SentRequest {
   readonly userAgent?: string | undefined;
 }
 
-const isSameWorker = (test: Worker, other: Worker): boolean =>
-  test.pid === other.pid && test.thread === other.thread;
-
 const areOneWorker = (tests: readonly Worker[]): boolean =>
   tests.every((test) => isSameWorker(test, tests[0] ?? test));
 
@@ -63,12 +64,14 @@ const nameNewest = (tests: readonly RunningTest[]): string | undefined =>
  * of one worker never wait for each other, because a runner may suspend one of them until another
  * has ended.
  */
-export class RunningTests {
+export class RunningTests implements RestoreGuard {
   readonly #tests = new Map<number, RunningTest>();
   /** the connections of recent requests. Only a failure or a finding looks up their process */
   readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
   /** the accounts of running tests that have sent no request so far */
   readonly #idleAccounts = new Set<string>();
+  readonly #restores = new PendingRestores();
+  readonly #suspects = new LoginSuspects();
   /** the last test whose worker died during its claim, without saying what to undo */
   #abandoned: string | undefined;
   #lastId = 0;
@@ -104,12 +107,32 @@ export class RunningTests {
     }
   }
 
-  /** @param afterTest runs whenever a test has ended, or has died */
-  handlers(afterTest = async (): Promise<void> => undefined) {
+  noteChange(kind: ChangeKind): void {
+    const resetsClock = ({ steps = [] }: RunningTest): boolean =>
+      steps.some(({ clockOffsetMs }) => clockOffsetMs !== undefined);
+    // the clean-up then moves the clock back with or without a restore
+    if (kind === 'clock' && this.#all().some(resetsClock)) return;
+    this.#restores.noteChange(kind);
+  }
+
+  requireRestorable(snapshot: string): void {
+    this.#restores.requireRestorable(snapshot);
+  }
+
+  /** @param findLogins returns nothing if failed logins must never be reset */
+  handlers(findLogins = (): FailedLogins | undefined => undefined) {
+    const updateSuspects = (): void =>
+      this.#suspects.update(findLogins()?.failedLoginCount ?? 0, this.#listRunning());
+    const resetLogins = async (): Promise<void> => {
+      // a reset changes the users, and so would prevent the restore of a dead test's snapshot
+      if (this.#restores.isAnyInherited) return;
+      if (this.#suspects.isEmpty) await findLogins()?.resetFailedLogins();
+    };
     const clearDead = async (heir: number): Promise<Waiting | undefined> => {
+      updateSuspects();
       const dead = this.#listDead(heir);
       const waiting = this.#handOver(dead, heir);
-      if (dead.length > 0 && !waiting) await afterTest();
+      if (dead.length > 0 && !waiting) await resetLogins();
       return waiting;
     };
     return {
@@ -117,7 +140,9 @@ export class RunningTests {
       TestClaim: async ({ id }) =>
         (await clearDead(this.#require(id).owner.pid)) ?? this.#claim(this.#require(id)),
       TestUndo: async ({ id, steps }) => {
-        this.#require(id).steps = steps;
+        const test = this.#require(id);
+        test.steps = steps;
+        this.#restores.noteSteps(id, test.owner, steps);
         return {};
       },
       TestAccount: async ({ id, account }) => {
@@ -139,7 +164,10 @@ export class RunningTests {
         };
       },
       TestEnd: async ({ id }) => {
-        await afterTest();
+        updateSuspects();
+        this.#release(id);
+        // the test keeps its claim during the reset
+        await resetLogins();
         this.#forget(id);
         return {};
       },
@@ -217,7 +245,7 @@ export class RunningTests {
       const { name, steps, claim } = test;
       if (steps) {
         test.owner = identify(heir);
-        return { id, name, steps };
+        return { id, name, steps: this.#restores.handOver(id, steps), isGuarded: true };
       }
       if (claim === 'granted') this.#abandoned = name;
       this.#forget(id);
@@ -230,7 +258,15 @@ export class RunningTests {
     return this.#all().filter((test) => !isSameWorker(test, worker));
   }
 
+  /** From now on, the test does not hold up a reset of failed logins. */
+  #release(id: number): void {
+    const test = this.#tests.get(id);
+    if (test) this.#suspects.forget(test);
+    this.#restores.forget(id);
+  }
+
   #forget(id: number): void {
+    this.#release(id);
     for (const account of this.#tests.get(id)?.accounts ?? []) this.#idleAccounts.delete(account);
     this.#tests.delete(id);
   }
