@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
 import { step } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { PuppetRun, type Launch, type Puppet } from './puppet.js';
@@ -190,6 +191,18 @@ async function joins(runner: Runner, keyspan: string): Promise<void> {
   await expectNoLeftovers(run);
 }
 
+async function warnsOfADeadWorker(runner: Runner, keyspan: string): Promise<void> {
+  const launch = runner('', 1);
+  const script = packageFile('test/kits/puppets/javascript/dead-worker.mjs');
+  const library = packageFile('dist/library/testing.mjs');
+  const around = [keyspan, 'run', '--hsms', '1', '--', process.execPath, script, library];
+  const run = new PuppetRun({ ...launch, command: [...around, ...launch.command] }, 1);
+  // `go test` hides all output of a package that passes
+  (await run.next()).fail();
+  const { output } = await run.ended;
+  expect(output).toMatch(/a worker died during a crash.* snapshot was not restored/);
+}
+
 async function explainsAFailedStart(runner: Runner): Promise<void> {
   const run = new PuppetRun(runner('--hsms 1 --token app:1', 1), 1);
   const { code, output } = await run.ended;
@@ -206,5 +219,6 @@ export const SCENARIOS: Readonly<
   'shares an installation between workers, and leaves nothing when they are killed':
     sharesAndSurvivesAKill,
   'joins a surrounding keyspan run': joins,
+  "warns if it cannot restore a dead worker's snapshot": warnsOfADeadWorker,
   "gives Keyspan's message if the start fails": explainsAFailedStart,
 };
