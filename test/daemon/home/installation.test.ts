@@ -57,7 +57,7 @@ test('the first start creates the authorities and publishes the emulated roots',
   const hardware = new X509Certificate((await secrets.authority('hardware')).certificate);
   expect(hardware.verify(manufacturer.publicKey)).toBe(true);
   for (const path of [home.awsRoot, home.manufacturerRoot]) {
-    expect(statSync(path).mode & 0o777).toBe(0o644);
+    expect(statSync(path).mode & 0o777).toBe(0o644 & ~process.umask());
   }
 });
 
