@@ -10,6 +10,7 @@ import { reportRefusedConnections } from '../core/network/refused-connections.js
 import { startThread } from '../core/processes/thread.js';
 import { loadCryptoki } from './token/cryptoki.js';
 import { Flusher } from './token/flusher.js';
+import { FileRemover } from './token/removal/file-remover.js';
 import { computeFingerprint, hasTornFiles } from './token/keys/files-fingerprint.js';
 import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from './token/softhsm.js';
 import { HsmAuditLog } from './state/audit-log.js';
@@ -212,6 +213,9 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   if (!manifest) sweep(directory, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
+  const remover = new FileRemover(token, userPin);
+  token.remover = remover;
+  remover.indexInBackground();
   if (settings.flushes) token.flusher = new Flusher(directory);
   await token.flusher?.flushAtStart({ wasStoppedCleanly: manifest !== undefined });
   const installer = new Installer({ directory, cluster }, () => hsm.masking);

@@ -2,6 +2,7 @@ import {
   createData,
   destroyObject,
   destroyReplaced,
+  destroyStored,
   listAllData,
   type DataByApplication,
   type ListedData,
@@ -107,6 +108,6 @@ export class DataObjectStore {
     const item = this.#items.get(id);
     if (!item) return;
     this.#items.delete(id);
-    destroyObject(this.#token, item.handle);
+    destroyStored(this.#token, item.handle);
   }
 }

@@ -6,6 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import {
   copyToSession,
   destroyObject,
+  destroyStored,
   iterateKeys,
   type DataByApplication,
   type ListedKey,
@@ -221,7 +222,7 @@ export class Keyring {
     this.withhold(id);
     const entry = this.#withheld.get(id);
     this.#withheld.delete(id);
-    if (entry) destroyObject(this.#token, entry.handle);
+    if (entry) destroyStored(this.#token, entry.handle);
     this.#records.delete(id);
   }
 

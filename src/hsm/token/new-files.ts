@@ -1,7 +1,7 @@
-import { readdirSync, watch, type FSWatcher } from 'node:fs';
+import { watch, type FSWatcher } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { tryOr } from '../../core/fallback.js';
-import { isObjectFile } from './softhsm.js';
+import { isObjectFile, listObjectFiles } from './softhsm.js';
 
 /** Smaller tokens are listed each time, because Linux lets only 128 processes of a user watch. */
 const WATCHED_OBJECTS_MIN = 200;
@@ -12,7 +12,7 @@ const EVENTS_BETWEEN_LISTINGS_MAX = 4_096;
  * Finds the object files that SoftHSM has added to a token's folder. A large folder is watched,
  * because listing 10,000 objects takes longer than all the rest of a CreateKey request.
  */
-export class NewFiles {
+export class NewFiles implements Disposable {
   readonly #folder: string;
   #known: Set<string>;
   #watcher: FSWatcher | undefined;
@@ -22,7 +22,12 @@ export class NewFiles {
   /** The files that exist now do not count as new. */
   constructor(folder: string) {
     this.#folder = folder;
-    this.#known = new Set(this.#list());
+    this.#known = new Set(listObjectFiles(this.#folder));
+  }
+
+  /** the files that do not count as new */
+  get known(): ReadonlySet<string> {
+    return this.#known;
   }
 
   /**
@@ -32,25 +37,34 @@ export class NewFiles {
    */
   async moveTo(names: Set<string>): Promise<void> {
     if (this.#watcher) await receiveEvents();
+    for (const name of this.take()) names.add(name);
+  }
+
+  /** Takes the new files without waiting for events, so the newest may be left for a later call. */
+  take(): string[] {
     const mayLackEvents = !this.#watcher || this.#eventsSinceListing > EVENTS_BETWEEN_LISTINGS_MAX;
-    const taken = mayLackEvents ? this.#takeListed() : this.#takeReported();
-    for (const name of taken) names.add(name);
+    return mayLackEvents ? this.takeListed() : this.#takeReported();
   }
 
   /** Lists the new files, which still count as new afterwards. */
   peek(): string[] {
-    return this.#selectNew(this.#list());
+    return this.#selectNew(listObjectFiles(this.#folder));
   }
 
-  #takeListed(): string[] {
+  /** Takes all new files, at the cost of a listing. */
+  takeListed(): string[] {
     // watch first, so that no file can appear between the listing and the first event
     this.#watcher ??= this.#watchIfLarge();
-    const present = this.#list();
+    const present = listObjectFiles(this.#folder);
     const names = this.#selectNew(present);
     this.#known = new Set(present);
     this.#reported.clear();
     this.#eventsSinceListing = 0;
     return names;
+  }
+
+  [Symbol.dispose](): void {
+    this.#watcher?.close();
   }
 
   #takeReported(): string[] {
@@ -79,10 +93,6 @@ export class NewFiles {
 
   #selectNew(names: readonly string[]): string[] {
     return names.filter((name) => !this.#known.has(name));
-  }
-
-  #list(): string[] {
-    return readdirSync(this.#folder).filter(isObjectFile);
   }
 }
 

@@ -70,7 +70,7 @@ export function tryReadAttributes(
 }
 
 /** Like `tryReadAttributes`, but 'gone' when the object was destroyed since it was found. */
-function tryReadExisting(
+export function tryReadExisting(
   token: Token,
   handle: Handle,
   types: readonly number[],
@@ -166,9 +166,14 @@ export function moveToToken(token: Token, handle: Handle): Handle {
  * power failure would lose both.
  */
 export function destroyReplaced(token: Token, handle: Handle): void {
-  if (!token.flusher) return token.destroy(handle);
+  if (!token.flusher) return destroyStored(token, handle);
   // if this fails, the object is destroyed when the token is loaded again
-  token.flusher.deleteAfterFlush(() => tryOr(() => token.destroy(handle), undefined));
+  token.flusher.deleteAfterFlush(() => tryOr(() => destroyStored(token, handle), undefined));
+}
+
+/** Destroys a key or data object on the token, in a time that does not grow with the token. */
+export function destroyStored(token: Token, handle: Handle): void {
+  if (!token.remover?.remove(handle)) token.destroy(handle);
 }
 
 /** Destroys a token object or a session object. */

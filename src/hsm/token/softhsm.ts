@@ -48,12 +48,12 @@ const TOKENS = 'tokens';
 const TORN = 'torn';
 const PRIVATE_MODE = 0o700;
 const OBJECT_SUFFIX = '.object';
-const TOKEN_OBJECT = 'token.object';
+export const TOKEN_OBJECT = 'token.object';
 const TOKEN_COPY = 'token.copy';
 /** The token's own file and its copy. */
 export const TOKEN_FILES: readonly string[] = [TOKEN_OBJECT, TOKEN_COPY];
 /** larger than most objects; bigger ones get their own buffer */
-const READ_BUFFER_BYTES = 64 * 1024;
+const readBuffer = Buffer.allocUnsafe(64 * 1024);
 
 /**
  * Reads a module's profile and finds its library: KEYSPAN_HSM_MODULE, or the profile's first
@@ -174,6 +174,12 @@ export function restoreTokenFile(directory: string, { failedToOpen = false } = {
 export const isObjectFile = (name: string): boolean =>
   name.endsWith(OBJECT_SUFFIX) && name !== TOKEN_OBJECT;
 
+export const listObjectFiles = (folder: string): string[] =>
+  readdirSync(folder).filter(isObjectFile);
+
+/** The name or path of an object file's lock file. */
+export const toLockFile = (objectFile: string): string => objectFile.replace(/object$/, 'lock');
+
 /**
  * Moves torn object files, left by a killed process, to `torn/`, so that SoftHSM does not load
  * them. Call it only before the module is initialised.
@@ -181,13 +187,11 @@ export const isObjectFile = (name: string): boolean =>
  */
 export function quarantineTornFiles(directory: string): string[] {
   const torn = join(resolve(directory), TORN);
-  const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
   const moved: string[] = [];
   for (const folder of tokenFolders(directory)) {
-    for (const name of readdirSync(folder)) {
-      if (!isObjectFile(name)) continue;
+    for (const name of listObjectFiles(folder)) {
       const path = `${folder}/${name}`;
-      if (tornReason(readInto(buffer, path)) === undefined) continue;
+      if (tornReason(readObjectFile(path)) === undefined) continue;
       mkdirSync(torn, { recursive: true, mode: PRIVATE_MODE });
       renameSync(path, join(torn, name));
       moved.push(name);
@@ -196,12 +200,15 @@ export function quarantineTornFiles(directory: string): string[] {
   return moved;
 }
 
-/** Reads a file, into `buffer` if it fits, because each start reads thousands of files. */
-function readInto(buffer: Buffer, path: string): Buffer {
+/**
+ * Reads a file into a shared buffer, because each start reads thousands of files. The result is
+ * valid until the next call.
+ */
+export function readObjectFile(path: string): Buffer {
   const file = openSync(path, 'r');
   try {
-    const length = readSync(file, buffer, 0, buffer.length, 0);
-    if (length < buffer.length) return buffer.subarray(0, length);
+    const length = readSync(file, readBuffer, 0, readBuffer.length, 0);
+    if (length < readBuffer.length) return readBuffer.subarray(0, length);
     const whole = Buffer.allocUnsafe(fstatSync(file).size);
     return whole.subarray(0, readSync(file, whole, 0, whole.length, 0));
   } finally {

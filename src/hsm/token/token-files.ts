@@ -3,7 +3,7 @@ import { monotonic } from '../../core/clock.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { tornReason } from './keys/object-file.js';
-import { isObjectFile, readTokenFile, TOKEN_FILES, tokenFolders } from './softhsm.js';
+import { isObjectFile, readTokenFile, TOKEN_FILES, tokenFolders, toLockFile } from './softhsm.js';
 
 /**
  * Finds damage to the files of an open token. SoftHSM answers from memory, so PKCS #11 would show
@@ -65,10 +65,10 @@ export class TokenFiles {
     for (const [name, signature] of this.#known) {
       if (present.has(name)) {
         if (this.#signature(name) !== signature) this.#damage.add(`file ${name} was changed`);
-      } else if (!isObjectFile(name) || present.has(name.replace(/object$/, 'lock'))) {
+      } else if (!isObjectFile(name) || present.has(toLockFile(name))) {
         this.#damage.add(`file ${name} is missing`);
       } else {
-        // SoftHSM deletes the lock file with an object that it destroys
+        // an object that is destroyed loses its lock file too
         this.#known.delete(name);
       }
     }

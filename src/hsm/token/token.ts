@@ -44,6 +44,12 @@ export interface DeviceInfo {
   readonly firmware: { readonly major: number; readonly minor: number };
 }
 
+/** A faster way to destroy token objects than the module's own. */
+export interface ObjectRemover {
+  /** Destroys a token object, or changes nothing and returns false. */
+  remove(handle: Handle): boolean;
+}
+
 /** Token labels are padded to 32 bytes with blanks. */
 const LABEL_BYTES = 32;
 const IV_BLOCK_BYTES = 256 * GCM_IV_BYTES;
@@ -64,6 +70,8 @@ export class Token implements Disposable {
   afterWrite: (() => void) | undefined;
   /** undefined in a temporary installation, and in all threads but the main one */
   flusher: Flusher | undefined;
+  /** undefined in all threads but the main one */
+  remover: ObjectRemover | undefined;
   /** whether this Token initialised the module, and must finalise it */
   readonly #owner: boolean;
   #slot: Handle | undefined;

@@ -83,6 +83,21 @@ export function splitAttributes(bytes: Buffer): FileAttribute[] | undefined {
   return at === bytes.length ? attributes : undefined;
 }
 
+/** The stored bytes of an attribute. Undefined if the file has no whole byte string of this type. */
+export function findByteString(bytes: Buffer, type: number): Buffer | undefined {
+  const file = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let at = GENERATION_BYTES;
+  while (at + 2 * WORD <= bytes.length && readWord(file, at) <= type) {
+    const kind = readWord(file, at + WORD);
+    const end = skipValue(file, at + 2 * WORD, bytes.length, { kind, depth: 0 });
+    if (end < 0 || end > bytes.length) return undefined;
+    if (readWord(file, at) === type && kind === KIND.BYTES)
+      return bytes.subarray(at + 3 * WORD, end);
+    at = end;
+  }
+  return undefined;
+}
+
 function missingPart(objectClass: number, summary: ObjectSummary): string | undefined {
   const last = LAST_ATTRIBUTE.get(objectClass);
   if (last === undefined) return undefined;
