@@ -21,6 +21,7 @@ import * as joining from './operations/users/joining.js';
 import * as keys from './operations/objects/key-operations.js';
 import type { Hsm } from './state/hsm.js';
 import * as travel from './operations/objects/key-transfer.js';
+import { inventory } from './operations/objects/inventory.js';
 import { findKeys } from './operations/objects/key-search.js';
 import * as objects from './operations/objects/object-operations.js';
 import { addAnchor, removeAnchor, setLevel } from './authority/mtls-authority.js';
@@ -153,7 +154,7 @@ const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = 
   insert: keys.insert,
   extract: keys.extract,
   discard: keys.discard,
-  inventory: keys.inventory,
+  inventory,
   'record-prepare': records.prepareRecord,
   'record-apply': records.applyRecord,
   'record-extract': records.extractRecord,

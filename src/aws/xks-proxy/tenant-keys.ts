@@ -30,10 +30,7 @@ export class TenantKeys implements Disposable {
    * @returns undefined if all are up to date
    */
   refresh(session: ClusterSession, call: Call): Promise<void> | undefined {
-    return this.#catalog.refresh(
-      (page, own) => this.#cluster.objects.find(session, page, own),
-      call,
-    );
+    return this.#catalog.refresh((ids, own) => this.#cluster.objects.find(session, ids, own), call);
   }
 
   /** Returns the keys with this id, newest first. After a rotation, several keys share a label. */

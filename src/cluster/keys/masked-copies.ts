@@ -1,6 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { readAllPages } from '../../protocol/hsm/paging.js';
 import type { Member } from '../records/member.js';
 
 /**
@@ -27,24 +28,19 @@ export async function readMaskedKeys(
   return found;
 }
 
-/**
- * Reads keys from one HSM. This takes several requests, because a response holds only as many keys
- * as fit in a frame.
- */
+/** Adds one HSM's keys to `found` page by page, so that they are kept if it fails halfway. */
 async function readKeysFrom(
   source: Member,
   ids: readonly HsmKeyId[],
   found: Map<HsmKeyId, Uint8Array>,
 ): Promise<void> {
-  for (;;) {
-    const keyIds = ids.filter((id) => !found.has(id));
-    if (keyIds.length === 0) return;
-    const { keys } = await source.ask(
-      'backup-keys',
-      { keyIds },
-      deadlineIn(LIMITS.request_timeout_ms),
-    );
+  const wanted = [...new Set(ids)].filter((id) => !found.has(id));
+  if (wanted.length === 0) return;
+  await readAllPages(async (after) => {
+    const keyIds = wanted.slice(wanted.findIndex((id) => id === after) + 1);
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    const { keys, more } = await source.ask('backup-keys', { keyIds }, deadline);
     for (const { id, masked } of keys) found.set(id, masked);
-    if (keys.length === 0) return;
-  }
+    return { items: keys, more, last: keys.at(-1)?.id };
+  });
 }

@@ -1,4 +1,3 @@
-import type { ObjectPage, PageRequest } from '../users/user-objects.js';
 import type { Call } from '../../core/call.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -10,8 +9,11 @@ import type { P11Value } from '../../protocol/p11/attributes.js';
 import { getAttribute } from './attribute-values.js';
 import { KnownObject } from './known-object.js';
 
-/** Reads from the HSMs the objects that one user can see. */
-export type ObjectSource = (page: PageRequest, call: Call) => Promise<ObjectPage>;
+/** Reads from the HSMs the objects that one user can see: those with these ids, or else all. */
+export type ObjectSource = (
+  ids: readonly HsmKeyId[] | undefined,
+  call: Call,
+) => Promise<readonly KeyInfo[]>;
 
 /** Attributes that applications search by. */
 const INDEXED = [CKA.LABEL, CKA.ID] as const;
@@ -75,7 +77,7 @@ export class Catalog {
     const ids = [...this.#changed];
     this.#changed = new Set();
     try {
-      await this.#ask(source, ids, call);
+      if (ids.length > 0) this.#replace(ids, await source(ids, call));
     } catch (error) {
       for (const id of ids) this.#changed.add(id);
       throw error;
@@ -83,31 +85,15 @@ export class Catalog {
   }
 
   async #load(source: ObjectSource, call: Call): Promise<void> {
-    const seen = new Set<HsmKeyId>();
-    let after: string | undefined;
-    for (;;) {
-      const page = { limit: LIMITS.p11_object_page_max, ...(after !== undefined && { after }) };
-      const { objects, more } = await source(page, call);
-      for (const info of objects) {
-        this.#put(info);
-        seen.add(info.id);
-        after = info.object.reference;
-      }
-      if (!more || objects.length === 0) break;
-    }
-    for (const id of this.#objects.keys()) if (!seen.has(id)) this.#drop(id);
+    for (const info of await source(undefined, call)) this.#put(info);
     this.#isLoaded = true;
   }
 
-  async #ask(source: ObjectSource, ids: readonly HsmKeyId[], call: Call): Promise<void> {
-    const limit = LIMITS.p11_object_page_max;
-    for (let at = 0; at < ids.length; at += limit) {
-      const part = ids.slice(at, at + limit);
-      const { objects } = await source({ ids: part, limit }, call);
-      const found = new Set(objects.map(({ id }) => id));
-      for (const info of objects) this.#put(info);
-      for (const id of part) if (!found.has(id)) this.#drop(id);
-    }
+  /** Caches the objects that were found, and forgets the others that were asked for. */
+  #replace(asked: readonly HsmKeyId[], objects: readonly KeyInfo[]): void {
+    const found = new Set(objects.map(({ id }) => id));
+    for (const info of objects) this.#put(info);
+    for (const id of asked) if (!found.has(id)) this.#drop(id);
   }
 
   /** Caches an object, unless it is a session object, which belongs to one connection. */

@@ -2,6 +2,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { readAllPages } from '../../protocol/hsm/paging.js';
 import type { InventoryItem, PackedItems } from '../../protocol/hsm/replication-frames.js';
 import type { Member } from '../records/member.js';
 
@@ -16,19 +17,15 @@ export async function readInventory(
   member: Member,
   { recorded }: InventoryOptions,
 ): Promise<InventoryItem[]> {
-  const items: InventoryItem[] = [];
   const limit = LIMITS.hsm_inventory_page_max;
-  let after = '';
-  for (;;) {
+  return await readAllPages(async (after = '') => {
     const page = await member.ask(
       'inventory',
       { after, limit, recorded },
       deadlineIn(2 * LIMITS.request_timeout_ms),
     );
-    items.push(...page.items, ...unpack(page.packed));
-    if (!page.more) return items;
-    after = page.last;
-  }
+    return { ...page, items: [...page.items, ...unpack(page.packed)] };
+  });
 }
 
 const ID_DIGITS = 32;

@@ -3,6 +3,7 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
+import { alignPages } from '../../protocol/hsm/paging.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
@@ -64,11 +65,13 @@ export class KeyFinder<O extends ServedState = ServedState> {
     const outcomes = await session.runOnEach('key-find', { ...page, verbose: true });
     const answers = outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     if (answers.length === 0) throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
-    const lists = answers.map(({ keys }) => keys.filter(hasAllAttributes));
+    const pages = answers.map(({ keys, more }) => ({ items: keys.filter(hasAllAttributes), more }));
+    const lists = alignPages(pages, ({ object }) => object.reference);
+    const merged = mergeKeys(lists, (id) => session.sessionKeys.has(id));
     return {
-      keys: mergeKeys(lists, (id) => session.sessionKeys.has(id)).slice(0, page.limit),
+      keys: merged.slice(0, page.limit),
       total: Math.max(...answers.map(({ total }) => total)),
-      more: answers.some(({ more }) => more),
+      more: merged.length > page.limit || answers.some(({ more }) => more),
     };
   }
 

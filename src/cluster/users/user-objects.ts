@@ -5,6 +5,7 @@ import { newHsmKeyId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo, RecordChange } from '../../protocol/hsm/key-frames.js';
+import { alignPages, readAllPages } from '../../protocol/hsm/paging.js';
 import type { Approval } from '../../protocol/hsm/session.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import { ClusterSession } from '../sessions/cluster-session.js';
@@ -38,12 +39,9 @@ export type Prepare = CallStep<HsmFields<'record-prepare'>, HsmResults['record-p
 export type MayDestroy = CallStep<HsmFields<'key-destroyable'>, unknown>;
 
 /** A page of objects, sorted by reference. */
-export type ObjectPage = HsmResults['object-find'];
+type ObjectPage = HsmResults['object-find'];
 
-/** The requested objects. */
-export interface PageRequest {
-  /** return only these objects, skipping any that do not exist */
-  readonly ids?: readonly HsmKeyId[] | undefined;
+interface PageRequest {
   /** the last reference of the previous page */
   readonly after?: string | undefined;
   readonly limit: number;
@@ -105,21 +103,16 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
   /**
    * Finds the user's objects on one HSM. Objects that this HSM lacks, and session objects held
    * elsewhere, are fetched from other HSMs. Lost objects are left out.
+   * @param ids limits the search to these objects
+   * @returns all of them, sorted by reference
    */
-  async find(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage> {
-    const { ids, limit } = page;
-    let { after } = page;
-    for (;;) {
-      const request = { after, limit };
-      const pages = ids
-        ? await this.#findByIds(session, ids, request, call)
-        : await this.#findAll(session, request, call);
-      const { objects, more } = mergePages(pages, limit);
-      const living = objects.filter(({ id }) => this.#isLive(session, id));
-      // keep going if a page contained only copies of keys that are not live
-      if (living.length > 0 || !more) return { objects: living, more };
-      after = objects.at(-1)?.object.reference;
-    }
+  async find(
+    session: OperationRunner,
+    ids: readonly HsmKeyId[] | undefined,
+    call: Call,
+  ): Promise<KeyInfo[]> {
+    const found = await (ids ? this.#findByIds(session, ids, call) : this.#findAll(session, call));
+    return sortDistinct(found.filter(({ id }) => this.#isLive(session, id)));
   }
 
   #isLive(session: OperationRunner, id: HsmKeyId): boolean {
@@ -132,41 +125,58 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
     return session.sessionKeys.has(id) || this.#scope.includes(id, session.username);
   }
 
-  async #findAll(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage[]> {
-    const entry = call.entry ?? sessionKeys(session)?.hsm;
-    const own: Call = entry ? { ...call, entry } : { ...call };
-    // read first, because a copy may arrive just after the HSM has answered without it
-    const missing = this.options.missingCopies.missingKeys();
-    const first = await session.run('object-find', page, own);
-    copyOutcome(call, own);
-    const { servedBy } = own;
-    const lacked = (servedBy && missing.get(servedBy)) ?? [];
-    const elsewhere = [...lacked, ...(sessionKeys(session)?.notOn(servedBy) ?? [])];
-    if (elsewhere.length === 0) return [first];
-    return [first, ...(await this.#findByIds(session, elsewhere, page, call))];
+  async #findAll(session: OperationRunner, call: Call): Promise<KeyInfo[]> {
+    const elsewhere = new Set<HsmKeyId>();
+    const found = await readObjects(async (request) => {
+      const entry = call.entry ?? sessionKeys(session)?.hsm;
+      const own: Call = entry ? { ...call, entry } : { ...call };
+      // read first, because a copy may arrive just after the HSM has answered without it
+      const missing = this.options.missingCopies.missingKeys();
+      const page = await session.run('object-find', request, own);
+      copyOutcome(call, own);
+      const { servedBy } = own;
+      for (const id of (servedBy && missing.get(servedBy)) ?? []) elsewhere.add(id);
+      for (const id of sessionKeys(session)?.notOn(servedBy) ?? []) elsewhere.add(id);
+      return page;
+    });
+    return [...found, ...(await this.#findByIds(session, [...elsewhere], call))];
   }
 
-  /** Finds objects by id, each on an HSM that has it. */
   async #findByIds(
+    session: OperationRunner,
+    ids: readonly HsmKeyId[],
+    call: Call,
+  ): Promise<KeyInfo[]> {
+    const limit = LIMITS.p11_object_page_max;
+    const found: KeyInfo[] = [];
+    for (let at = 0; at < ids.length; at += limit) {
+      const batch = ids.slice(at, at + limit);
+      const objects = await readObjects(async (request) =>
+        mergePages(await this.#askHolders(session, batch, request, call), limit),
+      );
+      found.push(...objects);
+    }
+    return found;
+  }
+
+  /** Asks for each object on an HSM that has it. */
+  async #askHolders(
     session: OperationRunner,
     ids: readonly HsmKeyId[],
     page: PageRequest,
     call: Call,
   ): Promise<ObjectPage[]> {
-    const parts: HsmKeyId[][] = [];
-    const open = new Map<string, HsmKeyId[]>();
+    const parts = new Map<string, HsmKeyId[]>();
     for (const id of new Set(ids)) {
       if (!this.#isInScope(session, id)) continue;
       const place = this.#getLocationKey(session, id);
-      const part = open.get(place);
-      if (part && part.length < LIMITS.p11_object_page_max) part.push(id);
-      else {
-        const begun = [id];
-        open.set(place, begun);
-        parts.push(begun);
-      }
+      const part = parts.get(place);
+      if (part) part.push(id);
+      else parts.set(place, [id]);
     }
-    return await Promise.all(parts.map((part) => this.#findPart(session, part, page, call)));
+    return await Promise.all(
+      [...parts.values()].map((part) => this.#findPart(session, part, page, call)),
+    );
   }
 
   /** Returns a string that identifies the set of HSMs that have a key. */
@@ -328,21 +338,24 @@ const isGone = (error: unknown): boolean =>
 
 const getReference = ({ object }: KeyInfo): string => object.reference;
 
-/**
- * Merges pages from several HSMs. It stops at the earliest end of a page that has more objects,
- * because what follows on that HSM is unknown.
- */
-export function mergePages(pages: readonly ObjectPage[], limit: number): ObjectPage {
-  const ends = pages.flatMap(({ objects, more }) => {
-    const last = objects.at(-1);
-    return more && last ? [getReference(last)] : [];
+function sortDistinct(objects: readonly KeyInfo[]): KeyInfo[] {
+  const byId = new Map(objects.map((one) => [one.id, one]));
+  return [...byId.values()].sort((a, b) => (getReference(a) < getReference(b) ? -1 : 1));
+}
+
+function readObjects(readPage: (request: PageRequest) => Promise<ObjectPage>): Promise<KeyInfo[]> {
+  return readAllPages(async (after) => {
+    const { objects, more } = await readPage({ after, limit: LIMITS.p11_object_page_max });
+    return { items: objects, more, last: objects.at(-1)?.object.reference };
   });
-  const [end] = ends.sort();
-  const known = new Map(pages.flatMap(({ objects }) => objects).map((one) => [one.id, one]));
-  const within = [...known.values()].filter((one) => !end || getReference(one) <= end);
-  within.sort((a, b) => (getReference(a) < getReference(b) ? -1 : 1));
+}
+
+/** Merges pages from several HSMs. */
+export function mergePages(pages: readonly ObjectPage[], limit: number): ObjectPage {
+  const lists = pages.map(({ objects, more }) => ({ items: objects, more }));
+  const merged = sortDistinct(alignPages(lists, getReference).flat());
   return {
-    objects: within.slice(0, limit),
-    more: end !== undefined || within.length > limit,
+    objects: merged.slice(0, limit),
+    more: merged.length > limit || pages.some(({ more }) => more),
   };
 }

@@ -31,8 +31,6 @@ export const CLUSTER_LIMITS = {
   seen_slow_steps_max: 10_000,
   /** how many different requests a record follows from their refusal until they succeed */
   missing_waits_max: 1_000,
-  /** an HSM closes a batch of keys when it reaches this size */
-  backup_batch_max_bytes: 524_288,
   backup_file_max_bytes: 512 << 20,
   /** in the folder of `cluster review` */
   review_files_max: 2_000,

@@ -10,8 +10,6 @@ export const PKCS11_LIMITS = {
   /** a certificate or data object */
   p11_object_max_bytes: 32_768,
   p11_object_page_max: 500,
-  /** the size of the object descriptions in one frame */
-  p11_page_max_bytes: 786_432,
   /** multi-part digests and MACs per login and HSM, and in total */
   p11_streams_max: 64,
   p11_streams_total_max: 1_024,

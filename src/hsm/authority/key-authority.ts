@@ -17,14 +17,20 @@ import type { Session } from './authority.js';
 import type { KeyObject, KeyRecord } from './records.js';
 import type { Refusal } from './refusal.js';
 
+/** A key's reference. It is empty for what users never see, such as the cluster's own key. */
+export function getReference({ object, kind, id }: KeyRecord): string {
+  if (object) return object.reference;
+  // from a reserved range that is never assigned to other keys
+  return kind === 'aes-256' ? `0xf${id.slice(0, 15)}` : '';
+}
+
 /** Builds the object that users see for a KMS key whose record has no `object`. */
 function kmsObject(record: KeyRecord): KeyObject {
   const names = ['encrypt', 'decrypt'] as const;
   let { flags } = newKeyFlags('secret-key', { extractable: false }, { local: true, token: true });
   for (const name of names) flags = withFlag(flags, name, record.usage[name]);
   for (const name of ['sign', 'verify'] as const) flags = withFlag(flags, name, false);
-  // from a reserved range that is never assigned to other keys
-  const reference = `0xf${record.id.slice(0, 15)}`;
+  const reference = getReference(record);
   // the characters of CloudTrail's backingKeyId (KMS guide, "Find the KMS key for an AWS CloudHSM
   // key")
   const id = Buffer.from(record.id, 'ascii');

@@ -21,6 +21,7 @@ import { DataObjectStore } from './data-object-store.js';
 import { DirectUses, type HostedPartitions } from './direct-uses.js';
 import { HotSecrets } from './hot-secrets.js';
 import { isKey, SealedKeys } from './sealed-keys.js';
+import { ReferenceIndex } from './reference-index.js';
 import { Keyring } from './keyring.js';
 import type { Manifest } from './manifest.js';
 import { verifyMasking, type MaskingContext } from './masking.js';
@@ -52,6 +53,7 @@ interface Member {
   readonly metadata: DataObjectStore;
   /** keys that are stored as data objects on the token */
   readonly secrets: SealedKeys;
+  readonly references: ReferenceIndex;
 }
 
 /** CKA_APPLICATION of the data objects of each store. */
@@ -301,7 +303,9 @@ export class Hsm {
     ];
     const keyring = Keyring.load(this.token, { manifest, found });
     if (masking) keyring.useMaskWrap(masking.wrap);
-    this.#member = { metadata, users, keyring, secrets: new SealedKeys(secrets) };
+    const sealed = new SealedKeys(secrets);
+    const references = new ReferenceIndex([keyring, sealed]);
+    this.#member = { metadata, users, keyring, secrets: sealed, references };
     this.#masking = masking;
     this.#users = new Map();
     for (const { body } of users.entries()) {

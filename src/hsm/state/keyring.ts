@@ -17,6 +17,8 @@ import { DataObjectStore } from './data-object-store.js';
 import { toKeyNote, type KeyNote, type KeyNotes, type Manifest } from './manifest.js';
 import { getKeyKind, proveCopy } from './proofs.js';
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from '../authority/records.js';
+import type { RecordWatcher } from './reference-index.js';
+import { SortedList } from './sorted-list.js';
 import { UnlistedKeys } from './unlisted-keys.js';
 
 /** A key object on this token. */
@@ -79,7 +81,8 @@ export class Keyring {
   #hand = -1;
   readonly #unproven: HsmKeyId[] = [];
   readonly #random: () => number;
-  #sorted: HsmKeyId[] | undefined;
+  #sorted: SortedList<HsmKeyId> | undefined;
+  #watcher: RecordWatcher | undefined;
   /** undefined once all objects have been read */
   #unlisted: UnlistedKeys | undefined;
   #unreadable = 0;
@@ -193,8 +196,9 @@ export class Keyring {
 
   add(record: KeyRecord, handle: Handle, proof: KeyEntry['proof']): KeyEntry {
     const entry: KeyEntry = { record: this.#newest(record), handle, proof, ...NOT_CACHED };
+    this.#watcher?.(this.#entries.get(record.id)?.record, entry.record);
     this.#entries.set(record.id, entry);
-    if (!this.#unlisted?.found(record.id)) this.#sorted = undefined;
+    if (!this.#unlisted?.found(record.id)) this.#sorted?.put(record.id);
     if (proof === 'due') this.#unproven.push(record.id);
     return entry;
   }
@@ -211,6 +215,7 @@ export class Keyring {
   /** Writes the record to the token before it takes effect. */
   updateRecord(entry: KeyEntry, record: KeyRecord): void {
     this.#records.put(record.id, encodeKeyRecord(record));
+    this.#watcher?.(entry.record, record);
     entry.record = record;
   }
 
@@ -232,7 +237,8 @@ export class Keyring {
     if (!entry) return;
     this.#evictCopy(entry);
     this.#entries.delete(id);
-    this.#sorted = undefined;
+    this.#sorted?.delete(id);
+    this.#watcher?.(entry.record, undefined);
     this.#withheld.set(id, entry);
   }
 
@@ -251,7 +257,8 @@ export class Keyring {
     }
     this.#withheld.delete(id);
     this.#entries.set(id, entry);
-    this.#sorted = undefined;
+    this.#sorted?.put(id);
+    this.#watcher?.(undefined, record);
     return entry;
   }
 
@@ -269,12 +276,20 @@ export class Keyring {
     for (const entry of this.#entries.values()) visit(entry.record);
   }
 
-  /** Sorted ids after `after`. */
-  page(after: string, limit: number): { ids: HsmKeyId[]; more: boolean } {
-    this.#sorted ??= [...this.#entries.keys(), ...(this.#unlisted?.ids() ?? [])].sort();
-    const start = firstAfter(this.#sorted, after);
-    const ids = this.#sorted.slice(start, start + limit);
-    return { ids, more: start + limit < this.#sorted.length };
+  /** Returns all records, and reports later changes. Reads the remaining objects first. */
+  watch(watcher: RecordWatcher): KeyRecord[] {
+    while (this.#listNext());
+    this.#watcher = watcher;
+    return Array.from(this.#entries.values(), ({ record }) => record);
+  }
+
+  /** The next ids in sorted order. */
+  idsAfter(after: string, limit: number): HsmKeyId[] {
+    this.#sorted ??= new SortedList(
+      [...this.#entries.keys(), ...(this.#unlisted?.ids() ?? [])],
+      String,
+    );
+    return this.#sorted.after(after, limit);
   }
 
   /** Verifies a copy's proof, unless that was already done. Returns whether the copy is valid. */
@@ -370,16 +385,4 @@ export class Keyring {
 
 function readRecord(bytes: Uint8Array): KeyRecord | undefined {
   return tryOr(() => decodeKeyRecord(bytes), undefined);
-}
-
-/** The index of the first id that sorts after `after` (binary search). */
-function firstAfter(sorted: readonly string[], after: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((sorted[middle] as string) <= after) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

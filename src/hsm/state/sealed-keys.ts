@@ -8,6 +8,8 @@ import {
   type DataObject,
   type KeyRecord,
 } from '../authority/records.js';
+import type { RecordWatcher } from './reference-index.js';
+import { SortedList } from './sorted-list.js';
 
 /** A key or object that is stored as a data object of the token. */
 export interface SealedKey {
@@ -39,6 +41,8 @@ export class SealedKeys {
   readonly #read = new Map<HsmKeyId, SealedKey>();
   /** cached; reset by every change */
   #keyCount: number | undefined;
+  #sorted: SortedList<HsmKeyId> | undefined;
+  #watcher: RecordWatcher | undefined;
 
   constructor(store: DataObjectStore) {
     this.#store = store;
@@ -73,10 +77,24 @@ export class SealedKeys {
     return this.#read.values();
   }
 
+  /** Returns all records, and reports later changes. */
+  watch(watcher: RecordWatcher): KeyRecord[] {
+    this.#watcher = watcher;
+    return Array.from(this.keys(), ({ record }) => record);
+  }
+
+  /** The next ids in sorted order. */
+  idsAfter(after: string, limit: number): HsmKeyId[] {
+    this.#sorted ??= new SortedList(
+      this.entries().map(({ id }) => id as HsmKeyId),
+      String,
+    );
+    return this.#sorted.after(after, limit);
+  }
+
   put(record: KeyRecord, blob: Uint8Array): void {
-    this.#store.put(record.id, encodeCbor([encodeKeyRecord(record), blob]));
-    this.#read.delete(record.id);
-    this.#keyCount = undefined;
+    const body = encodeCbor([encodeKeyRecord(record), blob]);
+    this.#change(record.id, () => this.#store.put(record.id, body));
   }
 
   /** Replaces the record of an existing key. */
@@ -86,9 +104,21 @@ export class SealedKeys {
   }
 
   delete(id: HsmKeyId): void {
-    this.#store.delete(id);
-    this.#read.delete(id);
-    this.#keyCount = undefined;
+    this.#change(id, () => this.#store.delete(id));
+  }
+
+  /** Keeps the indexes in step with the store, even if the write fails halfway. */
+  #change(id: HsmKeyId, write: () => void): void {
+    const before = this.#watcher && this.get(id)?.record;
+    try {
+      write();
+    } finally {
+      this.#read.delete(id);
+      this.#keyCount = undefined;
+      if (this.#store.get(id)) this.#sorted?.put(id);
+      else this.#sorted?.delete(id);
+      this.#watcher?.(before, this.get(id)?.record);
+    }
   }
 
   /** The raw data objects, for a manifest. */

@@ -1,6 +1,6 @@
 import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
 import { PublicSession, type OperationRunner } from '../../cluster/sessions/public-session.js';
-import type { ObjectPage, PageRequest } from '../../cluster/users/user-objects.js';
+import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { formatHex, parseHex } from '../../core/bytes.js';
 import type { Call } from '../../core/call.js';
@@ -220,7 +220,7 @@ export class TokenView {
 
   #refreshCatalog(call: Call): Promise<void> | undefined {
     this.cluster.requireCurrent();
-    return this.#catalog.refresh((page, own) => this.objects(page, own), call);
+    return this.#catalog.refresh((ids, own) => this.objects(ids, own), call);
   }
 
   /** AWS's library has certificates only if certificate storage is enabled. */
@@ -241,8 +241,8 @@ export class TokenView {
   }
 
   /** Reads objects from the HSMs. */
-  objects(page: PageRequest, call: Call): Promise<ObjectPage> {
-    return this.cluster.objects.find(this.#login?.session ?? this.#public, page, call);
+  objects(ids: readonly HsmKeyId[] | undefined, call: Call): Promise<KeyInfo[]> {
+    return this.cluster.objects.find(this.#login?.session ?? this.#public, ids, call);
   }
 
   /**

@@ -67,8 +67,10 @@ export interface MemberResults {
   join: Record<string, never>;
   handover: MaskingHandover;
   backup: MaskingHandover;
+  /** in the order of the ids */
   'backup-keys': {
     readonly keys: readonly { readonly id: HsmKeyId; readonly masked: Uint8Array }[];
+    readonly more: boolean;
   };
   leave: Record<string, never>;
   rejoin: Record<string, never>;

@@ -32,7 +32,7 @@ export interface ReplicationResults {
     readonly items: readonly InventoryItem[];
     /** more items, in a compact form */
     readonly packed?: PackedItems | undefined;
-    /** the next page starts after this id; empty when the HSM has only sealed keys */
+    /** the next page starts after this id */
     readonly last: string;
     readonly more: boolean;
   };

@@ -176,7 +176,7 @@ describe('keys', () => {
     if (!bob) throw new Error('the user bob does not exist');
     const secret = randomBytes(32);
     const id = await fixture.importKey('orders', secret, { user: 'bob' });
-    const { objects } = await cluster.objects.find(bob, { ids: [id], limit: 1 }, newCall());
+    const objects = await cluster.objects.find(bob, [id], newCall());
     const reference = objects[0]?.object.reference ?? '';
     expect(refusal(await kms.onKey(reference, 'metadata'))).toMatch(/^404 KeyNotFoundException/);
     await cluster.objects.change(bob, id, { change: { share: ['alice'] } }, newCall());

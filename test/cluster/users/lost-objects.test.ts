@@ -41,7 +41,7 @@ async function createMaterial(): Promise<HsmKeyId> {
 }
 
 async function find(session = alice, ids?: HsmKeyId[]): Promise<string[]> {
-  const { objects } = await fixture.own.objects.find(session, { ids, limit: 10 }, newCall());
+  const objects = await fixture.own.objects.find(session, ids, newCall());
   return objects.map(({ id }) => id);
 }
 

@@ -97,8 +97,7 @@ async function find(
   ids?: readonly HsmKeyId[],
   cluster = fixture.own,
 ): Promise<readonly KeyInfo[]> {
-  const page = { ids, limit: LIMITS.p11_object_page_max };
-  return (await cluster.objects.find(session, page, newCall())).objects;
+  return await cluster.objects.find(session, ids, newCall());
 }
 const findIds = async (session: ClusterSession): Promise<readonly string[]> =>
   (await find(session)).map(({ id }) => id);

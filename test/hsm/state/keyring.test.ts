@@ -127,13 +127,13 @@ describe('a keyring', () => {
     const ids = [store(), store(), store(), store(), store()].map(({ id }) => id).sort();
     const keyring = Keyring.load(fixture.token);
     expect(keyring.size).toBe(5);
-    expect(keyring.page('', 2)).toEqual({ ids: ids.slice(0, 2), more: true });
-    expect(keyring.page(ids[1] ?? '', 2)).toEqual({ ids: ids.slice(2, 4), more: true });
-    expect(keyring.page(ids[3] ?? '', 2)).toEqual({ ids: ids.slice(4), more: false });
-    expect(keyring.page(ids[4] ?? '', 2)).toEqual({ ids: [], more: false });
-    expect(keyring.page('', 5)).toEqual({ ids, more: false });
+    expect(keyring.idsAfter('', 2)).toEqual(ids.slice(0, 2));
+    expect(keyring.idsAfter(ids[1] ?? '', 2)).toEqual(ids.slice(2, 4));
+    expect(keyring.idsAfter(ids[3] ?? '', 2)).toEqual(ids.slice(4));
+    expect(keyring.idsAfter(ids[4] ?? '', 2)).toEqual([]);
+    expect(keyring.idsAfter('', 5)).toEqual(ids);
     keyring.delete(getEntry(keyring, ids[2]).record.id);
-    expect(keyring.page('', 9).ids).toEqual(ids.filter((id) => id !== ids[2]));
+    expect(keyring.idsAfter('', 9)).toEqual(ids.filter((id) => id !== ids[2]));
     expect(listKeys(fixture.token)).toHaveLength(4);
   });
 
@@ -226,7 +226,7 @@ describe('a keyring', () => {
     const manifest = { ...notes, fingerprint: '', dataObjects: {} };
     const keyring = Keyring.load(fixture.token, { manifest });
     expect([keyring.size, keyring.newestWatermark()]).toEqual([3, whole.newestWatermark()]);
-    expect(keyring.page('', 9)).toEqual({ ids, more: false });
+    expect(keyring.idsAfter('', 9)).toEqual(ids);
     const [id] = ids as [HsmKeyId];
     expect(keyring.noted(id)).toEqual(notes.keys.get(id));
     expect(keyring.get(newHsmKeyId())).toBeUndefined();
@@ -236,7 +236,7 @@ describe('a keyring', () => {
     expect(keyring.noted(id)).toBeUndefined();
     while (keyring.listSome(1));
     // after a full scan, keys that are not in the manifest are listed too
-    expect(keyring.page('', 9).ids).toEqual([...ids, added].sort());
+    expect(keyring.idsAfter('', 9)).toEqual([...ids, added].sort());
     expect(keyring.notes()?.keys.size).toBe(4);
   });
 
@@ -264,7 +264,7 @@ describe('a keyring', () => {
     const { record } = getEntry(keyring, id);
     const isShown = (): boolean[] => [keyring.get(id) !== undefined, keyring.size === 1];
     keyring.withhold(id);
-    expect([isShown(), keyring.page('', 10).ids]).toEqual([[false, false], []]);
+    expect([isShown(), keyring.idsAfter('', 10)]).toEqual([[false, false], []]);
     // the next start must find the key, so that the ledger can decide whether to keep it
     expect(keyring.notes()).toBeUndefined();
     expect(getEntry(Keyring.load(fixture.token), id).record).toEqual(record);

@@ -2,10 +2,9 @@ import { equalConstantTime, wipe } from '../../../core/bytes.js';
 import { deadlineIn, type Deadline } from '../../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../../core/errors.js';
 import type { HsmKeyId } from '../../../core/ids.js';
-import { LIMITS } from '../../../core/limits.js';
 import { decodeCbor, encodeCbor } from '../../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import type { InventoryItem, PackedItems } from '../../../protocol/hsm/replication-frames.js';
+import { takePage } from '../../../protocol/hsm/paging.js';
 import { RECORD_VERSION } from '../../../protocol/hsm/handshake.js';
 import { AES_256 } from '../../token/key-kind.js';
 import { importKey } from '../../token/keys/key-transport.js';
@@ -19,8 +18,6 @@ import { enforce, checkDeadline } from '../../authority/refusal.js';
 import { newClusterKey, newEllipticClusterKey } from '../../state/cluster-key.js';
 import { findHeld } from '../../state/held-keys.js';
 import { isSealed, type SealedKey } from '../../state/sealed-keys.js';
-import type { Keyring } from '../../state/keyring.js';
-import { toKeyNote, type KeyNote } from '../../state/manifest.js';
 import type { Hsm, UnmaskedKey } from '../../state/hsm.js';
 import { mask, openSecret, sealSecret, unmask } from '../../state/masking.js';
 import { proveSecret } from '../../state/proofs.js';
@@ -221,21 +218,17 @@ export function backupKeys(
   session: Session,
   { keyIds }: HsmFields<'backup-keys'>,
 ): HsmResults['backup-keys'] {
-  let size = 0;
   const keys = keyIds.flatMap((id) => {
-    // the daemon requests the rest again
-    if (size >= LIMITS.backup_batch_max_bytes) return [];
     try {
-      const masked = maskedCopy(hsm, session, id);
-      size += masked.length;
-      return [{ id, masked }];
+      return [{ id, masked: maskedCopy(hsm, session, id) }];
     } catch (error) {
       const isAbsent = isKeyspanError(error, 'HsmKeyNotFound');
       if (isAbsent || isKeyspanError(error, 'HsmKeyUnproven')) return [];
       throw error;
     }
   });
-  return { keys };
+  const { items, more } = takePage(keys, keyIds.length);
+  return { keys: items, more };
 }
 
 /**
@@ -258,64 +251,6 @@ export async function discard(
   hsm.member.secrets.delete(fields.keyId);
   hsm.hotSecrets.drop(fields.keyId);
   return {};
-}
-
-function inventoryItem(keyring: Keyring, id: HsmKeyId): InventoryItem[] {
-  const entry = keyring.get(id);
-  if (!entry) return [];
-  const found = toKeyNote(entry.record);
-  return [{ id, ...found, proof: keyring.prove(entry) ? found.proof : NOTHING }];
-}
-
-type NotedKey = readonly [HsmKeyId, KeyNote];
-
-const hasFirstRecord = ([, { digest }]: NotedKey): boolean => digest.length === 0;
-
-function pack(notes: readonly NotedKey[]): PackedItems {
-  return {
-    ids: Buffer.from(notes.map(([id]) => id).join(''), 'hex'),
-    proofs: Buffer.concat(notes.map(([, { proof }]) => proof)),
-  };
-}
-
-/** The manifest's notes about these keys. */
-const findNotes = (keyring: Keyring, ids: readonly HsmKeyId[]): NotedKey[] =>
-  ids.flatMap((id) => {
-    const note = keyring.noted(id);
-    return note ? [[id, note] as const] : [];
-  });
-
-/** Lists this HSM's key copies and their proofs. The first page includes all sealed keys. */
-export function inventory(
-  hsm: Hsm,
-  _session: Session,
-  fields: HsmFields<'inventory'>,
-): HsmResults['inventory'] {
-  const { keyring, secrets } = hsm.member;
-  const page = keyring.page(fields.after, fields.limit);
-  const noted = fields.recorded ? findNotes(keyring, page.ids) : [];
-  const known = new Set(noted.map(([id]) => id));
-  const items = page.ids.flatMap((id) => (known.has(id) ? [] : inventoryItem(keyring, id)));
-  for (const [id, note] of noted) if (note.digest.length > 0) items.push({ id, ...note });
-  const first = noted.filter(hasFirstRecord);
-  if (fields.after === '') {
-    const sealedNotes = [...secrets.keys()].map(({ record }): NotedKey => [
-      record.id,
-      toKeyNote(record),
-    ]);
-    // sealed keys are all on one page, so large numbers must be packed to fit into a frame
-    const isMany = sealedNotes.length > LIMITS.hsm_inventory_page_max;
-    for (const one of sealedNotes) {
-      if (isMany && hasFirstRecord(one)) first.push(one);
-      else items.push({ id: one[0], ...one[1] });
-    }
-  }
-  return {
-    items,
-    ...(first.length > 0 && { packed: pack(first) }),
-    last: page.ids.at(-1) ?? '',
-    more: page.more,
-  };
 }
 
 export function clusterKey(

@@ -3,9 +3,11 @@ import type { KeySummary, HsmKeyFilter, KeyInfo } from '../../../protocol/hsm/ke
 import { describeAttributes } from '../../../protocol/hsm/key-description.js';
 import { restoreLabel } from '../../../protocol/hsm/labels.js';
 import { isFlagName, isKeyClass, withFlag } from '../../../protocol/hsm/objects.js';
+import { takePage } from '../../../protocol/hsm/paging.js';
 import type { Session } from '../../authority/authority.js';
 import { maySee, getKeyObject } from '../../authority/key-authority.js';
 import type { Hsm } from '../../state/hsm.js';
+import type { RecordTest } from '../../state/reference-index.js';
 import type { KeyObject, KeyRecord } from '../../authority/records.js';
 
 /** A matching key. */
@@ -57,16 +59,33 @@ export function compileFilter({ reference, attributes }: HsmKeyFilter): Test {
   return (found) => tests.every((test) => test(found));
 }
 
-/** Visits all records of this HSM, and the session's own keys. */
-export function forEachRecord(
-  hsm: Hsm,
-  session: Session,
-  visit: (record: KeyRecord) => void,
-): void {
-  const { keyring, secrets } = hsm.member;
-  keyring.records(visit);
-  for (const { record } of secrets.keys()) visit(record);
-  for (const { record } of hsm.sessionKeys.of(session.id)) visit(record);
+export const listSessionRecords = (hsm: Hsm, session: Session): KeyRecord[] =>
+  Array.from(hsm.sessionKeys.of(session.id), ({ record }) => record);
+
+/** Sorts records by reference, and keeps those that follow `after`. */
+export function sortAfter(records: readonly KeyRecord[], after: string): FoundKey[] {
+  const found = records.flatMap((record) => {
+    const object = getKeyObject(record);
+    return object && object.reference > after ? [{ record, object }] : [];
+  });
+  return found.sort((a, b) => (a.object.reference < b.object.reference ? -1 : 1));
+}
+
+function compileSearch(session: Session, filter: HsmKeyFilter): RecordTest {
+  const matches = compileFilter(filter);
+  return (record) => {
+    if (record.object && !isKeyClass(record.object.class)) return false;
+    // checked early, because building the object of a KMS key takes time
+    if (!record.object && !maySee(session, record)) return false;
+    const object = getKeyObject(record);
+    return object !== undefined && matches({ record, object }) && maySee(session, record);
+  };
+}
+
+/** Searches with the same name find the same keys on the token. */
+function nameSearch({ username, role }: Session, { attributes }: HsmKeyFilter): string {
+  const values = Object.values(attributes).map(stringifyFilterValue);
+  return JSON.stringify([username, role, Object.keys(attributes), values]);
 }
 
 /** The matching keys that a user may see, sorted by reference. */
@@ -75,27 +94,22 @@ export function findKeys(
   session: Session,
   { filter, after = '', limit, verbose }: HsmFields<'key-find'>,
 ): HsmResults['key-find'] {
-  const matches = compileFilter(filter);
-  const matched: FoundKey[] = [];
-  forEachRecord(hsm, session, (record) => {
-    if (record.object && !isKeyClass(record.object.class)) return;
-    // checked early, because building the object of a KMS key takes time
-    if (!record.object && !maySee(session, record)) return;
-    const object = getKeyObject(record);
-    if (object && matches({ record, object }) && maySee(session, record)) {
-      matched.push({ record, object });
-    }
-  });
-  const rest = after === '' ? matched : matched.filter(({ object }) => object.reference > after);
-  rest.sort((a, b) => (a.object.reference < b.object.reference ? -1 : 1));
-  const page = rest.slice(0, limit);
+  const { references } = hsm.member;
+  const { reference } = filter;
+  const test = compileSearch(session, filter);
+  const inSession = listSessionRecords(hsm, session).filter(test);
+  const onToken =
+    reference === undefined
+      ? references.after(after, limit + 1, test)
+      : references.withReference(reference).filter(test);
+  const hasAll = reference !== undefined || (after === '' && onToken.length <= limit);
+  const count = hasAll ? onToken.length : references.count(nameSearch(session, filter), test);
   // when listing, an admin sees only references and labels
-  const isList = session.role === 'admin' && filter.reference === undefined;
-  return {
-    keys: !verbose || isList ? page.map(summarizeKey) : page.map(toKeyInfo),
-    total: matched.length,
-    more: rest.length > page.length,
-  };
+  const isBrief = !verbose || (session.role === 'admin' && reference === undefined);
+  const found = sortAfter([...onToken, ...inSession], after);
+  const keys = found.map((key) => (isBrief ? summarizeKey(key) : toKeyInfo(key)));
+  const { items, more } = takePage(keys, limit);
+  return { keys: items, total: count + inSession.length, more };
 }
 
 const summarizeKey = ({ record, object }: FoundKey): KeySummary => ({

@@ -91,8 +91,7 @@ export async function registerObjects(
     await view.refresh(call);
   } else {
     for (const id of ids) {
-      const { objects } = await view.objects({ ids: [id], limit: 1 }, call);
-      const [info] = objects;
+      const [info] = await view.objects([id], call);
       if (!info) throw fail('DEVICE_ERROR', 'the new session object was lost with its HSM');
       view.keep(new KnownObject(info, session.handle));
     }

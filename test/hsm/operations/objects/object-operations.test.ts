@@ -1,7 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
-import { LIMITS } from '../../../../src/core/limits.js';
 import { heldKey } from '../../../../src/hsm/state/held-keys.js';
 import { HotSecrets } from '../../../../src/hsm/state/hot-secrets.js';
 import { requireKeyApproval } from '../../../../src/hsm/operations/quorum/key-approval.js';
@@ -13,7 +12,6 @@ import { getKeyKind, proveSecret } from '../../../../src/hsm/state/proofs.js';
 import { SessionKeys } from '../../../../src/hsm/state/session-keys.js';
 import type { CreatedKey } from '../../../../src/protocol/hsm/key-frames.js';
 import { HSM_ROLES } from '../../../../src/protocol/hsm/frames.js';
-import { encodeFrame } from '../../../support/hsm/hsm-frame.js';
 import {
   InProcessHsm,
   newKeyRecord,
@@ -327,19 +325,6 @@ describe('internals', () => {
     expect(shelf.get(newHsmKeyId())).toBeUndefined();
     expect(computePublicCheckValue(Buffer.from('x'))).toHaveLength(3);
     expect(proveSecret(Buffer.from('x'), 'id')).toHaveLength(16);
-  });
-
-  test('thousands of encrypted keys fit into one inventory frame', async () => {
-    const shelved = Array.from({ length: 20_000 }, () => ({
-      record: newKeyRecord({ id: newHsmKeyId() }),
-      blob: Buffer.alloc(0),
-    }));
-    const { secrets } = fixture.device.member;
-    const keys = vi.spyOn(secrets, 'keys').mockReturnValue(shelved as never);
-    const page = await as('app_user', 'inventory', { after: '', limit: 1 });
-    keys.mockRestore();
-    expect(page.packed?.ids).toHaveLength(16 * shelved.length);
-    expect(encodeFrame(page).length).toBeLessThan(LIMITS.frame_size_max_bytes);
   });
 
   test('the cache of secrets is limited and evicts the oldest', () => {

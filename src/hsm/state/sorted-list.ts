@@ -1,0 +1,59 @@
+/** A list that stays sorted as it changes, so that reading a page never needs a new sort. */
+export class SortedList<T> {
+  readonly #items: T[];
+  readonly #getPosition: (item: T) => string;
+
+  /** @param getPosition returns what to sort by, which must be unique */
+  constructor(items: readonly T[], getPosition: (item: T) => string) {
+    this.#getPosition = getPosition;
+    this.#items = items
+      .map((item) => ({ item, position: getPosition(item) }))
+      .sort((a, b) => (a.position < b.position ? -1 : 1))
+      .map(({ item }) => item);
+  }
+
+  /** Adds an item, or replaces the one at its position. */
+  put(item: T): void {
+    const { end, isPresent } = this.#locate(item);
+    if (isPresent) this.#items[end - 1] = item;
+    else this.#items.splice(end, 0, item);
+  }
+
+  delete(item: T): void {
+    const { end, isPresent } = this.#locate(item);
+    if (isPresent) this.#items.splice(end - 1, 1);
+  }
+
+  /** The first `limit` items after a position that pass the test. */
+  after(position: string, limit: number, test: (item: T) => boolean = () => true): T[] {
+    const items = this.#items;
+    const found: T[] = [];
+    for (let at = this.#firstAfter(position); at < items.length && found.length < limit; at += 1) {
+      const item = items[at] as T;
+      if (test(item)) found.push(item);
+    }
+    return found;
+  }
+
+  /** The items after one position, up to and including another. */
+  between(start: string, end: string): T[] {
+    return this.#items.slice(this.#firstAfter(start), this.#firstAfter(end));
+  }
+
+  #locate(item: T): { end: number; isPresent: boolean } {
+    const position = this.#getPosition(item);
+    const end = this.#firstAfter(position);
+    return { end, isPresent: end > 0 && this.#getPosition(this.#items[end - 1] as T) === position };
+  }
+
+  #firstAfter(position: string): number {
+    let low = 0;
+    let high = this.#items.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.#getPosition(this.#items[middle] as T) <= position) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
