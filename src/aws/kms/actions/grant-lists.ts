@@ -3,10 +3,12 @@ import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { showPrincipal } from '../../../auth/rules/recreated-principals.js';
+import { KEYSPACE } from '../../../store/keyspace.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
 import type { StoredGrant } from '../records/grant-records.js';
 import { describeConstraints } from '../grants/grant-constraints.js';
-import { readGrantPrincipal } from '../grants/grant-terms.js';
+import type { PathRange } from '../grants/grant-index.js';
+import { comparablePrincipal, readGrantPrincipal } from '../grants/grant-terms.js';
 import { findGrant } from './grants.js';
 import { invalid } from '../formats/key-spec.js';
 import { paginate, readMarker } from '../keys/pagination.js';
@@ -37,7 +39,7 @@ async function listGrants(
   const found =
     GrantId === undefined
       ? findKeyGrants(kms, key, { grantee, after, limit: size + 1 })
-      : grantById(kms, key, GrantId).filter((grant) => isGrantee(kms, grant, grantee));
+      : grantById(kms, key, GrantId).filter((grant) => isGrantee(grant, grantee));
   const { items, fields } = paginate(found, size, (grant) => grant.id);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
@@ -49,10 +51,10 @@ function grantById(kms: KmsContext, key: StoredKey, id: string): StoredGrant[] {
   throw new KeyspanError('InvalidGrantIdException', `Invalid grant ID '${id}'`);
 }
 
-function isGrantee(kms: KmsContext, grant: StoredGrant, grantee: string | undefined): boolean {
+function isGrantee(grant: StoredGrant, grantee: string | undefined): boolean {
   if (grantee === undefined) return true;
-  const key = { account: grant.account, region: grant.region, id: grant.key };
-  return kms.records.grants.pathsOfGrantee(key, grantee).includes(grant.path);
+  if (grant.grantee === undefined) return false;
+  return comparablePrincipal(grant.grantee) === comparablePrincipal(grantee);
 }
 
 interface GrantFilter {
@@ -69,12 +71,9 @@ function findKeyGrants(
 ): StoredGrant[] {
   const { grants } = kms.records;
   if (grantee !== undefined) {
-    return firstMatching(
-      kms,
-      grants.pathsOfGrantee(key, grantee),
-      limit,
-      (grant) => after === undefined || grant.id > after,
-    );
+    const prefix = KEYSPACE.kmsGrants(key.account, key.region, key.id);
+    const listPaths = (range: PathRange): string[] => grants.pathsOfGrantee(key, grantee, range);
+    return firstMatching(kms, listPaths, { after: after && prefix + after, limit });
   }
   const found: StoredGrant[] = [];
   for (let from = after; found.length < limit;) {
@@ -89,15 +88,20 @@ function findKeyGrants(
 /** Returns the first `limit` matching grants that exist and have not been revoked or retired. */
 function firstMatching(
   kms: KmsContext,
-  paths: readonly string[],
-  limit: number,
-  fits: (grant: StoredGrant) => boolean,
+  listPaths: (range: PathRange) => string[],
+  { after, limit }: PathRange,
+  fits: (grant: StoredGrant) => boolean = () => true,
 ): StoredGrant[] {
   const found: StoredGrant[] = [];
-  for (const path of paths) {
-    if (found.length === limit) break;
-    const grant = kms.records.grants.at(path);
-    if (grant && grant.endedAt === undefined && fits(grant)) found.push(grant);
+  for (let from = after; found.length < limit;) {
+    const paths = listPaths({ after: from, limit });
+    for (const path of paths) {
+      if (found.length === limit) break;
+      const grant = kms.records.grants.at(path);
+      if (grant && grant.endedAt === undefined && fits(grant)) found.push(grant);
+    }
+    if (paths.length < limit) break;
+    from = paths.at(-1);
   }
   return found;
 }
@@ -121,13 +125,12 @@ async function listRetirableGrants(
   }
   const after = readMarker(Marker);
   const size = Math.min(Limit, LIMITS.kms_page_max);
-  const paths = kms.records.grants
-    .pathsOfRetiring(principal)
-    .filter((path) => after === undefined || path > after);
+  const listPaths = (range: PathRange): string[] =>
+    kms.records.grants.pathsOfRetiring(principal, range);
   const isListed = ({ region, principalIds }: StoredGrant): boolean =>
     region === caller.region &&
     showPrincipal(kms.identities, principalIds, principal) === principal;
-  const found = firstMatching(kms, paths, size + 1, isListed);
+  const found = firstMatching(kms, listPaths, { after, limit: size + 1 }, isListed);
   const { items, fields } = paginate(found, size, (grant) => grant.path);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }

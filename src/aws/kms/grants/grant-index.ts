@@ -1,5 +1,6 @@
 import { recoverFrom } from '../../../core/fallback.js';
 import type { KmsKeyId } from '../../../core/ids.js';
+import { compareKeys, SortedKeys } from '../../../store/key-order.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import {
@@ -29,11 +30,22 @@ type ReadPage = (
   page: { readonly after: string | undefined; readonly limit: number },
 ) => StoredGrant[];
 
+/** At most `limit` paths that sort after the path `after`. */
+export interface PathRange {
+  readonly after?: string | undefined;
+  readonly limit: number;
+}
+
+const ALL_PATHS: PathRange = { limit: Infinity };
+
 /** Sets of paths by index key. Most have one path, which is stored without a set. */
 class PathIndex {
   readonly #index = new Map<string, string | Set<string>>();
+  /** the sets that have been listed, which are kept in order from then on */
+  readonly #sorted = new Map<string, SortedKeys>();
 
   add(name: string, path: string): void {
+    this.#sorted.get(name)?.add(path);
     const file = this.#index.get(name);
     if (file === undefined) this.#index.set(name, path);
     else if (typeof file !== 'string') file.add(path);
@@ -47,7 +59,20 @@ class PathIndex {
       return;
     }
     file.delete(path);
-    if (file.size === 0) this.#index.delete(name);
+    this.#sorted.get(name)?.delete(path);
+    if (file.size > 0) return;
+    this.#index.delete(name);
+    this.#sorted.delete(name);
+  }
+
+  list(name: string, range: PathRange): string[] {
+    let sorted = this.#sorted.get(name);
+    if (!sorted) {
+      sorted = new SortedKeys();
+      for (const path of [...this.of(name)].sort(compareKeys)) sorted.add(path);
+      if (this.size(name) > 1) this.#sorted.set(name, sorted);
+    }
+    return sorted.select('', range);
   }
 
   of(name: string): Iterable<string> {
@@ -181,13 +206,13 @@ export class GrantIndex {
   }
 
   /** The sorted paths of the grants that a principal may retire. */
-  retirable(principal: string, read: Read): string[] {
+  retirable(principal: string, read: Read, range: PathRange): string[] {
     if (!this.#retirable) {
       const grants = [...this.#keys.values()].flatMap(({ paths }) => readAll(paths, read));
       this.#retirable = { files: new PathIndex(), indexed: new Map() };
       for (const grant of grants) this.#indexRetirable(grant);
     }
-    return [...this.#retirable.files.of(comparablePrincipal(principal))].sort();
+    return this.#retirable.files.list(comparablePrincipal(principal), range);
   }
 
   #indexRetirable({ retiring, path }: StoredGrant): void {
@@ -266,9 +291,9 @@ export class GrantReader {
   }
 
   /** Sorted by grant id. */
-  pathsOfGrantee(key: KeyLocation, grantee: string): string[] {
+  pathsOfGrantee(key: KeyLocation, grantee: string, range = ALL_PATHS): string[] {
     const files = this.#index.of(key)?.files(this.#read);
-    return [...(files?.of(byGrantee(comparablePrincipal(grantee))) ?? [])].sort();
+    return files?.list(byGrantee(comparablePrincipal(grantee)), range) ?? [];
   }
 
   /** At most `limit` of a grantee's grants, which may have ended. */
@@ -283,8 +308,8 @@ export class GrantReader {
   }
 
   /** Includes all accounts and regions. */
-  pathsOfRetiring(principal: string): string[] {
-    return this.#index.retirable(principal, this.#read);
+  pathsOfRetiring(principal: string, range = ALL_PATHS): string[] {
+    return this.#index.retirable(principal, this.#read, range);
   }
 
   *#readGrants(paths: Iterable<string>): Iterable<StoredGrant> {

@@ -154,3 +154,21 @@ test('deleted grants that are still indexed are ignored', () => {
   expect(cache.use()).toEqual([]);
   cache.remove(grant);
 });
+
+test('pages of paths stay in order while grants come and go', () => {
+  const cache = new FakeGrantCache();
+  const grants: GrantRecord[] = [];
+  cache.put({ grantee: `${alice}2`, retiring: `${alice}2` });
+  for (const size of [1, 0, 9, 20, 5, 1, 0, 1, 6]) {
+    while (grants.length < size) grants.push(cache.put({ retiring: alice }));
+    for (const grant of grants.splice(size)) cache.remove(grant);
+    const paths = grants
+      .map(({ key, id }) => KEYSPACE.kmsGrant(location.account, location.region, key, id))
+      .sort();
+    for (const [at, after] of [undefined, ...paths].entries()) {
+      const page = paths.slice(at, at + 3);
+      expect(cache.reader.pathsOfGrantee(location, alice, { after, limit: 3 })).toEqual(page);
+      expect(cache.reader.pathsOfRetiring(alice, { after, limit: 3 })).toEqual(page);
+    }
+  }
+});
