@@ -18,7 +18,7 @@ import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome, UserTable } from './user-table.js';
 import { isRefusal, isUnanswered } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
-import { findPinnedHsm } from './session-keys.js';
+import { findNewSessionKeys, findPinnedHsm } from './session-keys.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 
 export interface ClusterSessionOptions extends SessionLoginsOptions {
@@ -125,19 +125,22 @@ export class ClusterSession extends SessionLogins {
     second?: HsmKeyId,
   ): Promise<HsmResults[Op]> {
     const only = this.#pinned(operation, key, second);
-    const isFree = usesLeastBusyHsm(operation, fields, this.sessionKeys.size > 0);
+    const isFree = usesLeastBusyHsm(operation, fields);
+    const newKeys = findNewSessionKeys(fields);
     const failed = new FailedAttempts(
       operation === 'key-find' ? this.#hsmsBehind() : this.#hsmsWithout(key, second),
     );
     while (failed.count < LIMITS.attempts_max) {
-      const login =
+      let login =
         this.#selectLogin(isFree, only, call, failed.avoid) ??
         (await this.#recoverLogin(failed, call, () => this.#hsmsWithout(key, second)));
       if (!login) break;
+      if (newKeys && only === undefined) login = this.#loginForSessionKey(login, failed);
       const begin = monotonic();
       call.vaultAskedAt ??= begin;
       try {
-        const result = await login.request(operation, fields, call);
+        const sent = login.request(operation, fields, call);
+        const result = await (newKeys ? this.sessionKeys.track(sent, login.id, newKeys) : sent);
         call.servedBy = login.id;
         if (failed.count > 0) this.#noteFailover(failed, login, call, begin);
         // check before awaiting, because an extra promise would slow down every request
@@ -146,7 +149,7 @@ export class ClusterSession extends SessionLogins {
       } catch (error) {
         call.refusedBy = login.id;
         noteAttempt(call, login.id, begin, error);
-        if (only !== undefined) throw error;
+        if (only !== undefined || (newKeys && this.#isHolderBusy(login, error))) throw error;
         failed.add(login, error);
         if (!this.#canRetryElsewhere(error, login, call)) throw this.#selectError(failed);
         if (isKeyspanError(error, 'HsmNotLoggedIn')) void this.renew(login);
@@ -158,6 +161,20 @@ export class ClusterSession extends SessionLogins {
     if (hasPassed(call.deadline) && !isRefusal(failure)) throw new KeyspanError('VaultTimeout');
     if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
     throw isUnanswered(failure) ? this.#explainUnanswered(failure) : failure;
+  }
+
+  /** Overrides the selected HSM if the login's other session keys are on another. */
+  #loginForSessionKey(selected: MemberLogin, { avoid }: FailedAttempts): MemberLogin {
+    const hsm = this.sessionKeys.findHsmForNewKey(avoid);
+    return (hsm && this.logins.get(hsm)) ?? selected;
+  }
+
+  /**
+   * Whether the HSM with the session keys is full or busy. A new key does not fail over then,
+   * because it could not be used with the others.
+   */
+  #isHolderBusy({ id }: MemberLogin, error: unknown): boolean {
+    return isKeyspanError(error, 'HsmBusy') && id === this.sessionKeys.hsm;
   }
 
   /** Adds the cause if no HSM has responded although one is active. */
@@ -272,8 +289,7 @@ export class ClusterSession extends SessionLogins {
   /** If the operation uses session keys, returns the only HSM that can run it. */
   #pinned(operation: HsmOperation, key?: HsmKeyId, second?: HsmKeyId): HsmId | undefined {
     if (this.sessionKeys.size === 0) return undefined;
-    const isActive = (hsm: HsmId): boolean => this.logins.get(hsm)?.isActive === true;
-    return findPinnedHsm(this.sessionKeys, { operation, keys: [key, second], isActive });
+    return findPinnedHsm(this.sessionKeys, { operation, keys: [key, second] });
   }
 
   /** Deletes the approval's tokens on the other HSMs, so that it cannot be used again. */

@@ -12,18 +12,10 @@ const SHORT: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
 
 /**
  * Whether an operation should go to the least busy HSM instead of the preferred one. Short
- * operations do not, because they take microseconds and can queue at one HSM. Nor does a new
- * session key if the session has others, because they may be used together and must be on the same
- * HSM.
+ * operations do not, because they take microseconds and can queue at one HSM.
  */
-export function usesLeastBusyHsm(
-  operation: HsmOperation,
-  fields: object,
-  hasSessionKeys: boolean,
-): boolean {
-  const { isSession }: { readonly isSession?: boolean } = fields;
-  const isShort = SHORT.has(operation) && !(operation === 'reencrypt' && involvesRsa(fields));
-  return !isShort && !(hasSessionKeys && isSession);
+export function usesLeastBusyHsm(operation: HsmOperation, fields: object): boolean {
+  return !SHORT.has(operation) || (operation === 'reencrypt' && involvesRsa(fields));
 }
 
 /** An HSM that could run an operation. */

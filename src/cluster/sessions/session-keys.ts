@@ -3,10 +3,44 @@ import type { HsmOperation } from '../../protocol/hsm/frames.js';
 
 /** The session keys of one login, each mapped to the only HSM that holds it. */
 export class SessionKeys extends Map<HsmKeyId, HsmId> {
-  /** The HSM on which the login keeps its session keys, if it has any. */
+  readonly #isActive: (hsm: HsmId) => boolean;
+  /** the requests that are creating keys, each with its HSM */
+  readonly #creations = new Map<Promise<unknown>, HsmId>();
+
+  constructor(isActive: (hsm: HsmId) => boolean) {
+    super();
+    this.#isActive = isActive;
+  }
+
+  /**
+   * The active HSMs that hold the keys. There are several only if the first was defective, or
+   * lacked the key from which a session key was created.
+   */
+  get holders(): HsmId[] {
+    return [...new Set(this.values())].filter(this.#isActive);
+  }
+
+  /** The active HSM on which the login keeps its session keys, if it has any. */
   get hsm(): HsmId | undefined {
-    const [hsm] = this.values();
-    return hsm;
+    return this.holders[0];
+  }
+
+  /** Finds the HSM for a new key: the one that holds the other keys, or is creating the first. */
+  findHsmForNewKey(avoid: ReadonlySet<HsmId> | undefined): HsmId | undefined {
+    const candidates = [...this.holders, ...this.#creations.values()];
+    return candidates.find((hsm) => this.#isActive(hsm) && !avoid?.has(hsm));
+  }
+
+  /** Waits for a request that creates keys on `hsm`, and adds the keys if it succeeds. */
+  async track<T>(creation: Promise<T>, hsm: HsmId, ids: readonly HsmKeyId[]): Promise<T> {
+    this.#creations.set(creation, hsm);
+    try {
+      const result = await creation;
+      for (const id of ids) this.set(id, hsm);
+      return result;
+    } finally {
+      this.#creations.delete(creation);
+    }
   }
 
   /** Lists the session keys held by HSMs other than `hsm`. */
@@ -19,7 +53,6 @@ interface PinningEvidence {
   readonly operation: HsmOperation;
   /** the keys that the operation uses */
   readonly keys: readonly (HsmKeyId | undefined)[];
-  readonly isActive: (hsm: HsmId) => boolean;
 }
 
 /**
@@ -28,16 +61,24 @@ interface PinningEvidence {
  */
 export function findPinnedHsm(
   sessionKeys: SessionKeys,
-  { operation, keys, isActive }: PinningEvidence,
+  { operation, keys }: PinningEvidence,
 ): HsmId | undefined {
   // if the HSM with the session keys is not active, any other can search the cluster's keys
-  if (operation === 'key-find') {
-    const { hsm } = sessionKeys;
-    return hsm && isActive(hsm) ? hsm : undefined;
-  }
+  if (operation === 'key-find') return sessionKeys.hsm;
   for (const key of keys) {
     const home = key && sessionKeys.get(key);
     if (home !== undefined) return home;
   }
   return undefined;
+}
+
+type CreationFields = { readonly isSession?: boolean } & Partial<
+  Record<'key' | 'publicKey' | 'privateKey', { readonly keyId: HsmKeyId }>
+>;
+
+/** If a request creates session keys, returns their ids. */
+export function findNewSessionKeys(request: object): HsmKeyId[] | undefined {
+  const fields: CreationFields = request;
+  if (!fields.isSession) return undefined;
+  return [fields.key, fields.publicKey, fields.privateKey].flatMap((key) => key?.keyId ?? []);
 }

@@ -41,7 +41,7 @@ export interface LoginReference {
 export class SessionLogins {
   readonly username: string;
   readonly isKms: boolean;
-  readonly sessionKeys = new SessionKeys();
+  readonly sessionKeys = new SessionKeys((hsm) => this.logins.get(hsm)?.isActive === true);
   protected readonly logins = new Map<HsmId, MemberLogin>();
   /** the same logins as an array, from which each request selects one */
   protected order: readonly MemberLogin[] = [];

@@ -43,11 +43,11 @@ export class KeyFinder<O extends ServedState = ServedState> {
     page: { readonly filter: Filter; readonly after?: string | undefined; readonly limit: number },
     call: Call,
   ): Promise<HsmResults['key-find']> {
-    const home = session.sessionKeys.hsm;
-    if (!home || !this.options.missingCopies.missingKeys().has(home)) {
+    const [home, second] = session.sessionKeys.holders;
+    if (!home || (!second && !this.options.missingCopies.missingKeys().has(home))) {
       return await session.run('key-find', { ...page, verbose: false }, call);
     }
-    // only one HSM has the session keys, and it lacks keys that the others have
+    // the HSM with the first session keys lacks keys that the others have
     const { keys, total, more } = await this.compare(session, page);
     const brief = keys.map(({ id, described: { attributes, 'key-reference': reference } }) => ({
       id,
@@ -173,7 +173,7 @@ export class UserKeys extends KeyFinder<UserKeysOptions> {
   }
 
   async #createAll(session: ClusterSession, plan: ObjectPlan, call: Call): Promise<KeyView[]> {
-    const made = await this.options.objects.createAll(session, { ...plan, hasQuotas: true }, call);
+    const made = await this.options.objects.createAll({ ...plan, hasQuotas: true }, call);
     return await Promise.all(made.map(({ reference }) => this.describe(session, reference)));
   }
 

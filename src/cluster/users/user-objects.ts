@@ -204,19 +204,11 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
     }
   }
 
-  async createAll(session: ClusterSession, plan: ObjectPlan, call: Call): Promise<ObjectIds[]> {
+  async createAll(plan: ObjectPlan, call: Call): Promise<ObjectIds[]> {
     if (!plan.isSession) return await this.createOnTokens(plan, call);
     const name = await this.allocateNames(plan.count);
     const names = name(Array.from({ length: plan.count }, newHsmKeyId));
-    // keep all session keys of a login on the same HSM
-    const entry = session.sessionKeys.hsm;
-    const own: Call = entry ? { ...call, entry } : call;
-    try {
-      await plan.make({ names, stamp: this.nextWatermark() }, own);
-    } finally {
-      if (own !== call) copyOutcome(call, own);
-    }
-    if (own.servedBy) for (const { keyId } of names) session.sessionKeys.set(keyId, own.servedBy);
+    await plan.make({ names, stamp: this.nextWatermark() }, call);
     return names;
   }
 
@@ -239,7 +231,7 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
     what: ObjectRequest<Op>,
     call: Call,
   ): Promise<HsmKeyId> {
-    const [made] = await this.createAll(session, planObject(session, operation, what), call);
+    const [made] = await this.createAll(planObject(session, operation, what), call);
     return (made as ObjectIds).keyId;
   }
 
@@ -259,7 +251,7 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
       ciphertexts.set(attempt.names[0]?.keyId, created[0]?.ciphertext);
       return created;
     };
-    const [made] = await this.createAll(session, { ...plan, make }, call);
+    const [made] = await this.createAll({ ...plan, make }, call);
     const ciphertext = ciphertexts.get(made?.keyId);
     assert(made && ciphertext, 'an encapsulation has a ciphertext');
     return { id: made.keyId, ciphertext };
@@ -272,7 +264,7 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
     fields: CreateFields<'key-pair-generate'>,
     call: Call,
   ): Promise<{ readonly publicKey: HsmKeyId; readonly privateKey: HsmKeyId }> {
-    const [first, second] = await this.createAll(session, planPair(session, halves, fields), call);
+    const [first, second] = await this.createAll(planPair(session, halves, fields), call);
     return { publicKey: (first as ObjectIds).keyId, privateKey: (second as ObjectIds).keyId };
   }
 

@@ -60,6 +60,7 @@ describe('an operation runs', () => {
     };
     peers[1].inflight = 1;
     expect(await make()).toBe(peers[0].member.id);
+    session.sessionKeys.clear();
     session.sessionKeys.set(newHsmKeyId(), peers[1].member.id);
     expect(await make()).toBe(peers[1].member.id);
   });

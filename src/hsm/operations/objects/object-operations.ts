@@ -71,10 +71,16 @@ export async function generatePair(
   if (!publicPlan) return { privateKey: secret };
   const publicHalf = publicKey(spki, { ...newObject, keyId: publicAttributes.keyId });
   const as = { plan: publicPlan, common: open };
-  return {
-    privateKey: secret,
-    publicKey: finishObject(hsm, session, publicAttributes, publicHalf, as),
-  };
+  try {
+    return {
+      privateKey: secret,
+      publicKey: finishObject(hsm, session, publicAttributes, publicHalf, as),
+    };
+  } catch (error) {
+    // the private half of a session pair has already been stored
+    hsm.sessionKeys.delete(session.id, privateKey.keyId);
+    throw error;
+  }
 }
 
 /** Imports a public key. */
