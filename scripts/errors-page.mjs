@@ -74,7 +74,8 @@ The client library retries \`VaultBusy\`, \`VaultTimeout\` and \`VaultUnavailabl
   {
     title: 'HSM errors',
     text: `You get these codes when you work as an HSM user. If a change succeeds on some HSMs
-and fails on others, you get \`KeyspanRefused\` instead. The client library retries \`HsmBusy\`.`,
+and fails on others, you get \`KeyspanRefused\` instead. The client library retries \`HsmBusy\`,
+unless it stands for [a limit that waiting does not lift](limits.md#clusters).`,
     owns: (code) => code.startsWith('Hsm'),
   },
 ];

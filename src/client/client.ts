@@ -23,7 +23,7 @@ import {
   type Settlement,
 } from './requests.js';
 import { isSlow } from '../protocol/aws/kms.js';
-import { areCredentialsRejected, isTransient, needsToken } from './retry.js';
+import { areCredentialsRejected, forbidsRetry, isTransient, needsToken } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions, type EventListener } from './subscriptions.js';
 import { readTlsOptions } from './tls-options.js';
@@ -279,7 +279,7 @@ export class KeyspanClient {
   /** Retries a rejected request if the error is transient, and fails it otherwise. */
   #refused(request: Request<Connection>, error: unknown): void {
     const refusal = readServiceError(error);
-    if (isTransient(refusal.code) && canRetry(request)) {
+    if (isTransient(refusal.code) && !forbidsRetry(error) && canRetry(request)) {
       request.refusal = refusal;
       this.#requests.postpone(request, monotonic() + backoffMs(request.sends));
       return;

@@ -5,6 +5,10 @@ import { isChange, isHsmSessionAction } from '../protocol/hsm/session.js';
 /** Whether a request with this error should be retried. */
 export const isTransient = (code: string): boolean => TRANSIENT.includes(code as ErrorCode);
 
+/** Whether the error of a response says that a retry cannot help, whatever its code. */
+export const forbidsRetry = (error: unknown): boolean =>
+  (error as { retryable?: unknown } | null)?.retryable === false;
+
 /** Whether an error means that the credentials of a connection are no longer valid. */
 export const areCredentialsRejected = (code: string): boolean =>
   code === 'ExpiredTokenException' || code === 'UnrecognizedClientException';

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../core/errors.js';
+import { withKind } from '../core/errors/detail.js';
 import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { SchemaError } from '../protocol/schema.js';
@@ -86,7 +87,10 @@ function requireFaultRules(hsm: Hsm): FaultRules {
 
 function addFault(hsm: Hsm, fields: HsmFields<'fault-add'>): HsmResults['fault-add'] {
   const faults = requireFaultRules(hsm);
-  if (faults.list().length >= LIMITS.faults_max) throw new KeyspanError('HsmBusy');
+  if (faults.list().length >= LIMITS.faults_max) {
+    const message = `an HSM holds at most ${LIMITS.faults_max} fault rules`;
+    throw new KeyspanError('HsmBusy', message, withKind('hsm-full'));
+  }
   return { id: faults.add(fields.rule) };
 }
 

@@ -13,6 +13,7 @@ const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
   'disk-full': "Free some space on the disk that holds Keyspan's home, and try again.",
   'store-failed': SEE_LOGS,
   'store-unreachable': 'Check that the daemon and, if it uses one, its etcd cluster are running.',
+  'too-large': 'Repeating the command will not help.',
   'hsm-failed': `${SEE_LOGS} \`keyspan cluster check\` looks for damage.`,
   'hsm-slow': 'Send fewer requests at once, or try again later.',
   'connection-lost': '`keyspan logs` shows why the HSM stopped.',

@@ -12,6 +12,7 @@ import { wipe } from '../core/bytes.js';
 import { copyOutcome, type Call } from '../core/call.js';
 import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
 import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
+import { isPermanentLimit } from '../core/errors/retryable.js';
 import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unavailable.js';
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
@@ -419,7 +420,10 @@ export class Connection {
     if (!known) this.#options.log.error({ err: error, requestId }, 'a request failed');
     const code = known ? error.code : 'InternalFailure';
     const message = known ? choosePublicMessage(error) : 'The request could not be processed.';
-    this.#send({ id, error: { code, message } });
+    this.#send({
+      id,
+      error: { code, message, ...(isPermanentLimit(error) && { retryable: false }) },
+    });
   }
 
   #send(message: ServerMessage): void {

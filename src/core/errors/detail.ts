@@ -65,6 +65,7 @@ export type UnavailableCause =
   | 'disk-full'
   | 'store-failed'
   | 'store-unreachable'
+  | 'too-large'
   | 'hsm-failed'
   | 'hsm-slow'
   | 'connection-lost'

@@ -1,5 +1,6 @@
 // Which errors deserve another attempt. It depends on what would be different the next time.
 import { isKeyspanError, type ErrorCode } from '../errors.js';
+import { readUnavailableCause } from './unavailable.js';
 
 export const hasCode =
   (...codes: readonly ErrorCode[]) =>
@@ -18,6 +19,12 @@ export const TRANSIENT: readonly ErrorCode[] = [
   'VaultTimeout',
   'VaultUnavailable',
 ];
+
+/** A request has exceeded a limit that waiting does not lift, even if its code is transient. */
+export function isPermanentLimit(error: unknown): boolean {
+  if (!isKeyspanError(error)) return false;
+  return error.detail?.kind === 'hsm-full' || readUnavailableCause(error.detail) === 'too-large';
+}
 
 const HSM_FAILED: readonly ErrorCode[] = [
   'KeyspanConnection',

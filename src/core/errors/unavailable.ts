@@ -7,6 +7,9 @@ export const UNAVAILABLE_MESSAGES: Readonly<Record<UnavailableCause, string>> = 
   'disk-full': 'The disk is full, so nothing new can be stored.',
   'store-failed': "Keyspan's store could not read or write its data.",
   'store-unreachable': "Keyspan's store does not respond. Try again later.",
+  'too-large':
+    "The change is too large for Keyspan's store. " +
+    'If the key has replicas, shorten their policies or tags.',
   'hsm-failed': 'An HSM is active, but its token has failed.',
   'hsm-slow': 'The active HSMs are too busy to store the key. Try again later.',
   'connection-lost': 'The connection to an HSM was lost during the request. Try again.',
@@ -47,6 +50,7 @@ const CAUSE_BY_CODE: Partial<Record<ErrorCode, UnavailableCause>> = {
   StoreFenced: 'leader-lost',
   StoreOutcomeUnknown: 'store-unreachable',
   StoreSessionLost: 'store-unreachable',
+  StoreTooLarge: 'too-large',
   StoreUnavailable: 'store-unreachable',
 };
 

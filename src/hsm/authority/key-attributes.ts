@@ -227,7 +227,11 @@ export function changedRecord(
     ...(after.object && { object: after.object, version: getRecordVersion(after.object) }),
   };
   if (encodeKeyRecord(changed).length <= LIMITS.hsm_record_max_bytes) return { record: changed };
-  return { refuse: 'HsmBusy', message: 'the key cannot be shared with any more users' };
+  const message =
+    share.length > 0
+      ? 'the key cannot be shared with any more users'
+      : "the key's attributes and its list of shared users are too long";
+  return { refuse: 'HsmBusy', message, detail: { kind: 'hsm-full' } };
 }
 
 function checkShareWith(record: KeyRecord, user: UserRecord | undefined): Refusal | undefined {

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import { tryOr } from '../../core/fallback.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -24,7 +25,11 @@ export function sealFile(
   const content = mount.directory.read(file);
   const limit = LIMITS.partition_file_max_bytes;
   if (content.length > limit) {
-    throw new KeyspanError('HsmBusy', `a token object has at most ${limit} bytes`);
+    throw new KeyspanError(
+      'HsmBusy',
+      `a token object has at most ${limit} bytes`,
+      withKind('hsm-full'),
+    );
   }
   const proof = proveSecret(content, keyId);
   const record: KeyRecord = {

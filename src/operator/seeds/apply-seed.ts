@@ -5,7 +5,7 @@ import type { Clock } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
-import { hasCode, TRANSIENT } from '../../core/errors/retryable.js';
+import { hasCode, isPermanentLimit, TRANSIENT } from '../../core/errors/retryable.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
@@ -183,7 +183,8 @@ async function seedAliases(
 /** HSMs may be briefly unavailable while they create thousands of keys. */
 const seedKeyWithRetries = (key: SeededKey, target: SeedTarget): Promise<'made' | 'present'> =>
   retry(() => seedKey(key, target), {
-    when: (error) => hasCode(...TRANSIENT)(error) && !target.signal.aborted,
+    when: (error) =>
+      hasCode(...TRANSIENT)(error) && !isPermanentLimit(error) && !target.signal.aborted,
     attempts: LIMITS.seed_attempts_max,
     beforeRetry: () => pause(LIMITS.seed_retry_ms),
   });

@@ -64,7 +64,12 @@ export interface ClientResult {
 export interface ClientError {
   /** null when the malformed request has no id */
   readonly id: number | string | null;
-  readonly error: { readonly code: string; readonly message: string };
+  readonly error: {
+    readonly code: string;
+    readonly message: string;
+    /** present if a retry cannot help, although the code suggests one */
+    readonly retryable?: false;
+  };
 }
 
 /** Sent after a `Subscribe` request with `{"Events": ["hsm", …]}`. */

@@ -86,6 +86,12 @@ function translate(
       return { code: 'KMSInternalException', message: error.message };
     case 'StoreFull':
       return { code: 'KMSInternalException', message: ERRORS.StoreFull };
+    case 'StoreTooLarge':
+      return {
+        code: 'KMSInternalException',
+        message: UNAVAILABLE_MESSAGES['too-large'],
+        detail: toUnavailableDetail('too-large'),
+      };
     case 'VaultNotDurable':
       return {
         code: 'KMSInternalException',
