@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { isAccount } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findOwnService } from '../../home/service.js';
@@ -54,8 +55,8 @@ import { requireMode } from '../../settings/cluster-mode.js';
 import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 import { findDaemon } from '../../home/home-processes.js';
 import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
+import { describeLoggedProblems } from './logged-problems.js';
 
-const LOG_LINES = 20;
 const POLL_MS = 100;
 /** how often to try starting while the store is locked by a daemon that has not registered yet */
 const TRIES_MAX = 5;
@@ -259,8 +260,7 @@ async function start(
     release();
     if (mayWait && isKeyspanError(error) && error.code === 'StoreInUse') return undefined;
     // the log would only bury the message about a wrong setting
-    if (!isKeyspanError(error, 'KeyspanConfig'))
-      for (const line of lastLines(home, LOG_LINES)) note(line);
+    if (!isKeyspanError(error, 'KeyspanConfig')) noteLoggedProblems(home);
     printError(error);
     return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
   }
@@ -318,12 +318,10 @@ function forwardSignals(
   };
 }
 
-function lastLines(home: Home, count: number): string[] {
-  try {
-    return readFileSync(home.daemonLog, 'utf8').trimEnd().split('\n').slice(-count);
-  } catch {
-    return [];
-  }
+function noteLoggedProblems(home: Home): void {
+  const problems = describeLoggedProblems(tryOr(() => readFileSync(home.daemonLog, 'utf8'), ''));
+  if (problems.length > 0) note(`The latest problems in ${home.daemonLog}:`);
+  for (const problem of problems) note(`  ${problem}`);
 }
 
 function announce(

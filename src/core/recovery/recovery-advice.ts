@@ -102,8 +102,7 @@ const FIX_MACHINE =
   'So the fault is not in the tokens. Check KEYSPAN_HSM_MODULE, and the permissions and free ' +
   'space of the folder hsms, and then start Keyspan again. `keyspan doctor` may find the cause.';
 const FIX_ACCESS =
-  "Remove the cause, such as a wrong owner or mode of the HSM's folder or logs, and then start " +
-  'Keyspan again.';
+  'Remove the cause of the failure, and then start Keyspan again. `keyspan logs` has the details.';
 const OPEN_SOURCES = 'Remove the cause, such as a wrong owner, and then look again.';
 const CONFIRM_LOSS = 'The loss is newer than the last repair, so have the tokens examined first.';
 const PUT_BACKUPS_BACK =

@@ -135,7 +135,7 @@ async function followMessages({ home, run, exported }, { env, obstacles }): Prom
     const before = listSetAside(home).length;
     const words = `${command} --detach --port 0`.split(' ');
     const { stderr } = await keyspan(words, { home: home.root, env });
-    const said = stderr.replaceAll(/^\{"level".*\n/gm, '');
+    const said = stderr.replaceAll(/^The latest problems in .*\n( {2}.*\n)*/gm, '');
     if (listSetAside(home).length > before) expect(said).toContain('.damaged-');
     if ((await run('key list')).code === 0) return;
 
