@@ -47,7 +47,9 @@ export function compare(
     const difference = findDifference(item, entry);
     if (difference) found[difference].push(id);
   }
-  if (explained.size < held.size) found.unknown.push(...without(held.keys(), explained));
+  if (explained.size < held.size) {
+    for (const id of without(held.keys(), explained)) found.unknown.push(id);
+  }
   return found;
 }
 

@@ -3,7 +3,7 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
-import { alignPages } from '../../protocol/hsm/paging.js';
+import { alignPages, inClientAnswer, takePage } from '../../protocol/hsm/paging.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
@@ -68,10 +68,15 @@ export class KeyFinder<O extends ServedState = ServedState> {
     const pages = answers.map(({ keys, more }) => ({ items: keys.filter(hasAllAttributes), more }));
     const lists = alignPages(pages, ({ object }) => object.reference);
     const merged = mergeKeys(lists, (id) => session.sessionKeys.has(id));
+    const fitting = takePage(
+      merged.map(({ described }) => described),
+      page.limit,
+      inClientAnswer(),
+    );
     return {
-      keys: merged.slice(0, page.limit),
+      keys: merged.slice(0, fitting.items.length),
       total: Math.max(...answers.map(({ total }) => total)),
-      more: merged.length > page.limit || answers.some(({ more }) => more),
+      more: fitting.more || answers.some(({ more }) => more),
     };
   }
 

@@ -14,17 +14,34 @@ interface PositionedPage<T> extends Page<T> {
   readonly last: string | undefined;
 }
 
-/** The share of a frame that a page may fill. Its items grow when a client gets them as JSON. */
-const SHARE_OF_FRAME = 0.5;
+/** The message that has to carry a page. */
+interface Carrier {
+  readonly maxBytes: number;
+  readonly measure: (item: unknown) => number;
+}
+
+/** Room for what surrounds the items, such as the request's id and the total. */
+const ENVELOPE_BYTES = 512;
 
 const writer = new CborWriter();
 
-/** Takes as many items as `limit` and the size of a frame allow, but at least one. */
-export function takePage<T>(list: Iterable<T>, limit: number): Page<T> {
+const inFrame = (): Carrier => ({
+  maxBytes: LIMITS.frame_size_max_bytes,
+  measure: (item) => writer.write(item),
+});
+
+/** A key can be ten times larger in a client's JSON than in an HSM's frame. */
+export const inClientAnswer = (): Carrier => ({
+  maxBytes: LIMITS.client_answer_max_bytes,
+  measure: (item) => Buffer.byteLength(`${JSON.stringify(item)},`),
+});
+
+/** Takes as many items as `limit` and the size of the message allow, but at least one. */
+export function takePage<T>(list: Iterable<T>, limit: number, carrier = inFrame()): Page<T> {
   const items: T[] = [];
-  let room = SHARE_OF_FRAME * LIMITS.frame_size_max_bytes;
+  let room = carrier.maxBytes - ENVELOPE_BYTES;
   for (const item of list) {
-    room -= writer.write(item);
+    room -= carrier.measure(item);
     if (items.length === limit || (room < 0 && items.length > 0)) return { items, more: true };
     items.push(item);
   }

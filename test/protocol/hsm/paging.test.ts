@@ -170,6 +170,29 @@ test('a key is not called inconsistent because the page of one HSM ends before i
   expect({ coverage, more }).toEqual({ coverage: ['full'], more: true });
 });
 
+test('a verbose page also fits into the answer to a client', async () => {
+  const { client_answer_max_bytes } = LIMITS;
+  Object.assign(LIMITS, { client_answer_max_bytes: TINY_FRAME_BYTES });
+  onTestFinished(() => void Object.assign(LIMITS, { client_answer_max_bytes }));
+  const session = {
+    sessionKeys: new Set(),
+    runOnEach: (operation: 'key-find', fields: object) =>
+      Promise.allSettled([askAs('alice')(operation, fields)]),
+  };
+  const finder = new KeyFinder({} as never);
+  const found = await readAllPages(async (after) => {
+    const { keys, more } = await finder.compare(session as never, {
+      filter: EVERY_KEY,
+      after,
+      limit: 100,
+    });
+    const answer = keys.map(({ described }) => described);
+    expect(JSON.stringify(answer).length).toBeLessThan(TINY_FRAME_BYTES);
+    return { items: keys, more, last: answer.at(-1)?.['key-reference'] };
+  });
+  expect(found.map(({ id }) => id)).toEqual(ids);
+});
+
 test.each([undefined, 'a'])('a list that is stuck at %s fails', async (last) => {
   const reading = readAllPages(async () => ({ items: [], more: true, last }));
   await expect(reading).rejects.toThrow(refused('HsmProtocol'));

@@ -141,7 +141,7 @@ describe('pages', () => {
     const session = await client.login('carol', PASSWORDS.user);
     const extra = { '16': Buffer.alloc(LIMITS.p11_extra_max_bytes) };
     const content = { kind: 'data', value: Buffer.alloc(1) };
-    const made = 450;
+    const made = 490;
     for (let at = 0; at < made; at += 1) {
       const fields = { key: named({ private: true }, { extra }), content, isSession: true };
       await client.ask('object-create', fields, { session });
