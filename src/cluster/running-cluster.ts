@@ -176,18 +176,20 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   }
 
   #buildState(): ClusterState {
-    const { ledger, members } = this.state;
+    const { ledger, members, log } = this.state;
     const { faults } = this;
     const step = faults && ((name: StepName): Promise<void> => faults.step(name));
+    // a cycle: the parts report faulty copies to the upkeep, which uses the parts to repair them
+    const repair = (member: Member, reason: string): void => this.#upkeep.report(member, reason);
+    const isStoreBehind = (): boolean => this.isStoreBehind;
     return {
       ...this.state,
       clusterRecords: this.clusterRecords,
-      discarder: new CopyDiscarder({ ledger, members, step }),
+      discarder: new CopyDiscarder({ ledger, members, log, isStoreBehind, repair, step }),
       age: this.#age,
       gate: this.gate,
       epoch: () => this.record.epoch,
-      // a cycle: the parts report faulty copies to the upkeep, which uses the parts to repair them
-      repair: (member, reason) => this.#upkeep.report(member, reason),
+      repair,
       crash: (member) => this.supervisors.get(member)?.crash(),
       step,
     };
@@ -316,6 +318,11 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     };
   }
 
+  /** Waits until the reachable HSMs have discarded the keys that have been deleted so far. */
+  waitForDiscards(): Promise<void> {
+    return this.#discarder.settled();
+  }
+
   /** Checks all HSMs against the ledger. */
   check(repair: boolean): Promise<ClusterCheck> {
     return this.#upkeep.check(repair);
@@ -404,8 +411,9 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     await this.#writeWatermarks();
     // running repairs stop when their channels close
     const upkeep = this.#upkeep[Symbol.asyncDispose]();
+    const discards = this.#discarder[Symbol.asyncDispose]();
     await this.disconnect();
-    await upkeep;
+    await Promise.all([upkeep, discards]);
     await this.ledger[Symbol.asyncDispose]();
   }
 }

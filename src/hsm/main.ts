@@ -4,7 +4,6 @@ import { systemClock } from '../core/clock.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
-import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { readPasswordCost } from '../core/cryptography/password-cost.js';
 import { reportRefusedConnections } from '../core/network/refused-connections.js';
 import { startThread } from '../core/processes/thread.js';
@@ -23,6 +22,7 @@ import {
   HEARTBEAT_FD,
   launch,
   reopening,
+  STAGE_MARK,
   type Launch,
   type Launched,
 } from '../protocol/hsm-launch.js';
@@ -44,6 +44,9 @@ function writeToDaemon(fd: number, text: string): void {
 
 const STDOUT_FD = 1;
 const report = (line: Launched): void => writeToDaemon(STDOUT_FD, `${JSON.stringify(line)}\n`);
+
+/** Shows progress that the daemon cannot see for itself, because it involves no reads. */
+const reportStage = (): void => writeToDaemon(HEARTBEAT_FD, STAGE_MARK);
 
 /**
  * Reads the launch line. Standard input stays open afterwards; when it closes, the daemon has
@@ -136,9 +139,9 @@ function sweep(directory: string, log: HsmLog): void {
 }
 
 /** Lists objects and verifies key copies in the background, ahead of their first use. */
-function proveInBackground(hsm: Hsm): void {
+function proveInBackground(hsm: Hsm, stopping: AbortSignal): void {
   const step = (): void => {
-    if (hsm.phase !== 'member') return;
+    if (hsm.phase !== 'member' || stopping.aborted) return;
     const { keyring } = hsm.member;
     if (keyring.listSome(OBJECTS_PER_BATCH) || keyring.proveSome(20)) setTimeout(step, 5);
     else loadMasking(hsm);
@@ -156,18 +159,19 @@ function loadMasking(hsm: Hsm): void {
   }
 }
 
-/**
- * Writes a manifest of the token for the next start, unless it takes too long or the token has
- * errors.
- */
+/** Writes a manifest of the token for the next start, unless the token has errors. */
 function saveManifest(hsm: Hsm, place: ManifestLocation, start: StartState): void {
   const { directory } = place;
   const fingerprint = computeFingerprint(directory);
   if (fingerprint === start.fingerprint || hsm.phase !== 'member') return;
-  const deadline = deadlineIn(LIMITS.hsm_stop_timeout_ms / 2);
-  while (hsm.member.keyring.listSome(OBJECTS_PER_BATCH) && !hasPassed(deadline));
+  reportStage();
+  while (hsm.member.keyring.listSome(OBJECTS_PER_BATCH));
   const notes = hsm.notes();
-  if (!notes || hasTornFiles(directory, start.sweptAt) || hsm.findDamage().length > 0) return;
+  reportStage();
+  if (!notes || hasTornFiles(directory, start.sweptAt)) return;
+  reportStage();
+  if (hsm.findDamage().length > 0) return;
+  reportStage();
   writeManifest(place, { fingerprint, ...notes });
 }
 
@@ -210,6 +214,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const sweptAt = clock.simulated() - FILE_TIME_LAG_MS;
   const manifest = readManifest(place, computeFingerprint(directory));
   const start = { fingerprint: manifest?.fingerprint, sweptAt };
+  reportStage();
   if (!manifest) sweep(directory, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
@@ -218,6 +223,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   remover.indexInBackground();
   if (settings.flushes) token.flusher = new Flusher(directory);
   await token.flusher?.flushAtStart({ wasStoppedCleanly: manifest !== undefined });
+  reportStage();
   const installer = new Installer({ directory, cluster }, () => hsm.masking);
   const identity = { hsm: id, cluster, boot, soPin, userPin };
   const faults = createFaultRules(settings);
@@ -244,8 +250,10 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   reportRefusedConnections((message) => log.warn({}, message));
   let { socket } = settings;
   await service.listen(socket);
-  proveInBackground(hsm);
+  const stopping = new AbortController();
+  proveInBackground(hsm, stopping.signal);
   const stop = (): void => {
+    stopping.abort();
     void service
       .drain()
       .then(() => token.flusher?.flush())

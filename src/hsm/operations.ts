@@ -158,6 +158,7 @@ const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = 
   insert: keys.insert,
   extract: keys.extract,
   discard: keys.discard,
+  hide: keys.hide,
   inventory,
   'record-prepare': records.prepareRecord,
   'record-apply': records.applyRecord,

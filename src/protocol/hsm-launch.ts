@@ -70,3 +70,5 @@ export type Launched = Infer<typeof listening> | Infer<typeof failed>;
 
 /** The file descriptor for heartbeats in the HSM process. */
 export const HEARTBEAT_FD = 3;
+/** Sent among the heartbeats when the HSM has finished one stage of its start or stop. */
+export const STAGE_MARK = 's';

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
@@ -63,6 +64,27 @@ test.each(['users.kept', 'create.intended', 'create.made', 'create.spread'] as c
     expect(await open(client).catch(() => false)).toBe(isThere);
   },
 );
+
+const listObjects = (): string[] =>
+  readdirSync(scene.daemon.home.hsms, { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.endsWith('.object'),
+  );
+
+test.each(['ends', 'is killed'])('newer keys leave the tokens if a restore %s', async (how) => {
+  const { kms } = await scene.client();
+  const before = new Set(listObjects());
+  await Promise.all(Array.from({ length: 30 }, () => kms.createKey()));
+  const files = new Set(listObjects().filter((name) => !before.has(name)));
+  const restore = () => operate(scene, 'SnapshotRestore', { id });
+  if (how === 'ends') {
+    await restore();
+  } else {
+    await killDaemonAt(scene, 'bury.discarded', restore);
+    await expectSnapshotGone();
+  }
+  // a repair may have written each HSM's watermark meanwhile
+  expect(listObjects().filter((name) => files.has(name)).length).toBeLessThanOrEqual(2);
+});
 
 test('a restore that is killed leaves all of it or none, however large it is', async () => {
   const client = await scene.client();

@@ -71,6 +71,7 @@ const ROWS: readonly Row[] = [
       'object-classes',
       'record-apply',
       'discard',
+      'hide',
       'handover',
       'backup',
       'backup-keys',

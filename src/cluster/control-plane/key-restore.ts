@@ -5,6 +5,7 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { wasNotStored } from '../../core/errors/retryable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { inBatches } from '../../core/tasks/batch.js';
 import { retry } from '../../core/tasks/retry.js';
 import type { PreparedKey } from '../../core/vault.js';
 import { requestFromAnyHsm } from '../records/member.js';
@@ -34,6 +35,7 @@ export interface KeyDifferences {
   readonly deleted: readonly HsmKeyId[];
 }
 
+/** How many keys are restored at a time. Requests to the HSMs wait behind them. */
 const CONCURRENCY = 8;
 const RETRY_MS = 20;
 
@@ -82,9 +84,7 @@ export class KeyRestore implements Disposable {
    */
   async prepare(ids: readonly HsmKeyId[]): Promise<void> {
     const open = ids.filter((id) => !this.#prepared.has(id));
-    const batches: HsmKeyId[][] = [];
-    while (open.length > 0) batches.push(open.splice(0, LIMITS.backup_batch_keys_max));
-    await forEach(batches, (some) => this.#restoreBatch(some));
+    for (const batch of inBatches(open, CONCURRENCY)) await this.#restoreBatch(batch);
   }
 
   /** Copies one batch of keys, retrying if HSMs are lost in the meantime. */

@@ -1,6 +1,9 @@
 import { deadlineIn } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/logs/log.js';
+import { inBatches } from '../../core/tasks/batch.js';
 import type { Step } from '../fault-injector.js';
 import type { KeyLedger } from './key-ledger.js';
 import type { Member } from '../records/member.js';
@@ -8,14 +11,33 @@ import type { Member } from '../records/member.js';
 export interface CopyDiscarderOptions {
   readonly ledger: KeyLedger;
   readonly members: () => readonly Member[];
+  readonly log: Logger;
+  readonly isStoreBehind: () => boolean;
+  /** requests a repair of an HSM */
+  readonly repair: (member: Member, reason: string) => void;
   /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
+/**
+ * Makes an HSM's copies unusable, which takes far less time than destroying them. All frames are
+ * sent before this returns, so no later request can overtake them.
+ */
+export async function hideCopies(member: Member, ids: readonly HsmKeyId[]): Promise<void> {
+  const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
+  const batches = inBatches(ids, LIMITS.hide_batch_keys_max);
+  await Promise.all(batches.map((keyIds) => member.ask('hide', { keyIds }, deadline)));
+}
+
 /** Destroys the HSMs' copies of deleted and abandoned keys. */
-export class CopyDiscarder {
+export class CopyDiscarder implements AsyncDisposable {
   readonly #options: CopyDiscarderOptions;
   readonly #abandoning = new Set<HsmKeyId>();
+  /** the keys that wait for their turn; the size of the ledger is their limit */
+  readonly #waiting = new Set<HsmKeyId>();
+  /** the last turn in the queue; undefined if the queue is empty */
+  #lastTurn: Promise<void> | undefined;
+  #isDisposed = false;
   /** the keys in each existing snapshot */
   readonly snapshots = new Set<ReadonlyMap<HsmKeyId, unknown>>();
 
@@ -34,7 +56,64 @@ export class CopyDiscarder {
     } finally {
       this.#abandoning.delete(id);
     }
-    await this.discard(id);
+    // this daemon's own attempt may go even if the store is an old copy, but only outside the queue
+    if (this.#options.isStoreBehind()) return await this.discard(id);
+    this.enqueue([id]);
+    await this.#lastTurn;
+  }
+
+  /**
+   * Hides the copies of deleted keys at once, and destroys them one key at a time. A request thus
+   * waits for at most one of these deletions.
+   */
+  enqueue(ids: readonly HsmKeyId[]): void {
+    const { members, repair } = this.#options;
+    const due = ids.filter((id) => this.#mayDiscard(id));
+    for (const id of due) if (!this.#waiting.has(id)) this.#addTurn(id);
+    const delayed = due.filter((id) => this.#waiting.has(id));
+    for (const member of members()) {
+      hideCopies(member, delayed).catch(() => {
+        // any other HSM is repaired before it returns to service
+        if (member.isReachable) repair(member, 'did not hide deleted keys');
+      });
+    }
+  }
+
+  isWaiting(id: HsmKeyId): boolean {
+    return this.#waiting.has(id);
+  }
+
+  /** Waits until each key that has been deleted so far has had its turn. */
+  async settled(): Promise<void> {
+    await this.#options.ledger.refresh();
+    await this.#lastTurn;
+    if (this.#isDisposed) throw new KeyspanError('KeyspanRefused', 'The cluster is stopping.');
+  }
+
+  /** If the queue is empty, the key's turn begins before this returns. */
+  #addTurn(id: HsmKeyId): void {
+    this.#waiting.add(id);
+    const work = this.#lastTurn?.then(() => this.#takeTurn(id)) ?? this.#takeTurn(id);
+    const turn = work.finally(() => {
+      if (this.#lastTurn === turn) this.#lastTurn = undefined;
+    });
+    this.#lastTurn = turn;
+  }
+
+  async #takeTurn(id: HsmKeyId): Promise<void> {
+    const { ledger, isStoreBehind, log } = this.#options;
+    this.#waiting.delete(id);
+    if (this.#isDisposed || isStoreBehind()) return;
+    try {
+      // without an entry, the copies are gone already
+      if (ledger.get(id)) await this.discard(id);
+    } catch (error) {
+      log.warn({ err: error, key: id }, 'copies of a deleted key could not be discarded');
+    }
+  }
+
+  #mayDiscard(id: HsmKeyId): boolean {
+    return !this.#abandoning.has(id) && !this.#options.ledger.isWanted(id);
   }
 
   /**
@@ -51,7 +130,7 @@ export class CopyDiscarder {
    * meantime.
    */
   async discard(id: HsmKeyId): Promise<void> {
-    if (this.#abandoning.has(id) || this.#options.ledger.isWanted(id)) return;
+    if (!this.#mayDiscard(id)) return;
     const members = this.#options.members();
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const withhold = this.isWithheld(id);
@@ -67,5 +146,11 @@ export class CopyDiscarder {
     if (confirmed.every(({ status }) => status === 'fulfilled')) {
       await this.#options.ledger.removeEntry(id);
     }
+  }
+
+  /** Leaves the waiting keys to the next daemon, which finds them in the ledger. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
+    await this.#lastTurn;
   }
 }

@@ -1,5 +1,5 @@
 import { deadlineIn, within } from '../../core/deadline.js';
-import { isErrorCode, KeyspanError } from '../../core/errors.js';
+import { isErrorCode, isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
 import { Channel } from '../supervision/channel.js';
@@ -35,11 +35,22 @@ export class TrialHsm implements AsyncDisposable {
 
   /** @throws KeyspanError the HSM's own error; KeyspanConnection; KeyspanDeadlineExceeded */
   async connect(): Promise<Channel> {
-    await within(this.#listening, deadlineIn(LIMITS.hsm_step_timeout_ms), 'the start of an HSM');
+    await this.#waitForStart();
     const { hsm, cluster, socket: path } = (this.#process as HsmProcess).launch;
     const deadline = deadlineIn(LIMITS.frame_hello_timeout_ms);
-    this.#channel = await Channel.connect({ path, hsm, cluster, deadline });
+    const mayOverrun = (): boolean => this.#process?.isWorking === true;
+    this.#channel = await Channel.connect({ path, hsm, cluster, deadline, mayOverrun });
     return this.#channel;
+  }
+
+  async #waitForStart(): Promise<void> {
+    try {
+      await within(this.#listening, deadlineIn(LIMITS.hsm_step_timeout_ms), 'the start of an HSM');
+    } catch (error) {
+      if (!isKeyspanError(error, 'KeyspanDeadlineExceeded') || !this.#process?.isWorking)
+        throw error;
+      await this.#waitForStart();
+    }
   }
 
   /** Whether the process has ended by itself. Dispose it first, so that its exit is known. */

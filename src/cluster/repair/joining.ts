@@ -151,15 +151,18 @@ export class Joining {
   /** The members that have the masking keys; empty if there is no point in waiting for one. */
   async #waitForSources({ member, channel }: Joiner): Promise<Member[]> {
     const { members, record, progress } = this.#options;
-    const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
+    let deadline = deadlineIn(STEP_MS);
     const mayCome = (other: Member): boolean =>
       other.supervisor.isExpected && !this.#waiting.has(other);
+    // a start may take any time, and its supervisor ends one that hangs
+    const isStarting = ({ supervisor }: Member): boolean => supervisor.state === 'STARTING';
     this.#waiting.add(member);
     try {
       while (!channel.closed.aborted && !hasPassed(deadline)) {
         const sources = members().filter(({ isReachable }) => isReachable);
         if (sources.length > 0 && record().founded) return sources;
         if (member.record.joined && !members().some(mayCome)) break;
+        if (members().some(isStarting)) deadline = deadlineIn(STEP_MS);
         await progress.wait(LIMITS.hsm_recheck_ms);
       }
       return [];

@@ -4,6 +4,7 @@ import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { ClusterState } from '../keys/cluster-state.js';
+import { hideCopies } from '../keys/copy-discarder.js';
 import type { Member } from '../records/member.js';
 import { compare, type Differences } from './reconcile.js';
 import { sendRecord, adoptNewerRecord } from './record-repair.js';
@@ -12,6 +13,7 @@ import { readInventory, type InventoryOptions } from './inventory.js';
 import type { JoiningOptions } from './joining.js';
 
 const STEP_MS = LIMITS.hsm_step_timeout_ms;
+/** An HSM in service gets one copy at a time instead, because requests wait behind its writes. */
 const CONCURRENT_COPIES = 8;
 
 /** The result of a repair, as counts of keys. */
@@ -20,7 +22,7 @@ export interface Repair {
   readonly copied: number;
   /** keys whose record was updated, on the HSM or in the ledger */
   readonly updated: number;
-  /** copies destroyed because their key was deleted or abandoned */
+  /** copies discarded because their key was deleted or abandoned */
   readonly discarded: number;
   /** copies kept although they are not in the ledger */
   readonly unknown: number;
@@ -53,7 +55,7 @@ export class KeyCopier {
   }
 
   /**
-   * Copies missing keys and records to an HSM, and destroys its copies of deleted keys. A reachable
+   * Copies missing keys and records to an HSM, and discards its copies of deleted keys. A reachable
    * HSM receives all new keys, so once the earlier creates have finished, a single comparison finds
    * everything that is missing.
    * @param options `recorded`: trust the recorded proofs after a clean stop. Each copy is still
@@ -103,12 +105,11 @@ export class KeyCopier {
   /** @returns the keys that the HSM still lacks, or has with an old record */
   async #repair(member: Member, differences: Differences, saved?: SavedKeys): Promise<HsmKeyId[]> {
     const { missing, damaged, superseded, ahead, discard } = differences;
-    const { ledger } = this.#options;
-    for (const id of discard) {
-      // the key may have been restored from a snapshot
-      if (ledger.isWanted(id)) continue;
-      await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
-    }
+    const { ledger, discarder } = this.#options;
+    // a key may have been restored from a snapshot
+    const deleted = discard.filter((id) => !ledger.isWanted(id));
+    await hideCopies(member, deleted);
+    discarder.enqueue(deleted);
     await this.#options.step?.('catch-up.examined');
     const replaced = new Set(damaged);
     const copy = async (id: HsmKeyId): Promise<boolean> => {
@@ -117,8 +118,9 @@ export class KeyCopier {
       member.copied += 1;
       return there;
     };
-    const failed = await filterFailed([...missing, ...damaged], copy);
-    const behind = await filterFailed(superseded, (id) => this.#update(member, id));
+    const concurrency = member.channel ? 1 : CONCURRENT_COPIES;
+    const failed = await filterFailed([...missing, ...damaged], concurrency, copy);
+    const behind = await filterFailed(superseded, concurrency, (id) => this.#update(member, id));
     for (const id of ahead) await this.#adoptNewer(member, id);
     this.#count(member, differences, { copies: failed.length, records: behind.length });
     await this.#options.step?.('catch-up.copied');
@@ -270,6 +272,7 @@ export class KeyCopier {
  */
 async function filterFailed(
   ids: readonly HsmKeyId[],
+  concurrency: number,
   work: (id: HsmKeyId) => Promise<boolean>,
 ): Promise<HsmKeyId[]> {
   const failed: HsmKeyId[] = [];
@@ -279,6 +282,6 @@ async function filterFailed(
       if (!(await work(id))) failed.push(id);
     }
   };
-  await Promise.all(Array.from({ length: CONCURRENT_COPIES }, worker));
+  await Promise.all(Array.from({ length: concurrency }, worker));
   return failed;
 }

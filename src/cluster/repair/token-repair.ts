@@ -77,7 +77,7 @@ export class TokenRepair {
 
   async #restart(member: Member): Promise<void> {
     const { boot, supervisor } = member;
-    const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
+    const deadline = deadlineIn(LIMITS.work_timeout_ms);
     this.#options.crash(member);
     while (supervisor.isExpected && !hasPassed(deadline)) {
       if (member.channel && member.boot !== boot) return;

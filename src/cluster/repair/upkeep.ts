@@ -52,7 +52,7 @@ export class Upkeep implements AsyncDisposable {
     const { lease, log, syncMs = LIMITS.repair_interval_ms } = this.#options;
     const pass = async (): Promise<number> => {
       try {
-        if (await lease.hold()) await this.round();
+        if (await lease.hold()) await this.#repairAll();
       } catch (error) {
         log.warn({ err: error }, 'a round of repairs failed');
       }
@@ -63,6 +63,12 @@ export class Upkeep implements AsyncDisposable {
 
   /** Repairs all active HSMs, and discards deleted keys. */
   async round(): Promise<void> {
+    await this.#repairAll();
+    await this.#options.discarder.settled();
+  }
+
+  /** Does not wait for deleted keys to be discarded, which would delay the next round. */
+  async #repairAll(): Promise<void> {
     const { copier, tokens, age, members, log } = this.#options;
     const sound = new Set<Member>();
     for (const member of members()) {
@@ -76,7 +82,7 @@ export class Upkeep implements AsyncDisposable {
         log.warn({ err: error, hsm: member.id }, 'a repair failed');
       }
     }
-    await this.#discardAll();
+    this.#discardAll();
     if (members().every((member) => sound.has(member))) await tokens.storeUsers();
   }
 
@@ -106,21 +112,14 @@ export class Upkeep implements AsyncDisposable {
    * daemon has changed.
    */
   changed(ids: readonly HsmKeyId[]): void {
-    const { ledger, age, members, records } = this.#options;
+    const { ledger, age, members, records, discarder } = this.#options;
     if (age.isBehind || this.#job.signal.aborted) return;
+    discarder.enqueue(ids.filter((id) => ledger.get(id)?.state === 'tombstone'));
     for (const id of ids) {
       const entry = ledger.get(id);
-      if (entry?.state === 'tombstone') this.#discardDeleted(id);
       if (entry?.state !== 'live' || !entry.record || records.isChanging(id)) continue;
       for (const member of members()) this.report(member, 'a record was changed');
     }
-  }
-
-  #discardDeleted(id: HsmKeyId): void {
-    const { discarder, log } = this.#options;
-    discarder.discard(id).catch((error: unknown) => {
-      log.warn({ err: error, key: id }, 'copies of a deleted key could not be discarded');
-    });
   }
 
   /** Repairs HSMs that lack keys. Called after an HSM starts, because it may have those keys. */
@@ -130,22 +129,24 @@ export class Upkeep implements AsyncDisposable {
       const lacks = member.channel && missingCopies.keysMissingOn(member.id).length > 0;
       if (lacks) this.report(member, 'lacks keys');
     }
-    this.#discardAll().catch((error: unknown) => {
+    try {
+      this.#discardAll();
+    } catch (error) {
       log.warn({ err: error }, 'deleted keys could not be discarded');
-    });
+    }
   }
 
-  /**
-   * Discards the copies of all deleted keys, provided that every member is reachable to confirm it.
-   */
-  async #discardAll(): Promise<void> {
+  /** Queues all deleted keys to be discarded, if every member is reachable to confirm it. */
+  #discardAll(): void {
     const { members, ledger, discarder, age } = this.#options;
     if (this.#job.signal.aborted) return;
     if (age.isBehind || !members().every((member) => member.isReachable)) return;
+    const due: HsmKeyId[] = [];
     for (const [id, { state }] of ledger.all()) {
       const isDeleted = state === 'abandoned' || state === 'tombstone';
-      if (isDeleted && !discarder.isWithheld(id)) await discarder.discard(id);
+      if (isDeleted && !discarder.isWithheld(id) && !discarder.isWaiting(id)) due.push(id);
     }
+    discarder.enqueue(due);
   }
 
   /**
@@ -153,8 +154,9 @@ export class Upkeep implements AsyncDisposable {
    * @param repair whether to repair them first
    */
   async check(repair: boolean): Promise<ClusterCheck> {
-    if (repair) await this.round();
-    const { members, needed } = this.#options;
+    const { members, needed, discarder } = this.#options;
+    if (repair) await this.#repairAll();
+    await discarder.settled();
     const first = await this.#inspect();
     const initial = summarize(first, Math.min(needed(), members().length));
     if (initial.clean) return initial;

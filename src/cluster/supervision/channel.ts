@@ -20,6 +20,7 @@ import { FRAME_VERSION, RECORD_VERSION, hello, type Hello } from '../../protocol
 import { DirectPermits } from './direct-permits.js';
 
 interface Pending {
+  readonly operation: HsmOperation;
   readonly resolve: (value: never) => void;
   readonly reject: (error: Error) => void;
   readonly deadline: Deadline;
@@ -48,7 +49,13 @@ interface LinkTarget {
   readonly direct?: { readonly socket: string; readonly validUntil: () => Deadline } | undefined;
 }
 
-type ChannelTarget = { readonly path: string } | LinkTarget;
+interface LocalTarget {
+  readonly path: string;
+  /** whether to go on waiting for a request whose deadline has passed */
+  readonly mayOverrun?: (operation: HsmOperation) => boolean;
+}
+
+type ChannelTarget = LocalTarget | LinkTarget;
 
 /** The pending requests of all channels of this process. */
 const load = new LoadGauge();
@@ -72,6 +79,7 @@ export class Channel {
   readonly #closed = new AbortController();
   readonly #traced: boolean;
   readonly #maySend: LinkTarget['maySend'];
+  readonly #mayOverrun: LocalTarget['mayOverrun'];
   readonly #busyWait = new BusyWait();
   readonly #permits: DirectPermits;
   #requested = 0;
@@ -88,6 +96,7 @@ export class Channel {
     this.#socket = socket;
     this.#traced = traced;
     this.#maySend = 'path' in target ? undefined : target.maySend;
+    this.#mayOverrun = 'path' in target ? target.mayOverrun : undefined;
     this.#writer = new FrameWriter((bytes) => {
       if (!socket.destroyed) socket.write(bytes);
     });
@@ -165,7 +174,7 @@ export class Channel {
       const frame: unknown[] = [id, timeoutMs, epoch, operation, session, fields];
       if (this.#traced && request.requestId !== undefined) frame.push(request.requestId);
       this.#writer.push(frame);
-      this.#pending.add({ resolve, reject, deadline });
+      this.#pending.add({ operation, resolve, reject, deadline });
       load.enter();
       if (load.isConcurrent()) this.#busyWait.cancel();
       else this.#busyWait.expect();
@@ -210,8 +219,8 @@ export class Channel {
   }
 
   #expire(): void {
-    for (const [id, { deadline, reject }] of this.#pending.entries()) {
-      if (!hasPassed(deadline)) continue;
+    for (const [id, { operation, deadline, reject }] of this.#pending.entries()) {
+      if (!hasPassed(deadline) || this.#mayOverrun?.(operation)) continue;
       this.#drop(id);
       reject(new KeyspanError('HsmDeadlineExceeded'));
     }

@@ -8,6 +8,7 @@ import { PermitFile } from '../../core/processes/permit-file.js';
 /** Operations that can take away a right, and may be acknowledged before this HSM has run them. */
 const REVOKING: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'discard',
+  'hide',
   'partition-close',
   'record-apply',
   'user-change-mfa',

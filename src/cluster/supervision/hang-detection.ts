@@ -74,9 +74,10 @@ export function judge({ silence, isHeard, stuckMs, hasOther }: Evidence): Verdic
 /** Whether a start is slow because the machine is busy. */
 export function isStarved(start: {
   processState: ProcessState;
+  /** since its last progress */
   cpuMs: number | undefined;
 }): boolean {
   const { processState, cpuMs } = start;
-  // after this much CPU time it should already be listening
+  // after this much CPU time it should have made progress
   return processState === 'waiting' && (cpuMs ?? Infinity) < LIMITS.hsm_start_timeout_ms / 2;
 }

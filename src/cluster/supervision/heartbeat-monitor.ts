@@ -20,6 +20,8 @@ export type Beat = 'turned' | 'busy' | 'beginning';
 export interface Environment {
   /** whether another HSM is in service and sending heartbeats */
   readonly hasOther: boolean;
+  /** whether the HSM is making progress in a long piece of work, which a restart would lose */
+  readonly isWorking?: boolean;
   /** a function, so that the underlying file is read only when needed */
   processState(): ProcessState;
 }
@@ -108,6 +110,7 @@ export class HeartbeatMonitor {
     this.#stuckMs += sinceCheck;
     const isHeard = this.#isHeard;
     this.#verdict = judge({ silence: this.#silence, isHeard, stuckMs: this.#stuckMs, hasOther });
+    if (this.#verdict === 'lost' && environment.isWorking) this.#verdict = 'well';
     return this.#verdict === 'well' ? undefined : this.#verdict;
   }
 }

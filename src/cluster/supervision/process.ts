@@ -13,15 +13,18 @@ import {
   HEARTBEAT_FD,
   failed,
   listening,
+  STAGE_MARK,
   type Launch,
   type Launched,
   type Reopening,
 } from '../../protocol/hsm-launch.js';
 import { takeProcess } from './process-pool.js';
 import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
+import { countTokenFiles, ProgressWatch } from './progress-watch.js';
 import { checkRegularly } from './regular-checks.js';
 import { isStarved } from './hang-detection.js';
 import {
+  countReads,
   readCpuMs,
   readProcessState,
   ProcessObserver,
@@ -45,6 +48,8 @@ const KILL_TRIES_MAX = 500;
 /** the heartbeat bytes that an HSM sends */
 const BEATS: Readonly<Record<string, Beat>> = { a: 'turned', b: 'busy', c: 'beginning' };
 
+const NO_PROGRESS = { at: -Infinity, cpuMs: 0 };
+
 const running = new Set<HsmProcess>();
 
 /** Has every HSM of this daemon open its socket again, in this directory. */
@@ -58,7 +63,12 @@ export class HsmProcess {
   readonly #events: ProcessEvents;
   readonly #environment: Environment;
   readonly #exit: Promise<void>;
+  readonly #endProgressChecks: () => void;
   #launch: Launch;
+  /** replaced whenever the main thread's event loop has run */
+  #progressWatch = this.#watchProgress();
+  /** the time of the last progress, and the CPU time that the process had used by then */
+  #progress = NO_PROGRESS;
   #endWatch: (() => void) | undefined;
   #heartbeats = new HeartbeatMonitor(monotonic());
 
@@ -66,7 +76,11 @@ export class HsmProcess {
   constructor(options: { launch: Launch; events: ProcessEvents; hasOther: () => boolean }) {
     const { launch, events, hasOther } = options;
     const observer = new ProcessObserver();
+    const isWorking = (): boolean => this.isWorking;
     this.#environment = {
+      get isWorking() {
+        return isWorking();
+      },
       get hasOther() {
         return hasOther();
       },
@@ -89,6 +103,9 @@ export class HsmProcess {
     this.#listen();
     this.#child.stdin?.on('error', () => undefined);
     this.#send(launch);
+    this.#endProgressChecks = checkRegularly(() => {
+      if (this.#progressWatch.hasAdvanced(monotonic())) this.#noteProgress();
+    });
     running.add(this);
   }
 
@@ -118,15 +135,19 @@ export class HsmProcess {
   }
 
   /**
-   * Sends SIGTERM, then SIGKILL after the deadline. A process that is waiting for a CPU gets more
-   * time, because a clean stop makes its next start faster.
+   * Sends SIGTERM, then SIGKILL after the deadline. A process that is making progress or waiting
+   * for a CPU gets more time, because a clean stop makes its next start faster.
    */
   async stop(deadline: Deadline): Promise<void> {
     this.signal('SIGTERM');
-    const last = deadline + LIMITS.hsm_stop_busy_max_ms - LIMITS.hsm_stop_timeout_ms;
-    const isBusy = (): boolean =>
-      !hasPassed(last) && this.pid !== undefined && readProcessState(this.pid) === 'waiting';
-    while (this.pid !== undefined && (!hasPassed(deadline) || isBusy())) {
+    const { hsm_stop_timeout_ms, hsm_stop_busy_max_ms } = LIMITS;
+    const mayGoOn = (pid: number): boolean => {
+      const due = Math.max(deadline, this.#progress.at + hsm_stop_timeout_ms);
+      if (!hasPassed(due)) return true;
+      const last = due + hsm_stop_busy_max_ms - hsm_stop_timeout_ms;
+      return !hasPassed(last) && readProcessState(pid) === 'waiting';
+    };
+    while (this.pid !== undefined && mayGoOn(this.pid)) {
       await Promise.race([this.#exit, pause(20)]);
     }
     this.signal('SIGKILL');
@@ -151,9 +172,32 @@ export class HsmProcess {
   /** Whether the process is slow to start because the machine is busy. */
   get isStarved(): boolean {
     const { pid } = this;
-    return (
-      pid !== undefined && isStarved({ processState: readProcessState(pid), cpuMs: readCpuMs(pid) })
-    );
+    if (pid === undefined) return false;
+    const cpuMs = (readCpuMs(pid) ?? Infinity) - this.#progress.cpuMs;
+    return isStarved({ processState: readProcessState(pid), cpuMs });
+  }
+
+  /** Milliseconds since it last made progress in a long piece of work; Infinity if it never has. */
+  get stalledMs(): number {
+    return monotonic() - this.#progress.at;
+  }
+
+  /** Whether it has recently made progress in a long piece of work. */
+  get isWorking(): boolean {
+    return this.stalledMs < LIMITS.hung_restart_ms;
+  }
+
+  #watchProgress(): ProgressWatch {
+    const source = {
+      countReads: () => this.pid && countReads(this.pid),
+      countFiles: () => countTokenFiles(this.#launch.directory),
+    };
+    return new ProgressWatch(source, monotonic());
+  }
+
+  #noteProgress(): void {
+    if (this.pid === undefined) return;
+    this.#progress = { at: monotonic(), cpuMs: readCpuMs(this.pid) ?? 0 };
   }
 
   /** Starts monitoring heartbeats. */
@@ -179,6 +223,7 @@ export class HsmProcess {
   #ended(how?: string): void {
     running.delete(this);
     this.#endWatch?.();
+    this.#endProgressChecks();
     try {
       rmSync(join(this.#launch.directory, HSM_PID_FILE), { force: true });
     } catch {
@@ -195,7 +240,10 @@ export class HsmProcess {
       if (!text.includes('\n')) return;
       const line = parseLine(text.slice(0, text.indexOf('\n')));
       text = '';
-      if (line) this.#events.launched(line);
+      if (!line) return;
+      // the progress of the start excuses no later silence
+      this.#progress = NO_PROGRESS;
+      this.#events.launched(line);
     });
     const beats = this.#child.stdio[HEARTBEAT_FD] as Readable;
     beats.on('data', (marks: Buffer) => this.#beat(marks));
@@ -204,7 +252,10 @@ export class HsmProcess {
 
   #beat(marks: Buffer): void {
     const mark = String.fromCharCode(marks.at(-1) ?? 0);
-    if (this.#heartbeats.beat(monotonic(), BEATS[mark] ?? 'turned')) this.#events.heard();
+    if (mark === STAGE_MARK) return this.#noteProgress();
+    const beat = BEATS[mark] ?? 'turned';
+    if (beat !== 'busy') this.#progressWatch = this.#watchProgress();
+    if (this.#heartbeats.beat(monotonic(), beat)) this.#events.heard();
   }
 
   #checkHeartbeat(): void {

@@ -4,6 +4,7 @@ import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Logger } from '../../core/logs/log.js';
+import type { HsmOperation } from '../../protocol/hsm/frames.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { Channel } from './channel.js';
 import {
@@ -53,6 +54,21 @@ export interface HsmSupervisor extends Omit<Supervisor, 'id' | 'crash'> {
 
 /** A silence of at least this length is shown to users. */
 const SILENCE_SHOWN_MS = 1_000;
+
+/** The daemon's own requests, which wait beyond their deadline for an HSM that makes progress. */
+const MAINTENANCE: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
+  'backup',
+  'backup-keys',
+  'discard',
+  'handover',
+  'hide',
+  'inventory',
+  'store-seen',
+  'token-check',
+  'users-apply',
+  'users-extract',
+  'users-restore',
+]);
 
 /** Keeps an HSM's process in the state that the operator wants. */
 export class Supervisor {
@@ -187,7 +203,7 @@ export class Supervisor {
     clearTimeout(this.#timer);
     this.#isolate();
     // a stopped process cannot exit by itself
-    if (this.#life.phase === 'hung') this.#process?.signal('SIGKILL');
+    if (this.#life.phase === 'hung' && !this.#process?.isWorking) this.#process?.signal('SIGKILL');
     await this.#process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
   }
 
@@ -230,7 +246,17 @@ export class Supervisor {
     }
   }
 
+  /** How much longer a starting or silent process may live, counted from its last progress. */
+  #remainingMs(): number {
+    const { phase, intent } = this.#life;
+    if (intent !== 'run' || this.#process?.pid === undefined) return 0;
+    if (phase === 'starting') return startTimeoutMs(this.#life) - this.#process.stalledMs;
+    return phase === 'hung' ? LIMITS.hung_restart_ms - this.#process.stalledMs : 0;
+  }
+
   #timerFired(): void {
+    const ms = this.#remainingMs();
+    if (ms > 0) return this.#execute({ do: 'timer', ms });
     const isStarting = this.#life.phase === 'starting' && this.#life.intent === 'run';
     const isStarved = isStarting && this.#process?.isStarved === true;
     if (isStarting && !isStarved) {
@@ -321,6 +347,9 @@ export class Supervisor {
       if (attempt === this.#attempt) this.#dispatch({ type: 'prepared' });
     } catch (error) {
       if (attempt !== this.#attempt) return;
+      // it was too busy to accept the connection
+      if (!this.#channel && this.#process?.isWorking)
+        return this.#dispatch({ type: 'channel-lost' });
       this.#setReason(error instanceof Error ? error.message : 'unknown');
       this.#log.warn({ err: error }, 'the HSM could not be brought into service');
       this.#dispatch({ type: 'prepare-failed' });
@@ -332,6 +361,9 @@ export class Supervisor {
     const { hsm, cluster, socket: path } = this.#process.launch;
     const deadline = deadlineIn(LIMITS.frame_hello_timeout_ms);
     const traced = this.#log.isLevelEnabled('debug');
-    return await Channel.connect({ path, hsm, cluster, deadline, traced });
+    const mayOverrun = (operation: HsmOperation): boolean =>
+      this.#process?.isWorking === true &&
+      (this.#life.phase === 'preparing' || MAINTENANCE.has(operation));
+    return await Channel.connect({ path, hsm, cluster, deadline, traced, mayOverrun });
   }
 }

@@ -101,10 +101,15 @@ export const HSM_LIMITS = {
    */
   hsm_recheck_ms: 100,
   hsm_busy_max_ms: 15_000,
-  /** renewed while the HSM waits for a CPU, and doubled after each start that fails */
+  /** how often the daemon looks for progress in an HSM that sends no heartbeats */
+  hsm_progress_sample_ms: 1_000,
+  /** the most that one piece of work may take for each file of the token; 0.3 ms is usual */
+  hsm_work_per_file_ms: 5,
+  /** without progress; renewed while the HSM waits for a CPU, and doubled after a failed start */
   hsm_start_timeout_ms: 20_000,
   /** one request to an HSM that is joining or catching up */
   hsm_step_timeout_ms: 60_000,
+  /** without progress */
   hsm_stop_timeout_ms: 3_000,
   /** the stop timeout on an overloaded machine */
   hsm_stop_busy_max_ms: 12_000,
@@ -143,6 +148,8 @@ export const HSM_LIMITS = {
   /** each HSM is a process on this machine */
   hsms_per_installation_max: 64,
   subnets_per_cluster_max: 10,
+  /** deleted keys that one request hides */
+  hide_batch_keys_max: 1_000,
   repair_interval_ms: 30_000,
   store_compare_wait_ms: 3_000,
 } as const;

@@ -28,6 +28,7 @@ export const SCALED_LIMITS = [
   'handshake_timeout_ms',
   'hsm_start_timeout_ms',
   'hsm_step_timeout_ms',
+  'hsm_work_per_file_ms',
   'key_creation_timeout_ms',
   'kit_answer_timeout_ms',
   'key_store_connect_timeout_ms',

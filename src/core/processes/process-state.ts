@@ -91,3 +91,10 @@ export function waitedMs(): number {
 export function readCpuMs(pid: number): number | undefined {
   return tryOr(() => cpuMsIn(readStatFields(`/proc/${pid}/stat`)), undefined);
 }
+
+/** How many read calls the main thread of a process has made. */
+export function countReads(pid: number): number | undefined {
+  const text = tryOr(() => readFileSync(`/proc/${pid}/task/${pid}/io`, 'utf8'), '');
+  // some sandboxes always report 0
+  return Number(/^syscr: (\d+)$/m.exec(text)?.[1]) || undefined;
+}

@@ -39,6 +39,8 @@ export const isKey = ({ kind, object }: KeyRecord): boolean =>
 export class SealedKeys {
   readonly #store: DataObjectStore;
   readonly #read = new Map<HsmKeyId, SealedKey>();
+  /** deleted keys that are still on the token; they are hidden from all lookups */
+  readonly #withheld = new Set<HsmKeyId>();
   /** cached; reset by every change */
   #keyCount: number | undefined;
   #sorted: SortedList<HsmKeyId> | undefined;
@@ -62,7 +64,7 @@ export class SealedKeys {
     const known = this.#read.get(id);
     if (known) return known;
     const body = this.#store.get(id);
-    if (!body) return undefined;
+    if (!body || this.#withheld.has(id)) return undefined;
     const [record, blob] = decodeCbor(body, 'HsmBadRecord') as [Uint8Array, Uint8Array];
     const key = { record: decodeKeyRecord(record), blob };
     this.#read.set(id, key);
@@ -71,7 +73,7 @@ export class SealedKeys {
 
   /** All objects, unsorted. */
   keys(): Iterable<SealedKey> {
-    if (this.#read.size < this.#store.size) {
+    if (this.#read.size + this.#withheld.size < this.#store.size) {
       for (const { id } of this.#store.entries()) this.get(id as HsmKeyId);
     }
     return this.#read.values();
@@ -86,7 +88,9 @@ export class SealedKeys {
   /** The next ids in sorted order. */
   idsAfter(after: string, limit: number): HsmKeyId[] {
     this.#sorted ??= new SortedList(
-      this.entries().map(({ id }) => id as HsmKeyId),
+      this.entries()
+        .map(({ id }) => id as HsmKeyId)
+        .filter((id) => !this.#withheld.has(id)),
       String,
     );
     return this.#sorted.after(after, limit);
@@ -94,7 +98,10 @@ export class SealedKeys {
 
   put(record: KeyRecord, blob: Uint8Array): void {
     const body = encodeCbor([encodeKeyRecord(record), blob]);
-    this.#change(record.id, () => this.#store.put(record.id, body));
+    this.#change(record.id, () => {
+      this.#store.put(record.id, body);
+      this.#withheld.delete(record.id);
+    });
   }
 
   /** Replaces the record of an existing key. */
@@ -107,6 +114,11 @@ export class SealedKeys {
     this.#change(id, () => this.#store.delete(id));
   }
 
+  /** Hides a key as if it were deleted. It reappears if this process restarts. */
+  withhold(id: HsmKeyId): void {
+    this.#change(id, () => this.#withheld.add(id));
+  }
+
   /** Keeps the indexes in step with the store, even if the write fails halfway. */
   #change(id: HsmKeyId, write: () => void): void {
     const before = this.#watcher && this.get(id)?.record;
@@ -115,7 +127,9 @@ export class SealedKeys {
     } finally {
       this.#read.delete(id);
       this.#keyCount = undefined;
-      if (this.#store.get(id)) this.#sorted?.put(id);
+      const isStored = this.#store.get(id) !== undefined;
+      if (!isStored) this.#withheld.delete(id);
+      if (isStored && !this.#withheld.has(id)) this.#sorted?.put(id);
       else this.#sorted?.delete(id);
       this.#watcher?.(before, this.get(id)?.record);
     }

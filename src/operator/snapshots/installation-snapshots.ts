@@ -214,6 +214,7 @@ export class InstallationSnapshots implements AsyncDisposable {
       const revived = listRevivedKeys({ earlier: image, present: now }, this.#options.sealer);
       this.#options.kms.forget();
       await this.#takeBack({ id, image }, saved, clustersOfKeyStores(now));
+      await Promise.all(saved.map(({ cluster }) => cluster.waitForDiscards()));
       // the files of newer objects
       (await this.#options.s3.load()).sweep();
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });

@@ -231,6 +231,12 @@ export const HSM_OPERATIONS = {
    * with `withhold`, the key is only hidden, for a snapshot, until an `insert` or another `discard`
    */
   discard: operation(object({ keyId, withhold: optional(flag) }), AU, mutating),
+  /** makes keys unusable, without changing the token, until an `insert` or the HSM's next start */
+  hide: operation(
+    object({ keyIds: list(keyId, { min: 1, max: LIMITS.hide_batch_keys_max }) }),
+    AU,
+    mutating,
+  ),
   /**
    * with `recorded`, the proofs recorded at a clean stop are used instead of verifying each copy
    */

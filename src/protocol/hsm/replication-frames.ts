@@ -28,6 +28,7 @@ export interface ReplicationResults {
   insert: { readonly keyId: HsmKeyId; readonly revision: number; readonly proof: Uint8Array };
   extract: { readonly masked: Uint8Array };
   discard: Record<string, never>;
+  hide: Record<string, never>;
   inventory: {
     readonly items: readonly InventoryItem[];
     /** more items, in a compact form */

@@ -25,7 +25,13 @@ beforeEach(async () => {
   ask.mockReset();
   store = new MemoryStore();
   ledger = await KeyLedger.open(store, newClusterId());
-  discarder = new CopyDiscarder({ ledger, members: () => members });
+  discarder = new CopyDiscarder({
+    ledger,
+    members: () => members,
+    log: silentLog(),
+    isStoreBehind: () => false,
+    repair: () => undefined,
+  });
   intent = await ledger.createIntent(id, ATTEMPT);
 });
 afterEach(async () => {

@@ -8,7 +8,9 @@ import { PermitFile } from '../../../src/core/processes/permit-file.js';
 const issue = (permits: DirectPermits): number =>
   (permits.prepare('direct-use', {}) as { generation: number }).generation;
 
-test('permits end as soon as a revoking request is sent, and later ones are valid', () => {
+const REVOKING = ['record-apply', 'discard', 'hide'] as const;
+
+test.each(REVOKING)('permits end as soon as %s is sent, and later ones are valid', (operation) => {
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-permits-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const permits = new DirectPermits(join(folder, 'hsm.sock'));
@@ -17,7 +19,7 @@ test('permits end as soon as a revoking request is sent, and later ones are vali
   permits.prepare('insert', {});
   expect(issue(permits)).toBe(first);
   expect(file.isValid(first)).toBe(true);
-  permits.prepare('record-apply', {});
+  permits.prepare(operation, {});
   expect(file.isValid(first)).toBe(false);
   const second = issue(permits);
   expect([first, second].map((one) => file.isValid(one))).toEqual([false, true]);

@@ -80,6 +80,7 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   import: ['member', ['crypto-user'], false],
   insert: ['member', ['appliance-user', 'crypto-user', 'admin'], true],
   extract: ['member', ['appliance-user', 'crypto-user', 'admin'], false],
+  hide: ['member', ['appliance-user'], true],
   discard: ['member', ['appliance-user'], true],
   inventory: ['member', ['appliance-user'], false],
   'record-prepare': ['member', ['crypto-user', 'admin'], false],

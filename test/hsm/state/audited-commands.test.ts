@@ -6,8 +6,8 @@ import { HSM_OPERATIONS, type HsmOperation } from '../../../src/protocol/hsm/fra
 const SILENT = `
   backup-keys data-key data-key-pair decrypt digest direct-use directory-call directory-open
   encrypt fault-add fault-clear
-  fault-list identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
-  key-encapsulate key-find key-renew login-list
+  fault-list hide identity info inventory key-acceptable key-agree key-decapsulate
+  key-destroyable key-encapsulate key-find key-renew login-list
   mfa-challenge mtls-policy
   object-classes object-find p11-cipher
   partition-attach partition-call partition-close partition-detach

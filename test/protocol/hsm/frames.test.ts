@@ -74,6 +74,7 @@ const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   insert: { masked: bytes(200) },
   extract: { keyId },
   discard: { keyId },
+  hide: { keyIds: [keyId] },
   inventory: { after: keyId, limit: LIMITS.hsm_inventory_page_max },
   'record-prepare': {
     keyId,

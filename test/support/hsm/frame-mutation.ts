@@ -119,6 +119,7 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'object-classes': () => ({ ids: [keyId] }),
     'key-renew': () => ({ masked: flippedBytes(dice, corpus.record), revision: 1 + dice.below(4) }),
     discard: () => ({ keyId: other }),
+    hide: () => ({ keyIds: [other] }),
     inventory: () => page,
     'cluster-key': () => ({ keyId }),
     random: () => ({ length: 1 + dice.below(1_024) }),

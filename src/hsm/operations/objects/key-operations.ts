@@ -231,6 +231,23 @@ export function backupKeys(
   return { keys: items, more };
 }
 
+/** Makes deleted keys unusable until their turn comes to be discarded. */
+export async function hide(
+  hsm: Hsm,
+  _session: Session,
+  { keyIds }: HsmFields<'hide'>,
+): Promise<Record<string, never>> {
+  const hideOne = async (id: HsmKeyId): Promise<void> => {
+    hsm.directUses.endKey(id);
+    while (hsm.installing.has(id)) await hsm.installing.get(id);
+    hsm.member.keyring.withhold(id);
+    hsm.member.secrets.withhold(id);
+    hsm.hotSecrets.drop(id);
+  };
+  await Promise.all(keyIds.map(hideOne));
+  return {};
+}
+
 /**
  * Destroys this HSM's copy of an abandoned or deleted key. Idempotent. It waits for any write of
  * the key in progress, so that no copy appears after the response.
