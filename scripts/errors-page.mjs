@@ -101,6 +101,8 @@ Keyspan returns the same error messages as AWS, and some of them do not explain 
 - a file name passed to the AWS CLI without \`file://\`
 - a policy that is not JSON
 - an alias without \`alias/\`
+- an alias's ARN as the \`Resource\` of a policy that is meant to allow the use of its key
+- an RSA ciphertext that is decrypted without \`KeyId\` and \`EncryptionAlgorithm\`
 - a PIN that is only a password, instead of \`user:password\`, with the library of \`--cloudhsm\`.
   Keyspan's own module [accepts such a PIN](../guides/pkcs11.md#load-the-module) for one user, in
   the profiles \`pkcs11\` and \`cloudhsm\`
