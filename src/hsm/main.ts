@@ -27,7 +27,12 @@ import {
   type Launched,
 } from '../protocol/hsm-launch.js';
 import { Hsm } from './state/hsm.js';
-import { readManifest, writeManifest, type ManifestLocation } from './state/manifest.js';
+import {
+  readManifest,
+  writeManifest,
+  type Manifest,
+  type ManifestLocation,
+} from './state/manifest.js';
 import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
 import { HAS_PROCESS_STATES, waitedMs } from '../core/processes/process-state.js';
@@ -203,6 +208,20 @@ function clearPartitions(socket: string): string {
   return directory;
 }
 
+/** Reads the manifest, or quarantines torn files if there is no valid one. */
+function examineFiles(
+  place: ManifestLocation,
+  log: HsmLog,
+): { manifest: Manifest | undefined; start: StartState } {
+  const { directory } = place;
+  const sweptAt = systemClock().simulated() - FILE_TIME_LAG_MS;
+  const manifest = readManifest(place, computeFingerprint(directory));
+  const start = { fingerprint: manifest?.fingerprint, sweptAt };
+  reportStage();
+  if (!manifest) sweep(directory, log);
+  return { manifest, start };
+}
+
 async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const soPin = Buffer.from(settings.soPin, 'base64');
   const userPin = Buffer.from(settings.userPin, 'base64');
@@ -211,11 +230,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const place = { directory, hsm: id, userPin };
   const clusterKey = settings.makesCsr ? newClusterKey() : undefined;
   const clock = systemClock();
-  const sweptAt = clock.simulated() - FILE_TIME_LAG_MS;
-  const manifest = readManifest(place, computeFingerprint(directory));
-  const start = { fingerprint: manifest?.fingerprint, sweptAt };
-  reportStage();
-  if (!manifest) sweep(directory, log);
+  const { manifest, start } = examineFiles(place, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
   const remover = new FileRemover(token, userPin);
@@ -224,11 +239,10 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   if (settings.flushes) token.flusher = new Flusher(directory);
   await token.flusher?.flushAtStart({ wasStoppedCleanly: manifest !== undefined });
   reportStage();
-  const installer = new Installer({ directory, cluster }, () => hsm.masking);
+  const { install, generateRsa } = new Installer({ directory, cluster }, () => hsm.masking);
   const identity = { hsm: id, cluster, boot, soPin, userPin };
   const faults = createFaultRules(settings);
   const audit = new HsmAuditLog({ path: settings.audit, log, now: () => clock.real() });
-  const { install, generateRsa } = installer;
   const hsm: Hsm = new Hsm({
     identity,
     token,
