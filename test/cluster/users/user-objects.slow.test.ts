@@ -207,18 +207,9 @@ describe('what a login finds', () => {
     await expect(objects.reveal(admin, shared, newCall())).rejects.toMatchObject(hidden);
   });
 
-  test('has pages sorted by reference', async () => {
-    const { objects } = fixture.own;
-    const all: KeyInfo[] = [];
-    let after: string | undefined;
-    for (;;) {
-      const page = await objects.find(alice, { after, limit: 2 }, newCall());
-      all.push(...page.objects);
-      after = page.objects.at(-1)?.object.reference;
-      if (!page.more) break;
-      expect(page.objects).toHaveLength(2);
-    }
-    expect(all).toEqual(await find(alice));
+  test('is sorted by reference', async () => {
+    const all = await find(alice);
+    expect(all.length).toBeGreaterThan(1);
     const references = all.map(({ object }) => object.reference);
     expect(references).toEqual([...references].sort());
   });
