@@ -147,8 +147,10 @@ function sweep(directory: string, log: HsmLog): void {
 function proveInBackground(hsm: Hsm, stopping: AbortSignal): void {
   const step = (): void => {
     if (hsm.phase !== 'member' || stopping.aborted) return;
-    const { keyring } = hsm.member;
-    if (keyring.listSome(OBJECTS_PER_BATCH) || keyring.proveSome(20)) setTimeout(step, 5);
+    const { keyring, dataListing } = hsm.member;
+    const isListing =
+      keyring.listSome(OBJECTS_PER_BATCH) || dataListing.readSome(OBJECTS_PER_BATCH);
+    if (isListing || keyring.proveSome(20)) setTimeout(step, 5);
     else loadMasking(hsm);
   };
   setTimeout(step, IDLE_AFTER_MS).unref();

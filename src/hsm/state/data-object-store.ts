@@ -1,12 +1,5 @@
-import {
-  createData,
-  destroyObject,
-  destroyReplaced,
-  destroyStored,
-  listAllData,
-  type DataByApplication,
-  type ListedData,
-} from '../token/objects.js';
+import { DataListing, type ListedData } from '../token/data-listing.js';
+import { createData, destroyObject, destroyReplaced, destroyStored } from '../token/objects.js';
 import type { Handle, Token } from '../token/token.js';
 import { packDataObject, unpackDataObject, type DataObject } from '../authority/records.js';
 
@@ -19,7 +12,7 @@ export interface KnownObjects {
   /** values from the manifest; with them, the token is not read until the first change */
   readonly fromManifest?: readonly DataObject[] | undefined;
   /** all data objects on the token, listed once when several stores are loaded */
-  readonly fromToken?: DataByApplication | undefined;
+  readonly fromToken?: DataListing | undefined;
 }
 
 /** The values by name. */
@@ -34,13 +27,15 @@ type Items = Map<string, DataObject>;
 export class DataObjectStore {
   readonly #token: Token;
   readonly #application: string;
+  readonly #listing: DataListing;
   #items = new Map<string, StoredItem>();
   /** values from the manifest, used until a change requires the real objects */
   #fromManifest: Items | undefined;
 
-  private constructor(token: Token, application: string) {
+  private constructor(token: Token, application: string, listing: DataListing) {
     this.#token = token;
     this.#application = application;
+    this.#listing = listing;
   }
 
   /**
@@ -48,18 +43,19 @@ export class DataObjectStore {
    * newer Keyspan may have written them. They are destroyed if a readable object has the same name.
    */
   static load(token: Token, application: string, source: KnownObjects = {}): DataObjectStore {
-    const store = new DataObjectStore(token, application);
-    const { fromManifest: manifestItems, fromToken: found } = source;
+    const { fromManifest: manifestItems, fromToken = new DataListing(token) } = source;
+    const store = new DataObjectStore(token, application, fromToken);
     if (manifestItems) store.#fromManifest = new Map(manifestItems.map((item) => [item.id, item]));
-    else store.#read(found);
+    else store.#read();
     return store;
   }
 
-  #read(found: DataByApplication = listAllData(this.#token)): void {
+  #read(): void {
+    const found = this.#listing.take(this.#application);
     this.#fromManifest = undefined;
     this.#items = new Map();
     const unreadable: ListedData[] = [];
-    for (const listed of found.get(this.#application) ?? []) {
+    for (const listed of found) {
       const object = unpackDataObject(listed.value);
       if (object) this.#keepNewest({ ...object, handle: listed.handle });
       else unreadable.push(listed);

@@ -11,7 +11,8 @@ import type { HsmPhase } from '../../protocol/hsm/frames.js';
 import { hasWorkingIdentity } from '../token/cryptography/identity.js';
 import { findMaskingKeys, type MaskingKeys } from '../token/keys/masking-keys.js';
 import type { JoinKey } from '../token/keys/masking-transport.js';
-import { destroyObject, listAllData } from '../token/objects.js';
+import { DataListing } from '../token/data-listing.js';
+import { destroyObject } from '../token/objects.js';
 import type { Token } from '../token/token.js';
 import { TokenFiles } from '../token/token-files.js';
 import type { HsmAuditLog } from './audit-log.js';
@@ -53,6 +54,8 @@ interface Member {
   readonly metadata: DataObjectStore;
   /** keys that are stored as data objects on the token */
   readonly secrets: SealedKeys;
+  /** the objects behind these stores, which each needs before its first change */
+  readonly dataListing: DataListing;
   readonly references: ReferenceIndex;
 }
 
@@ -290,7 +293,7 @@ export class Hsm {
 
   /** Loads a member's state. The membership becomes permanent only with `storeMembership`. */
   loadMember(masking: MaskingKeys | undefined, manifest?: Manifest): void {
-    const found = manifest ? undefined : listAllData(this.token);
+    const found = new DataListing(this.token);
     const loadStore = (name: keyof typeof APPLICATIONS): DataObjectStore =>
       DataObjectStore.load(this.token, APPLICATIONS[name], {
         fromManifest: manifest && (manifest.dataObjects[name] ?? []),
@@ -305,7 +308,7 @@ export class Hsm {
     if (masking) keyring.useMaskWrap(masking.wrap);
     const sealed = new SealedKeys(secrets);
     const references = new ReferenceIndex([keyring, sealed]);
-    this.#member = { metadata, users, keyring, secrets: sealed, references };
+    this.#member = { dataListing: found, metadata, users, keyring, secrets: sealed, references };
     this.#masking = masking;
     this.#users = new Map();
     for (const { body } of users.entries()) {

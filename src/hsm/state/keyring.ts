@@ -3,12 +3,12 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { DataListing } from '../token/data-listing.js';
 import {
   copyToSession,
   destroyObject,
   destroyStored,
   iterateKeys,
-  type DataByApplication,
   type ListedKey,
 } from '../token/objects.js';
 import type { Handle, Token } from '../token/token.js';
@@ -44,8 +44,8 @@ const NOT_CACHED = { hot: undefined, place: -1, isUsed: false } as const;
 export interface KeyringOptions {
   /** describes the token's content, so that reading its objects can be deferred */
   readonly manifest?: Manifest | undefined;
-  /** the token's data objects, if already read */
-  readonly found?: DataByApplication | undefined;
+  /** the token's data objects, shared with the HSM's other stores */
+  readonly found?: DataListing | undefined;
   /** returns a number from 0 up to but excluding 1, like Math.random */
   readonly random?: () => number;
 }

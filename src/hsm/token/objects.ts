@@ -2,7 +2,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { recoverFrom, tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { CKA, CKO } from '../../core/pkcs11.js';
+import { CKA } from '../../core/pkcs11.js';
 import { attempt } from './ckr.js';
 import type { NativeTemplate } from './cryptoki.js';
 import { storedData } from './template.js';
@@ -13,12 +13,6 @@ export interface ListedKey {
   /** CKA_ID */
   readonly recordBytes: Buffer;
   readonly label: string;
-}
-
-export interface ListedData {
-  readonly handle: Handle;
-  readonly label: string;
-  readonly value: Buffer;
 }
 
 /**
@@ -111,32 +105,6 @@ export function createData(
   }
   const created = token.create(storedData(data));
   return moveToToken(token, created);
-}
-
-/** Data objects by application. */
-export type DataByApplication = ReadonlyMap<string, readonly ListedData[]>;
-
-/**
- * Lists all readable data objects on the token in one search, because every search takes time
- * proportional to the number of objects. They are grouped by application here, because one damaged
- * object makes any search by private attributes fail.
- */
-export function listAllData(token: Token): DataByApplication {
-  const template = [
-    { type: CKA.CLASS, value: CKO.DATA },
-    { type: CKA.TOKEN, value: true },
-  ];
-  const listed = new Map<string, ListedData[]>();
-  for (const handle of findObjects(token, template)) {
-    const [owner, label, value] =
-      tryReadAttributes(token, handle, [CKA.APPLICATION, CKA.LABEL, CKA.VALUE]) ?? [];
-    if (!owner || !label || !value) continue;
-    const application = owner.toString('utf8');
-    const siblings = listed.get(application) ?? [];
-    siblings.push({ handle, label: label.toString('utf8'), value });
-    listed.set(application, siblings);
-  }
-  return listed;
 }
 
 /**

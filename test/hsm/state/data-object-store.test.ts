@@ -1,7 +1,8 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { DataObjectStore } from '../../../src/hsm/state/data-object-store.js';
 import { packDataObject } from '../../../src/hsm/authority/records.js';
 import { encodeCbor } from '../../../src/protocol/hsm/frame-codec.js';
+import { DataListing } from '../../../src/hsm/token/data-listing.js';
 import { createData } from '../../../src/hsm/token/objects.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { listData } from '../../support/hsm/token-state.js';
@@ -66,6 +67,26 @@ describe('a store of data objects', () => {
     });
     other.delete('b');
     expect([...load().entries()].map(({ id, revision }) => [id, revision])).toEqual([['a', 2]]);
+  });
+
+  test('loaded from a manifest shares one search with the other stores', () => {
+    const { token } = fixture;
+    const applications = [`${APPLICATION}-first`, `${APPLICATION}-second`];
+    const fromToken = new DataListing(token);
+    const stores = applications.map((application) => {
+      const before = DataObjectStore.load(token, application);
+      for (const id of ['a', 'b']) before.put(id, Buffer.from('old'));
+      return DataObjectStore.load(token, application, {
+        fromManifest: before.entries(),
+        fromToken,
+      });
+    });
+    using search = vi.spyOn(token.cryptoki, 'C_FindObjectsInit');
+    expect(fromToken.readSome(1)).toBe(true);
+    for (const store of stores) store.put('a', Buffer.from('new'));
+    expect(search).toHaveBeenCalledTimes(1);
+    expect(stores.map((store) => readText(store, 'b'))).toEqual(['old', 'old']);
+    expect(applications.map((name) => listData(token, name).length)).toEqual([2, 2]);
   });
 
   test('removes deleted values', () => {

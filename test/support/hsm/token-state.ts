@@ -1,9 +1,5 @@
-import {
-  iterateKeys,
-  listAllData,
-  type ListedData,
-  type ListedKey,
-} from '../../../src/hsm/token/objects.js';
+import { DataListing, type ListedData } from '../../../src/hsm/token/data-listing.js';
+import { iterateKeys, type ListedKey } from '../../../src/hsm/token/objects.js';
 import type { Token } from '../../../src/hsm/token/token.js';
 
 const CKS_RW_USER_FUNCTIONS = 3;
@@ -12,7 +8,7 @@ export const listKeys = (token: Token): ListedKey[] => [...iterateKeys(token)];
 
 /** The data objects of one application. */
 export const listData = (token: Token, application: string): readonly ListedData[] =>
-  listAllData(token).get(application) ?? [];
+  new DataListing(token).take(application);
 
 /** Whether the module says that this process is logged in as the token's user. */
 export const isLoggedIn = (token: Token): boolean =>

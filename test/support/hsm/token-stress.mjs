@@ -13,8 +13,8 @@ import {
   createData,
   destroyObject,
   iterateKeys,
-  listAllData,
 } from '../../../dist/hsm/token/objects.js';
+import { DataListing } from '../../../dist/hsm/token/data-listing.js';
 import { loadModuleProfile, prepareTokenDirectory } from '../../../dist/hsm/token/softhsm.js';
 import { Token } from '../../../dist/hsm/token/token.js';
 import {
@@ -50,7 +50,7 @@ function disturb(token, count, handle) {
     const data = createData(token, { application: 'stress', label: `${count}`, value });
     if (count % 20 === 0) destroyObject(token, data);
   }
-  if (count % 50 === 0) listAllData(token);
+  if (count % 50 === 0) new DataListing(token).readSome(Infinity);
   if (count % 3 === 0) destroyObject(token, handle);
 }
 

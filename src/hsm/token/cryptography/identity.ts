@@ -49,6 +49,8 @@ export function findIdentity(token: Token): IdentityKeyPair | undefined {
     { type: CKA.CLASS, value: CKO.PRIVATE_KEY },
     { type: CKA.KEY_TYPE, value: CKK.EC },
     { type: CKA.TOKEN, value: true },
+    // excludes the users' keys, which would all have to be read
+    { type: CKA.WRAP_WITH_TRUSTED, value: false },
   ];
   const found: IdentityKeyPair[] = [];
   for (const handle of findObjects(token, template)) {
@@ -70,6 +72,10 @@ export function findIdentity(token: Token): IdentityKeyPair | undefined {
 export function signAsIdentity(token: Token, message: Uint8Array): Uint8Array {
   const identity = findIdentity(token);
   if (!identity) throw new KeyspanError('HsmPhase', 'the token has no identity');
+  return signWith(token, identity, message);
+}
+
+function signWith(token: Token, identity: IdentityKeyPair, message: Uint8Array): Uint8Array {
   const input = signatureInput({ type: CKM.ECDSA_SHA256 }, message, {});
   return ecdsaToDer(sign(token, identity.handle, input));
 }
@@ -81,7 +87,7 @@ export function hasWorkingIdentity(token: Token): boolean {
     if (!identity) return false;
     const key = Buffer.from(identity.publicKey);
     const publicKey = createPublicKey({ key, format: 'der', type: 'spki' });
-    return verify('sha256', ID_PREFIX, publicKey, signAsIdentity(token, ID_PREFIX));
+    return verify('sha256', ID_PREFIX, publicKey, signWith(token, identity, ID_PREFIX));
   } catch {
     return false;
   }
