@@ -119,6 +119,7 @@ export class WatchCache<T> implements AsyncDisposable {
   readonly #lost = new AbortController();
   readonly #disposed = new AbortController();
   #image = new Image<T>();
+  #changes = 0;
   #waiters: Waiter[] = [];
   /** why the cache cannot be read at the moment */
   #failure: KeyspanError | undefined = new KeyspanError(
@@ -165,6 +166,11 @@ export class WatchCache<T> implements AsyncDisposable {
    */
   get lost(): AbortSignal {
     return this.#lost.signal;
+  }
+
+  /** grows whenever entries change; unlike `revision`, it ignores commits outside the prefix */
+  get changes(): number {
+    return this.#changes;
   }
 
   /** the revision up to which the cache shows every change */
@@ -240,6 +246,7 @@ export class WatchCache<T> implements AsyncDisposable {
       throw error;
     }
     this.#image = image;
+    this.#changes += 1;
     this.#settle();
     return watch;
   }
@@ -320,6 +327,7 @@ export class WatchCache<T> implements AsyncDisposable {
       const cached = entries.get(event.key);
       if (cached && cached.modRevision >= batch.revision) continue;
       changed.push(event.key);
+      this.#changes += 1;
       if (event.type === 'put') {
         if (!cached) keys.add(event.key);
         entries.set(event.key, this.#cache(event.entry));

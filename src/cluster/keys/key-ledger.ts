@@ -90,8 +90,8 @@ export class KeyLedger implements AsyncDisposable {
   readonly #cluster: ClusterId;
   readonly #entries: WatchCache<LedgerEntry>;
   readonly #listeners: Set<Listener>;
-  /** cached per revision, because startup compares every HSM with thousands of entries */
-  #all: { revision: number; entries: ReadonlyMap<HsmKeyId, LedgerEntry> } | undefined;
+  /** cached until the next change, because every HSM is compared with thousands of entries */
+  #all: { changes: number; entries: ReadonlyMap<HsmKeyId, LedgerEntry> } | undefined;
 
   private constructor(
     store: Store,
@@ -131,12 +131,17 @@ export class KeyLedger implements AsyncDisposable {
     return this.#entries.revision;
   }
 
+  /** grows whenever entries change */
+  get changes(): number {
+    return this.#entries.changes;
+  }
+
   /** All entries, sorted by id. */
   all(): ReadonlyMap<HsmKeyId, LedgerEntry> {
-    const { revision } = this.#entries;
+    const { changes } = this;
     // called only because it throws while the cache is unreliable
     this.#entries.get(KEYSPACE.ledger(this.#cluster));
-    if (this.#all?.revision !== revision) this.#all = { revision, entries: this.#readAll() };
+    if (this.#all?.changes !== changes) this.#all = { changes, entries: this.#readAll() };
     return this.#all.entries;
   }
 

@@ -28,6 +28,12 @@ export async function readInventory(
   });
 }
 
+/** Reads a value that stays the same for as long as the copies on an HSM do. */
+export async function readInventoryVersion(member: Member): Promise<string | undefined> {
+  const fields = { after: '', limit: 1, recorded: true };
+  return (await member.ask('inventory', fields, deadlineIn(2 * LIMITS.request_timeout_ms))).version;
+}
+
 const ID_DIGITS = 32;
 const PROOF_BYTES = 16;
 const NO_DIGEST = new Uint8Array(0);

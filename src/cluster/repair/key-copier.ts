@@ -9,6 +9,7 @@ import type { Member } from '../records/member.js';
 import { compare, type Differences } from './reconcile.js';
 import { sendRecord, adoptNewerRecord } from './record-repair.js';
 import type { Replicator } from '../keys/replicator.js';
+import { CleanComparisons, type Comparison } from './clean-comparisons.js';
 import { readInventory, type InventoryOptions } from './inventory.js';
 import type { JoiningOptions } from './joining.js';
 
@@ -49,9 +50,11 @@ export class KeyCopier {
   readonly #options: KeyCopierOptions;
   /** repairs of one HSM must not run concurrently */
   readonly #turns = new KeyedQueue<Member>({ waiting: 64, refusal: 'HsmBusy' });
+  readonly #comparisons: CleanComparisons;
 
   constructor(options: KeyCopierOptions) {
     this.#options = options;
+    this.#comparisons = new CleanComparisons(options.ledger);
   }
 
   /**
@@ -82,7 +85,9 @@ export class KeyCopier {
     await replicator.settledFor(member.id, deadlineIn(2 * STEP_MS));
     const lacked = missingCopies.keysMissingOn(member.id);
     const revisions = new Map(lacked.map((id) => [id, ledger.get(id)?.revision]));
-    const { held, differences } = await this.examine(member, options);
+    const { held, differences } = options.recorded
+      ? await this.examine(member, options)
+      : await this.#comparisons.reuseOr(member, () => this.examine(member));
     const { missing, damaged, superseded, ahead, discard } = differences;
     const work = [missing, damaged, superseded, ahead, discard];
     if (work.some((ids) => ids.length > 0)) await age.settled();
@@ -160,7 +165,7 @@ export class KeyCopier {
   async examine(
     member: Member,
     options: InventoryOptions = { recorded: false },
-  ): Promise<{ held: Set<HsmKeyId>; differences: Differences }> {
+  ): Promise<Comparison> {
     const { ledger } = this.#options;
     const inventory = await readInventory(member, options);
     // refresh after reading the inventory, because each ledger entry is written before the key's

@@ -83,6 +83,7 @@ export class Keyring {
   readonly #random: () => number;
   #sorted: SortedList<HsmKeyId> | undefined;
   #watcher: RecordWatcher | undefined;
+  #changes = 0;
   /** undefined once all objects have been read */
   #unlisted: UnlistedKeys | undefined;
   #unreadable = 0;
@@ -155,6 +156,11 @@ export class Keyring {
     destroyObject(this.#token, known.handle);
   }
 
+  /** grows whenever a key is added, changed or removed */
+  get changes(): number {
+    return this.#changes;
+  }
+
   get size(): number {
     return this.#entries.size + (this.#unlisted?.size ?? 0);
   }
@@ -196,7 +202,7 @@ export class Keyring {
 
   add(record: KeyRecord, handle: Handle, proof: KeyEntry['proof']): KeyEntry {
     const entry: KeyEntry = { record: this.#newest(record), handle, proof, ...NOT_CACHED };
-    this.#watcher?.(this.#entries.get(record.id)?.record, entry.record);
+    this.#noteChange(this.#entries.get(record.id)?.record, entry.record);
     this.#entries.set(record.id, entry);
     if (!this.#unlisted?.found(record.id)) this.#sorted?.put(record.id);
     if (proof === 'due') this.#unproven.push(record.id);
@@ -215,7 +221,7 @@ export class Keyring {
   /** Writes the record to the token before it takes effect. */
   updateRecord(entry: KeyEntry, record: KeyRecord): void {
     this.#records.put(record.id, encodeKeyRecord(record));
-    this.#watcher?.(entry.record, record);
+    this.#noteChange(entry.record, record);
     entry.record = record;
   }
 
@@ -238,7 +244,7 @@ export class Keyring {
     this.#evictCopy(entry);
     this.#entries.delete(id);
     this.#sorted?.delete(id);
-    this.#watcher?.(entry.record, undefined);
+    this.#noteChange(entry.record, undefined);
     this.#withheld.set(id, entry);
   }
 
@@ -258,8 +264,13 @@ export class Keyring {
     this.#withheld.delete(id);
     this.#entries.set(id, entry);
     this.#sorted?.put(id);
-    this.#watcher?.(undefined, record);
+    this.#noteChange(undefined, record);
     return entry;
+  }
+
+  #noteChange(before: KeyRecord | undefined, after: KeyRecord | undefined): void {
+    this.#changes += 1;
+    this.#watcher?.(before, after);
   }
 
   /** The highest watermark among the records. */

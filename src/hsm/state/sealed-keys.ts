@@ -45,9 +45,15 @@ export class SealedKeys {
   #keyCount: number | undefined;
   #sorted: SortedList<HsmKeyId> | undefined;
   #watcher: RecordWatcher | undefined;
+  #changes = 0;
 
   constructor(store: DataObjectStore) {
     this.#store = store;
+  }
+
+  /** grows whenever a key is added, changed or removed */
+  get changes(): number {
+    return this.#changes;
   }
 
   get size(): number {
@@ -125,6 +131,7 @@ export class SealedKeys {
     try {
       write();
     } finally {
+      this.#changes += 1;
       this.#read.delete(id);
       this.#keyCount = undefined;
       const isStored = this.#store.get(id) !== undefined;

@@ -26,6 +26,7 @@ export function inventory(
     ...(shouldPack ? pack(items) : { items }),
     last: (isCut ? items.at(-1)?.id : ids.at(-1)) ?? '',
     more: isCut || next.length > limit,
+    version: `${hsm.identity.boot} ${keyring.changes + secrets.changes}`,
   };
 }
 

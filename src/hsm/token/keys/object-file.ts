@@ -83,7 +83,7 @@ export function splitAttributes(bytes: Buffer): FileAttribute[] | undefined {
   return at === bytes.length ? attributes : undefined;
 }
 
-/** The stored bytes of an attribute. Undefined if the file has no whole byte string of this type. */
+/** The stored bytes of an attribute. Undefined unless it is a whole byte string. */
 export function findByteString(bytes: Buffer, type: number): Buffer | undefined {
   const file = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let at = GENERATION_BYTES;

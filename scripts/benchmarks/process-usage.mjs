@@ -1,0 +1,37 @@
+// @ts-check
+// Reads the CPU time and memory of a daemon and its HSMs from Linux's /proc.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const TICK_MS = 10;
+
+/** @param {number[]} numbers */
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+
+/** @param {string} home */
+function listProcesses(home) {
+  const { pid } = JSON.parse(readFileSync(join(home, 'daemon.json'), 'utf8'));
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
+  return [pid, ...children.split(' ').filter(Boolean)].map(Number);
+}
+
+/** @param {number} pid */
+function readTicks(pid) {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+  const fieldsAfterName = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  // user and system time, of the process and of its children that have exited
+  return sum(fieldsAfterName.slice(11, 15).map(Number));
+}
+
+/** @param {number} pid */
+const readResidentKib = (pid) =>
+  Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+
+/**
+ * The CPU time since the daemon started.
+ * @param {string} home
+ */
+export const readCpuMs = (home) => sum(listProcesses(home).map(readTicks)) * TICK_MS;
+
+/** @param {string} home */
+export const readMemoryMib = (home) => sum(listProcesses(home).map(readResidentKib)) / 1024;
