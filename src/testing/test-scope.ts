@@ -23,6 +23,8 @@ const CONCURRENT =
 export interface Runner extends Worker, Waiter {
   /** the system's id of the thread that will end the tests, unless that is the whole process */
   readonly owner?: number;
+  /** the ids of the tests whose steps have already been taken, after the worker's death */
+  readonly undone?: ReadonlySet<number>;
 }
 
 export interface TestKind {
@@ -103,6 +105,7 @@ export class TestScope {
   /** Like `defer`, but another worker takes the step if this one dies. */
   async deferStep(step: UndoStep): Promise<void> {
     const run = async (): Promise<void> => {
+      if (this.#runner.undone?.has(this.id)) return;
       if (step.clearFaults) await this.warnOfIdleFaults();
       await takeStep(this.#home, this.id, step);
     };

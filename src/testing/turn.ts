@@ -3,7 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import { line } from '../core/text/printable-text.js';
-import type { Waiting } from '../protocol/keyspan/test-actions.js';
+import type { Waiting, Warned } from '../protocol/keyspan/test-actions.js';
 import { warnOnce } from '../terminal/warn-once.js';
 import { pauseInRealTime, readRealTime } from './real-time.js';
 import { endOrphan } from './undo-steps.js';
@@ -39,12 +39,13 @@ export class Turn {
   }
 
   /** Asks the daemon again and again, until no test is in the way. */
-  async await<T extends object>(ask: () => Promise<T | Waiting>): Promise<T> {
+  async await<T extends object>(ask: () => Promise<(T | Waiting) & Warned>): Promise<T> {
     const { gone, warn = warnOnce, wayOut = SEPARATE, onWait } = this.#waiter;
     const deadline = deadlineIn(LIMITS.work_timeout_ms);
     for (;;) {
       const began = Date.parse(readRealTime());
       const answer = await ask();
+      for (const warning of answer.warnings ?? []) warn(warning);
       this.#isWaiting = 'waitsFor' in answer;
       if (!('waitsFor' in answer)) return answer;
       const { waitsFor, orphans = [] } = answer;

@@ -27,11 +27,32 @@ export async function takeStep(home: Home, test: number, step: UndoStep): Promis
  * @returns a warning for each step that was unsafe or has failed. Neither fails the caller's test
  */
 export async function endOrphan(home: Home, orphan: Orphan): Promise<string[]> {
+  const warnings = await undoOrphan(home, orphan);
+  await callOperator(home, 'TestEnd', { id: orphan.id });
+  return warnings;
+}
+
+/**
+ * Undoes the tests that a worker has left to this process, if they have a snapshot to restore.
+ * Another worker shows the warnings, because nobody reads this process's output any more.
+ * @returns the ids of the tests whose steps it has taken. The caller must still end them
+ */
+export async function undoAbandoned(home: Home): Promise<number[]> {
+  const { orphans } = await callOperator(home, 'TestAbandon', { owner: process.pid });
+  for (const orphan of orphans) {
+    for (const warning of await undoOrphan(home, orphan)) {
+      await callOperator(home, 'TestWarn', { warning });
+    }
+  }
+  return orphans.map(({ id }) => id);
+}
+
+async function undoOrphan(home: Home, orphan: Orphan): Promise<string[]> {
   const { id, name, steps, isGuarded } = orphan;
   const { ephemeral } = await callOperator(home, 'Status');
   const warnings: string[] = [];
   const warn = (reason: string): void => {
-    warnings.push(line`Warning: a worker died during ${name}, and a change remains: ${reason}`);
+    warnings.push(line`Warning: a worker died during "${name}", and a change remains: ${reason}`);
   };
   for (const step of orderUndo(steps, (same) => same)) {
     // the user of a persistent installation decides what becomes of the snapshot
@@ -42,7 +63,6 @@ export async function endOrphan(home: Home, orphan: Orphan): Promise<string[]> {
     }
     await takeStep(home, id, step).catch(({ message }: Error) => warn(message));
   }
-  await callOperator(home, 'TestEnd', { id });
   return warnings;
 }
 

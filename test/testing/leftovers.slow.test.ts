@@ -96,7 +96,7 @@ async function cleanUp(installation = keyspan): Promise<string[]> {
   return warnings;
 }
 
-const NOT_RESTORED = [expect.stringMatching(/died during dead.* snapshot was not restored/)];
+const NOT_RESTORED = [expect.stringMatching(/died during "dead".* snapshot was not restored/)];
 
 /** Each function makes a change, and returns a function that asserts that it is still there. */
 const CHANGES = {

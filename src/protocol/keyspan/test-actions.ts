@@ -36,19 +36,26 @@ export const TEST_ACTIONS = {
       isGroup: flag,
       isConcurrent: optional(flag),
     }),
-    returns<Waiting | { readonly id: number }>(),
+    returns<(Waiting | { readonly id: number }) & Warned>(),
   ),
   /** asks to be the only worker whose tests run, until this test ends */
   TestClaim: action(
     object({ id }),
     // `othersWait`: tests of other workers are half done, and wait for their own claims
-    returns<Waiting | { readonly othersWait: boolean }>(),
+    returns<(Waiting | { readonly othersWait: boolean }) & Warned>(),
   ),
   /** all that another worker must undo if this test's worker dies, oldest first */
   TestUndo: action(
     object({ id, steps: list(undoStep, { max: LIMITS.test_undo_steps_max }) }),
     returns(),
   ),
+  /**
+   * says that the worker has left these tests to their owner. If one of them has a snapshot to
+   * restore, the owner must take the returned steps instead of its own
+   */
+  TestAbandon: action(object({ owner: pid }), returns<{ readonly orphans: readonly Orphan[] }>()),
+  /** leaves a warning for the next worker that asks for a turn */
+  TestWarn: action(object({ warning: text({ max: 65_536 }) }), returns()),
   /** what this account is refused concerns no other test */
   TestAccount: action(object({ id, account: text({ max: 12 }) }), returns()),
   TestRefusals: action(
@@ -74,6 +81,11 @@ export const TEST_ACTIONS = {
    */
   TestEnd: action(object({ id }), returns()),
 };
+
+export interface Warned {
+  /** warnings about dead workers, which the caller must show */
+  readonly warnings?: readonly string[];
+}
 
 /** The caller must ask again. */
 export interface Waiting {

@@ -35,6 +35,7 @@ import { explainEndedDaemon } from '../ended-daemon.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
 import { listPolicyFiles } from '../seed-content.js';
 import type { Runner } from '../test-scope.js';
+import { undoAbandoned } from '../undo-steps.js';
 import type { KitInstallation } from './installation.js';
 
 const name = text({ max: 64 });
@@ -122,12 +123,13 @@ export class KitMethods {
   readonly #tests = new Map<number, Keyspan>();
   /** whether each has been passed on. They wait, because runners hide a passing test's output */
   readonly #warnings = new Map<string, boolean>();
+  readonly #undone = new Set<number>();
   #lastTest = 0;
   #closing: Promise<void> | undefined;
 
   constructor(installation: KitInstallation, kit: { runner: Runner; routing: RoutingOptions }) {
     this.#installation = installation;
-    this.#runner = { ...kit.runner, warn: (warning) => this.#warn(warning) };
+    this.#runner = { ...kit.runner, undone: this.#undone, warn: (warning) => this.#warn(warning) };
     this.#routing = kit.routing;
   }
 
@@ -161,6 +163,16 @@ export class KitMethods {
   /** Ends the tests that are left, and leaves the installation. */
   async close(): Promise<void> {
     await (this.#closing ??= this.#close());
+  }
+
+  /** Like `close`, for a worker that may have died. Changes since its death must stay. */
+  async abandon(): Promise<void> {
+    if (!this.#closing && this.#tests.size > 0) {
+      // the daemon may have ended, and one of 0.12.0 or earlier has no guard
+      const undone = await undoAbandoned(findHome(this.#installation.keyspan.home)).catch(() => []);
+      for (const id of undone) this.#undone.add(id);
+    }
+    await this.close();
   }
 
   async #close(): Promise<void> {

@@ -43,7 +43,7 @@ export async function serveKit(given: KitOptions & { readonly protocol: string }
     if (method === 'close') break;
   }
   process.stdin.destroy();
-  await methods.close();
+  await methods.abandon();
   return EXIT.ok;
 }
 

@@ -3,12 +3,17 @@ import { isRunning, type ProcessIdentity } from '../../core/processes/process-id
 import type { ChangeKind } from '../../operator/snapshots/restore-guard.js';
 import type { UndoStep } from '../../protocol/keyspan/test-actions.js';
 
-interface PendingRestore {
-  readonly snapshot: string;
+/** A kit's test runs in one process, and is ended by another. Either may die alone. */
+interface TestProcesses {
   readonly worker: ProcessIdentity;
+  readonly owner: ProcessIdentity;
+}
+
+interface PendingRestore extends TestProcesses {
+  readonly snapshot: string;
   /** the changes after which the worker was not seen alive */
   readonly lateChanges: Set<ChangeKind>;
-  /** whether another worker has taken over the test */
+  /** whether another process has taken over the test */
   isInherited: boolean;
 }
 
@@ -21,16 +26,22 @@ export class PendingRestores {
     return [...this.#pending.values()].some(({ isInherited }) => isInherited);
   }
 
-  noteSteps(test: number, worker: ProcessIdentity, steps: readonly UndoStep[]): void {
+  noteSteps(test: number, { worker, owner }: TestProcesses, steps: readonly UndoStep[]): void {
     const snapshot = steps.find((step) => step.restoreSnapshot)?.restoreSnapshot;
     if (snapshot === undefined || this.#pending.has(test)) return;
-    this.#pending.set(test, { snapshot, worker, lateChanges: new Set(), isInherited: false });
+    this.#pending.set(test, {
+      snapshot,
+      worker,
+      owner,
+      lateChanges: new Set(),
+      isInherited: false,
+    });
   }
 
   /** A worker that is alive after a commit proves that the change came before its death. */
   noteChange(kind: ChangeKind): void {
-    for (const { worker, lateChanges } of this.#pending.values()) {
-      if (!lateChanges.has(kind) && !isRunning(worker)) lateChanges.add(kind);
+    for (const { worker, owner, lateChanges } of this.#pending.values()) {
+      if (!lateChanges.has(kind) && ![worker, owner].every(isRunning)) lateChanges.add(kind);
     }
   }
 
@@ -42,7 +53,7 @@ export class PendingRestores {
     const own = this.#pending.get(test);
     if (!own) return steps;
     own.isInherited = true;
-    const oldest = [...this.#pending.values()].find(({ worker }) => worker.pid === own.worker.pid);
+    const oldest = [...this.#pending.values()].find(({ owner }) => owner.pid === own.owner.pid);
     return steps.filter(({ restoreSnapshot: id }) => id === undefined || id === oldest?.snapshot);
   }
 

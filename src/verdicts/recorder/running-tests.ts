@@ -10,9 +10,11 @@ import type { ChangeKind, RestoreGuard } from '../../operator/snapshots/restore-
 import {
   isSameWorker,
   readWorkerTag,
+  type Orphan,
   type TestRefusal,
   type UndoStep,
   type Waiting,
+  type Warned,
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
 import { LoginSuspects, type FailedLogins } from './login-suspects.js';
@@ -26,6 +28,7 @@ interface NewTest extends Worker {
 }
 
 interface RunningTest extends NewTest {
+  readonly worker: ProcessIdentity;
   /** who will end it. Another worker takes over if the first one dies */
   owner: ProcessIdentity;
   /** what that worker would have to undo. Libraries up to 0.11.0 do not say */
@@ -72,6 +75,8 @@ export class RunningTests implements RestoreGuard {
   readonly #idleAccounts = new Set<string>();
   readonly #restores = new PendingRestores();
   readonly #suspects = new LoginSuspects();
+  /** the warnings that dead workers could not show */
+  readonly #warnings: string[] = [];
   /** the last test whose worker died during its claim, without saying what to undo */
   #abandoned: string | undefined;
   #lastId = 0;
@@ -136,13 +141,21 @@ export class RunningTests implements RestoreGuard {
       return waiting;
     };
     return {
-      TestBegin: async ({ owner, ...test }) => (await clearDead(owner)) ?? this.#begin(test, owner),
+      TestBegin: async ({ owner, ...test }) =>
+        this.#addWarnings((await clearDead(owner)) ?? this.#begin(test, owner)),
       TestClaim: async ({ id }) =>
-        (await clearDead(this.#require(id).owner.pid)) ?? this.#claim(this.#require(id)),
+        this.#addWarnings(
+          (await clearDead(this.#require(id).owner.pid)) ?? this.#claim(this.#require(id)),
+        ),
       TestUndo: async ({ id, steps }) => {
         const test = this.#require(id);
         test.steps = steps;
-        this.#restores.noteSteps(id, test.owner, steps);
+        this.#restores.noteSteps(id, test, steps);
+        return {};
+      },
+      TestAbandon: async ({ owner }) => ({ orphans: this.#abandon(owner) }),
+      TestWarn: async ({ warning }) => {
+        if (this.#warnings.length < LIMITS.tests_running_max) this.#warnings.push(warning);
         return {};
       },
       TestAccount: async ({ id, account }) => {
@@ -204,9 +217,11 @@ export class RunningTests implements RestoreGuard {
     if (this.#tests.size >= LIMITS.tests_running_max) {
       throw new KeyspanError('KeyspanRefused', 'Too many tests have begun and not ended.');
     }
+    const worker = identify(given.pid);
     const test: RunningTest = {
       ...given,
-      owner: identify(owner),
+      worker,
+      owner: owner === worker.pid ? worker : identify(owner),
       accounts: new Set(),
       records: [],
       omitted: 0,
@@ -252,6 +267,18 @@ export class RunningTests implements RestoreGuard {
       return [];
     });
     return orphans[0] && { waitsFor: orphans[0].name, orphans };
+  }
+
+  #abandon(owner: number): readonly Orphan[] {
+    const changed = [...this.#tests].filter(([, test]) => test.owner.pid === owner && test.steps);
+    const restores = changed.some(([, { steps }]) => steps?.some((step) => step.restoreSnapshot));
+    if (!restores) return [];
+    return this.#handOver(changed.reverse(), owner)?.orphans ?? [];
+  }
+
+  #addWarnings<T extends object>(answer: T): T & Warned {
+    const warnings = this.#warnings.splice(0);
+    return { ...answer, ...(warnings.length > 0 && { warnings }) };
   }
 
   #listOthers(worker: Worker): RunningTest[] {

@@ -1,11 +1,14 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
+import { signalUnlessGone } from '../../../src/core/processes/process-identity.js';
 import { findHome } from '../../../src/home/find-home.js';
 import { findStatus } from '../../../src/installation/operator-client.js';
+import { startKeyspan } from '../../../src/testing/testing.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -56,4 +59,49 @@ test('says that a request is not JSON, and that the daemon has ended', async () 
   await expect
     .poll(async () => (await ask('{"id":2,"method":"now"}')).error?.message)
     .toMatch(/^Keyspan's daemon has ended during the tests/);
+});
+
+test.each([
+  ['keeps a key from after the death, and the next worker warns', true],
+  ['restores the snapshot if nothing has changed since', false],
+])('an engine that outlives its worker %s', async (_, hasLateKey) => {
+  await using keyspan = await startKeyspan({ hsms: 3 });
+  const { kms } = await keyspan.client();
+  const words = [process.execPath, packageFile('dist/cli/keyspan.cjs'), 'kit', '--protocol=1'];
+  const env = { ...process.env, KEYSPAN_HOME: keyspan.home };
+  const worker = spawn('sh', ['-c', '"$@"; true', 'sh', ...words], { env, detached: true });
+  const group = -Number(worker.pid);
+  onTestFinished(() => signalUnlessGone(group, 'SIGKILL'));
+  const replies = createInterface(worker.stdout)[Symbol.asyncIterator]();
+  const call = async (method: string, params: object): Promise<void> => {
+    worker.stdin.write(`${JSON.stringify({ id: 1, method, params })}\n`);
+    expect(JSON.parse(String((await replies.next()).value))).toHaveProperty('result');
+  };
+  await replies.next();
+  await call('begin', { name: 'outer', group: true });
+  await call('restoreAfterTest', { test: 1 });
+  const early = await kms.createKey();
+  await call('begin', { name: 'inner' });
+  await call('restoreAfterTest', { test: 2 });
+  await call('token', { test: 2 });
+  await call('hsm', { test: 2, name: 'a', action: 'kill' });
+
+  // the engine is suspended, so that the key always comes before its clean-up
+  process.kill(group, 'SIGSTOP');
+  worker.kill('SIGKILL');
+  await once(worker, 'exit');
+  const late = hasLateKey ? await kms.createKey() : undefined;
+  process.kill(group, 'SIGCONT');
+
+  const warnings: string[] = [];
+  const warn = (warning: string): void => void warnings.push(warning);
+  await using next = await keyspan.beginTestOf({ pid: process.pid, warn }, 'next');
+  expect(await next.hsm('a').status()).toMatchObject({ state: 'ACTIVE' });
+  if (late) {
+    expect(await kms.describeKey(late.KeyId)).toMatchObject({ KeyState: 'Enabled' });
+    expect(warnings).toEqual([expect.stringMatching(/during "outer".* was not restored/)]);
+  } else {
+    await expect(kms.describeKey(early.KeyId)).rejects.toMatchObject({ code: 'NotFoundException' });
+    expect(warnings).toEqual([]);
+  }
 });
