@@ -55,7 +55,8 @@ export type * from '../protocol/hsm/session-results.js';
  * takes effect only once.
  *
  * The server's certificate must chain to `ca`, and its common name must begin with `HSM:`. The
- * client does not verify the host name.
+ * client does not verify the host name. Node's `NODE_TLS_REJECT_UNAUTHORIZED=0` turns verification
+ * off.
  */
 export class KeyspanClient {
   /** the typed KMS API */
