@@ -20,6 +20,7 @@ const stem = (name: string): string => name.slice(0, name.indexOf('.'));
 const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json|copied-records)$/;
+const REPLACED = /^root\.(crt|key)\.replaced-[0-9a-f]{12}$/;
 /** The folders with the client certificates of `--as`, and their drafts. */
 const ROLE_FOLDER = /^AKIAKEYSPAN\d{12}\w+(-[A-Za-z0-9]{6})?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
@@ -31,8 +32,11 @@ const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
-  ['secrets', (name) => SECRET.test(name) || ROLE_FOLDER.test(name)],
-  ['public', (name) => [CERTIFICATE, ADDRESSES, CLIENT].some((names) => names.test(name))],
+  ['secrets', (name) => [SECRET, REPLACED, ROLE_FOLDER].some((names) => names.test(name))],
+  [
+    'public',
+    (name) => [CERTIFICATE, REPLACED, ADDRESSES, CLIENT].some((names) => names.test(name)),
+  ],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],

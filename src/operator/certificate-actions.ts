@@ -28,10 +28,8 @@ interface CertificateRequest {
 export function certificateHandlers(home: Home, secrets: Secrets, events: Events, store: Store) {
   const records = new CertificateRecords(store);
   const revocations = new PrincipalRevocations(store);
-  const certify = async (params: CertificateRequest, earliestMs: number) => {
-    const principal = parsePrincipal(params.principal);
-    const { arn } = principal;
-    const issuedAtMs = await revocations.chooseIssueTime(principal, earliestMs);
+  const certifyAt = async (params: CertificateRequest, issuedAtMs: number) => {
+    const { arn } = parsePrincipal(params.principal);
     const authority = await secrets.authority('clients');
     const issued = certifyClient({ ...params, authority, principal: arn, issuedAtMs });
     const record = toCertificateRecord(new X509Certificate(issued.certificate));
@@ -47,8 +45,15 @@ export function certificateHandlers(home: Home, secrets: Secrets, events: Events
       ...(record.kmsOnly && { kmsOnly: true }),
     };
   };
+  const certify = async (params: CertificateRequest, earliestMs: number) => {
+    const principal = parsePrincipal(params.principal);
+    return await certifyAt(params, await revocations.chooseIssueTime(principal, earliestMs));
+  };
   return {
     IssueCertificate: (params) => certify(params, Date.now()),
+    // revoking the root user spares this one, whatever its date
+    IssueHomeCertificate: (params) =>
+      certifyAt({ ...params, days: OWN_CERTIFICATE_DAYS }, Date.now() - OWN_BACKDATING_MS),
     // its access key never expires, so it lasts as long as the root's certificate
     IssueRoleCertificate: (params) =>
       certify({ ...params, days: OWN_CERTIFICATE_DAYS }, Date.now() - OWN_BACKDATING_MS),

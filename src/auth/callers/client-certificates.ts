@@ -1,5 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
-import { KMS_ONLY_URI } from '../../core/client-certificate-format.js';
+import {
+  hasOwnValidity,
+  KMS_ONLY_URI,
+  OWN_BACKDATING_MS,
+} from '../../core/client-certificate-format.js';
 import type { Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -76,6 +80,12 @@ export const toCertificateRecord = (certificate: X509Certificate): CertificateRe
   ...(isKmsOnly(certificate.subjectAltName) && { kmsOnly: true }),
 });
 
+/** The replacement of a home's certificate is newer than its backdated start suggests. */
+function getListTime(record: CertificateRecord): number {
+  const isReplacement = record.revokedMs === null && hasOwnValidity(record);
+  return record.notBeforeMs + (isReplacement ? OWN_BACKDATING_MS : 0);
+}
+
 /**
  * The operator's list of client certificates. A certificate is valid without a record, because
  * releases up to 0.8.0 kept none.
@@ -105,13 +115,22 @@ export class CertificateRecords {
     await this.#store.commit({ compares: [], writes });
   }
 
+  /** Records the dates of a renewed certificate, if it is listed and has not been revoked. */
+  async update(record: CertificateRecord): Promise<void> {
+    const key = ISSUED + record.serial;
+    const entry = await this.#store.get(key);
+    if (!entry) return;
+    const compares = [{ key, modRevision: entry.modRevision }];
+    await this.#store.commit({ compares, writes: [put(ISSUED, record)] });
+  }
+
   /** @returns the oldest first */
   async list(): Promise<CertificateRecord[]> {
     const entries = [
       ...(await readAll(this.#store, ISSUED)),
       ...(await readAll(this.#store, REVOKED)),
     ];
-    return entries.map(decodeCertificate).sort((a, b) => a.notBeforeMs - b.notBeforeMs);
+    return entries.map(decodeCertificate).sort((a, b) => getListTime(a) - getListTime(b));
   }
 
   async find(serial: string): Promise<CertificateRecord | undefined> {

@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { ServiceError } from '../../client/service-error.js';
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
@@ -170,8 +171,20 @@ async function replaceOwnCopy(
   const isRevoked = (path: string): boolean => readSerial(path) === serial;
   removeRoleCertificates(home, isRevoked);
   if (!isRevoked(home.clientCertificate)) return;
-  const issued = await callOperator(home, 'IssueCertificate', { principal, days: 3_650 });
+  const issued = await issueReplacement(home, principal);
   writeFileSync(home.clientKey, issued.privateKey, { mode: 0o600 });
   writeFileSync(home.clientCertificate, issued.certificate);
   note(line`That was this home's own certificate, so ${home.clientCertificate} is now a new one.`);
+}
+
+async function issueReplacement(home: Home, principal: string) {
+  const issueOrdinary = () => callOperator(home, 'IssueCertificate', { principal, days: 3_650 });
+  if (!isHomesPrincipal(home, principal)) return await issueOrdinary();
+  try {
+    return await callOperator(home, 'IssueHomeCertificate', { principal });
+  } catch (error) {
+    // a daemon of 0.12.0 or earlier lacks this action
+    if (!(error instanceof ServiceError) || error.code !== 'UnknownOperationException') throw error;
+    return await issueOrdinary();
+  }
 }

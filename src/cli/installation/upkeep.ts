@@ -1,5 +1,6 @@
 // What `status` and `doctor` warn of on a server that has been left running.
-import { realpathSync, statSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isExpiring } from '../../core/client-certificate-format.js';
 import { tryOr } from '../../core/fallback.js';
@@ -39,6 +40,19 @@ function describeExpiring(certificate: ClientCertificateStatus): Finding {
     line`the client certificate ${serial} of ${principal} expires at ${notAfter}`,
     `Issue its folder again${limit}. When the client has the new one, run: ${revoke}`,
   );
+}
+
+export function warnOfRootCertificate({ clientCertificate: path }: Home): Finding[] {
+  const certificate = tryOr(() => new X509Certificate(readFileSync(path)), undefined);
+  if (!certificate) return [];
+  const [from, to] = [new Date(certificate.validFrom), new Date(certificate.validTo)];
+  const advice =
+    'Check your clock, and run keyspan restart. If this warning stays, delete the file and ' +
+    'restart again, which also replaces root.key.';
+  const now = new Date();
+  if (now < from) return [warning(line`${path} is not valid before ${from.toISOString()}`, advice)];
+  if (now > to) return [warning(line`${path} expired at ${to.toISOString()}`, advice)];
+  return [];
 }
 
 export async function warnOfReadableSecret({ config }: Home): Promise<Finding[]> {

@@ -13,7 +13,11 @@ import type { Home } from '../../core/home-paths.js';
 import { findCacheInUse, findModuleLibrary } from '../../core/pkcs11-libraries/module-profile.js';
 import { suggestStart } from '../../home/service.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
-import { warnOfExpiringClients, warnOfReadableSecret } from '../installation/upkeep.js';
+import {
+  warnOfExpiringClients,
+  warnOfReadableSecret,
+  warnOfRootCertificate,
+} from '../installation/upkeep.js';
 import { describeVersion } from '../version-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { listClusters } from '../../installation/cluster-selection.js';
@@ -55,6 +59,7 @@ export async function diagnose(
     ...daemon(home, status),
     ...(status ? await judgeClusterCertificates(home, status) : []),
     ...(status ? await warnOfExpiringClients(home) : []),
+    ...warnOfRootCertificate(home),
     ...(await warnOfReadableSecret(home)),
     ...faults(status?.activeFaults),
     ...(await socket(home)),

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { assert } from '../../core/assert.js';
+import { OWN_BACKDATING_MS } from '../../core/client-certificate-format.js';
 import { deriveSpki } from '../../core/cryptography/spki.js';
 import { certify, writeRequest } from './ceremony-writer.js';
 import { AUTHORITY_USAGES, listClusterUsages, type KeyAndCertificate } from './certificates.js';
@@ -66,4 +67,13 @@ export async function attest(options: {
  * @returns PEM
  */
 export const signCsr = ({ csr }: Attestation, issuer: KeyAndCertificate): Promise<string> =>
-  certify({ csr }, { issuer, days: CLUSTER_CERTIFICATE_DAYS, isAuthority: false, usages: [] });
+  certify(
+    { csr },
+    {
+      issuer,
+      days: CLUSTER_CERTIFICATE_DAYS,
+      backdatingMs: OWN_BACKDATING_MS,
+      isAuthority: false,
+      usages: [],
+    },
+  );

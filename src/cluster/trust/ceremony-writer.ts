@@ -58,6 +58,8 @@ const unite = (one: X509.KeyUsageFlags, other: X509.KeyUsageFlags): X509.KeyUsag
 interface Terms {
   readonly issuer: KeyAndCertificate;
   readonly days: number;
+  /** how long before its issue it becomes valid */
+  readonly backdatingMs?: number;
   readonly isAuthority: boolean;
   /** if empty, the certificate has no Key Usage */
   readonly usages: readonly KeyUsage[];
@@ -69,7 +71,7 @@ interface Terms {
  */
 export async function certify(
   source: { readonly csr: string } | { readonly certificate: string },
-  { issuer, days, isAuthority, usages }: Terms,
+  { issuer, days, isAuthority, usages, backdatingMs = BACKDATING_MS }: Terms,
 ): Promise<string> {
   const x509 = await loadLibrary();
   const { subjectName, publicKey } =
@@ -84,7 +86,7 @@ export async function certify(
     publicKey,
     issuer: authority.subjectName,
     signingKey: (await importKeys(issuer.privateKey)).privateKey,
-    notBefore: new Date(now - BACKDATING_MS),
+    notBefore: new Date(now - backdatingMs),
     notAfter: new Date(now + days * DAY_MS),
     extensions: [
       new x509.BasicConstraintsExtension(isAuthority, undefined, true),

@@ -62,7 +62,7 @@ export async function openClusterServices(
   const time = { simulated, steady, rewound };
   const { home } = config;
   const timeScale = getTimeScale(config);
-  await ensureAuthorities(store, secrets, config);
+  await ensureAuthorities(store, secrets, config, log);
   const reservations = new Reservations(home.secrets);
   const addresses = await loadAddresses(options, reservations);
   const { block } = addresses;

@@ -5,11 +5,12 @@ import { makeAuthority } from '../../cluster/trust/certificates.js';
 import { joinParts } from '../../core/commit.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
+import type { Logger } from '../../core/logs/log.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
-import { ensureRootCertificate } from './root-certificate.js';
+import { ensureRootCertificate, type RootCertificateOptions } from './root-certificate.js';
 
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
 
@@ -23,6 +24,7 @@ export async function ensureAuthorities(
   store: Store,
   secrets: Secrets,
   config: DaemonConfig,
+  log?: Logger,
 ): Promise<void> {
   const [clients, aws] = await Promise.all(
     ['clients', 'aws'].map((name) => store.get(KEYSPACE.authority(name))),
@@ -33,7 +35,7 @@ export async function ensureAuthorities(
   } else if (!aws) {
     await makeAwsRoot(store, secrets);
   }
-  await publishCertificates(store, secrets, config.home, config.account);
+  await publishCertificates(store, secrets, config.home, { account: config.account, log });
 }
 
 /** A new installation on top of an old one would look healthy, but have none of its keys. */
@@ -73,7 +75,7 @@ export async function publishCertificates(
   store: Store,
   secrets: Secrets,
   home: Home,
-  account: string,
+  options: RootCertificateOptions,
 ): Promise<void> {
   const paths = {
     aws: home.awsRoot,
@@ -87,5 +89,5 @@ export async function publishCertificates(
     if (!isIntact) writeFileSync(path, certificate, { mode: 0o644 });
   }
 
-  await ensureRootCertificate(store, await secrets.authority('clients'), home, account);
+  await ensureRootCertificate(store, await secrets.authority('clients'), home, options);
 }

@@ -1,5 +1,5 @@
 // The client certificate for the account's root user, with which a home's own commands connect.
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { CertificateRecords, toCertificateRecord } from '../../auth/callers/client-certificates.js';
 import {
@@ -18,25 +18,35 @@ import {
 import { tryOr } from '../../core/fallback.js';
 import { replaceAtomically } from '../../core/files/atomic-file.js';
 import type { Home } from '../../core/home-paths.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 
+export interface RootCertificateOptions {
+  readonly account: string;
+  readonly log?: Logger | undefined;
+}
+
 /**
- * Issues the certificate if it is missing or damaged. Renews it if it has expired or is not valid
- * yet, unless it was revoked or the user put it there.
+ * Issues the certificate if it is missing, damaged or from another home. Renews it if it has
+ * expired or is not valid yet, unless it was revoked or the user put it there.
  * @param authority the client CA
  */
 export async function ensureRootCertificate(
   store: Store,
   authority: KeyAndCertificate,
   home: Home,
-  account: string,
+  { account, log }: RootCertificateOptions,
 ): Promise<void> {
   const principal = rootArn(account);
   const issuedAtMs = Date.now() - OWN_BACKDATING_MS;
   const terms = { authority, principal, days: OWN_CERTIFICATE_DAYS, issuedAtMs };
   const ca = new X509Certificate(authority.certificate);
-  const present = tryOr(() => readIntactCertificate(home, ca), undefined);
-  if (!present) {
+  const present = tryOr(() => readIntactCertificate(home), undefined);
+  if (!present || isFromOtherHome(present, ca)) {
+    if (present) {
+      const kept = keepCopies(home, present);
+      log?.warn({ kept }, "replacing root.crt, because this home's CA did not sign it");
+    }
     const { certificate, privateKey } = certifyClient(terms);
     writeFileSync(home.clientCertificate, certificate, { mode: 0o644 });
     writeFileSync(home.clientKey, privateKeyPem(privateKey), { mode: 0o600 });
@@ -48,17 +58,33 @@ export async function ensureRootCertificate(
   // a half-written certificate would make the next start replace the key
   const renewed = recertifyClient(present, terms);
   replaceAtomically(home.clientCertificate, renewed, { mode: 0o644, flush: true });
+  const record = toCertificateRecord(new X509Certificate(renewed));
+  log?.info({ serial: record.serial }, 'renewed root.crt, which had expired or was not valid yet');
+  await new CertificateRecords(store).update(record).catch((error: unknown) => {
+    log?.warn({ err: error }, 'cert list still shows the old dates of root.crt');
+  });
+}
+
+/** @returns the paths of the copies, which differ for each certificate */
+function keepCopies(home: Home, { raw }: X509Certificate): string[] {
+  const id = createHash('sha256').update(raw).digest('hex').slice(0, 12);
+  return [home.clientCertificate, home.clientKey].map((path) => {
+    const copy = `${path}.replaced-${id}`;
+    writeFileSync(copy, readFileSync(path), { mode: 0o600, flush: true });
+    return copy;
+  });
 }
 
 /** @throws if the certificate or its key cannot be read */
-function readIntactCertificate(home: Home, ca: X509Certificate): X509Certificate | undefined {
+function readIntactCertificate(home: Home): X509Certificate | undefined {
   const certificate = new X509Certificate(readFileSync(home.clientCertificate));
   const key = createPrivateKey(readFileSync(home.clientKey));
-  if (!certificate.checkPrivateKey(key)) return undefined;
-  // the key of a certificate that the user put there could not be issued again
-  const isUsersOwn = certificate.issuer !== ca.subject;
-  return isUsersOwn || certificate.verify(ca.publicKey) ? certificate : undefined;
+  return certificate.checkPrivateKey(key) ? certificate : undefined;
 }
+
+/** The client CAs of all homes have the same name. A damaged signature looks like this too. */
+const isFromOtherHome = (certificate: X509Certificate, ca: X509Certificate): boolean =>
+  certificate.issuer === ca.subject && !tryOr(() => certificate.verify(ca.publicKey), false);
 
 /** A certificate from `cert issue` has a shorter validity, and one of `--as` has an OU. */
 const isHomesOwn = (certificate: X509Certificate, ca: X509Certificate, root: string): boolean =>

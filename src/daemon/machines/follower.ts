@@ -69,7 +69,10 @@ export async function startFollower(
   const { config, cleanup, log, events } = context;
   const hsms = await followClusters(context, machine);
   const { clusters } = hsms;
-  await publishCertificates(context.store, context.secrets, config.home, hsms.account);
+  await publishCertificates(context.store, context.secrets, config.home, {
+    account: hsms.account,
+    log,
+  });
   const enis = prepareEnis(context, hsms, await serveHsmUsers(context, machine, hsms));
   const xks = cleanup.use(await XksEndpoint.open(context, clusters));
   await hsms.start();

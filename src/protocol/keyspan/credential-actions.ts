@@ -136,6 +136,11 @@ export const CREDENTIAL_ACTIONS = {
     }),
     returns<ClientCertificateStatus>(),
   ),
+  /** replaces a home's own certificate, which is for an account's root user */
+  IssueHomeCertificate: action(
+    object({ principal: text({ max: 2_048 }) }),
+    returns<CertificateDocument>(),
+  ),
   /** for the result of `RoleKey`: a certificate that is valid only as long as that access key is */
   IssueRoleCertificate: action(
     object({ principal: text({ max: 2_048 }), accessKeyId: text({ max: 64 }) }),

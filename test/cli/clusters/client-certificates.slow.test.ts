@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { warnOfExpiringClients } from '../../../src/cli/installation/upkeep.js';
 import { diagnoseClientFolder } from '../../../src/cli/pkcs11/folder-diagnosis.js';
+import { hasOwnValidity } from '../../../src/core/client-certificate-format.js';
 import { DAY_MS } from '../../../src/core/clock.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
@@ -88,6 +89,21 @@ describe("revoking a principal and the home's own certificate", () => {
     expect(await run(advised)).toMatchObject({ code: 0 });
     await expect(daemon.client(copy)).rejects.toThrow('has been revoked');
     expect(await run('call ListKeys')).toMatchObject({ code: 0 });
+  });
+
+  test('a replacement is backdated, renewable, listed and spared', async () => {
+    const revokeRoot = `cert revoke --principal ${arnOf('root')}`;
+    for (const line of [revokeRoot, `cert revoke ${daemon.home.clientCertificate}`, revokeRoot]) {
+      expect(await run(line)).toMatchObject({ code: 0 });
+      await (await daemon.client(daemon.pems())).close();
+    }
+    const last = JSON.parse((await run('cert list --json')).stdout).findLast(
+      ({ principal }) => principal === arnOf('root'),
+    );
+    expect(last).toMatchObject({ principal: arnOf('root'), state: 'valid' });
+    const notBeforeMs = Date.parse(last.notBefore);
+    expect(notBeforeMs).toBeLessThan(Date.now() - 2 * DAY_MS);
+    expect(hasOwnValidity({ notBeforeMs, notAfterMs: Date.parse(last.notAfter) })).toBe(true);
   });
 });
 

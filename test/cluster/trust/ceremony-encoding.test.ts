@@ -98,10 +98,12 @@ test.each([
   vi.setSystemTime('2035-01-01T12:00:00.789Z');
   const pem = (await writeDocuments())[expected.document];
   const { certificate: signer } = expected.signer;
+  // unlike 0.11.0, the home's CA backdates a cluster's certificate by two days
+  const notBefore = expected.document === 'signedCert' ? '341230120000Z' : '350101115500Z';
   expect(readFields(pem)).toEqual({
     version: 'a003020102',
     algorithm: ECDSA_SHA256,
-    validity: expect.stringMatching(`^30..170d${hex('350101115500Z')}${expected.notAfter}$`),
+    validity: expect.stringMatching(`^30..170d${hex(notBefore)}${expected.notAfter}$`),
     ...expected.names,
     extensions: [
       ...expected.extensions,

@@ -1,5 +1,5 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   CertificateRecords,
@@ -7,6 +7,7 @@ import {
 } from '../../../src/auth/callers/client-certificates.js';
 import { PrincipalRevocations, watchRevocations } from '../../../src/auth/callers/revocations.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
+import { warnOfRootCertificate } from '../../../src/cli/installation/upkeep.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import {
   certifyClient,
@@ -20,6 +21,7 @@ import { ensureAuthorities } from '../../../src/daemon/home/authorities.js';
 import { prepareHome } from '../../../src/daemon/home/installation.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
+import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const CREATED_MS = Date.UTC(2030, 0);
@@ -40,8 +42,11 @@ async function createHome() {
   const secrets = new Secrets(store, new Sealer(new InstallationKey(randomBytes(32))));
   await ensureAuthorities(store, secrets, config);
   const authority = await secrets.authority('clients');
+  const log = silentLog();
   return {
     home,
+    info: vi.spyOn(log, 'info'),
+    warn: vi.spyOn(log, 'warn'),
     store,
     clientCa: new X509Certificate(authority.certificate),
     readCertificate: () => new X509Certificate(readFileSync(home.clientCertificate)),
@@ -50,7 +55,7 @@ async function createHome() {
       Promise.all(AUTHORITIES.map(async (name) => (await secrets.authority(name)).certificate)),
     startOnDay: async (day: number) => {
       vi.setSystemTime(CREATED_MS + day * DAY_MS);
-      await ensureAuthorities(store, secrets, config);
+      await ensureAuthorities(store, secrets, config, log);
     },
     /** Without terms, this writes the certificate that releases up to 0.12.0 wrote. */
     replaceCertificate: (terms: Terms = {}) => {
@@ -114,6 +119,24 @@ describe.each([
     expect(isRevoked()).toBe(true);
   });
 
+  test('is renewed in the list too, and the log says so', async () => {
+    const { store, startOnDay, readCertificate, info } = await createHome();
+    const records = new CertificateRecords(store);
+    await records.add(toCertificateRecord(readCertificate()));
+    await startOnDay(day);
+    expect(await records.list()).toEqual([toCertificateRecord(readCertificate())]);
+    expect(info).toHaveBeenCalledOnce();
+  });
+
+  test('makes doctor warn, but not fail, if it stays', async () => {
+    const { home, replaceCertificate, startOnDay } = await createHome();
+    replaceCertificate({ days: 365 });
+    expect(warnOfRootCertificate(home)).toEqual([]);
+    await startOnDay(day);
+    const what = expect.stringContaining(day > 0 ? 'expired at' : 'not valid before');
+    expect(warnOfRootCertificate(home)).toMatchObject([{ what, isFine: true, isWarning: true }]);
+  });
+
   test('stays if it was revoked', async () => {
     const { store, startOnDay, readCertificate } = await createHome();
     const before = readCertificate();
@@ -136,4 +159,19 @@ describe.each([
     await startOnDay(day);
     expect([readCertificate().raw, readKey()]).toEqual(before);
   });
+});
+
+test('a start keeps each pair from another home that it replaces, and logs where', async () => {
+  const scene = await createHome();
+  const read = (path: string): string => readFileSync(path, 'utf8');
+  const foreign: string[] = [];
+  for (const day of [0, 1]) {
+    scene.replaceCertificate({ authority: makeAuthority('Clients of this installation') });
+    foreign.push(read(scene.home.clientCertificate), scene.readKey());
+    await scene.startOnDay(day);
+    expect(isIssuedBy(scene.readCertificate(), scene.clientCa)).toBe(true);
+  }
+  const kept = scene.warn.mock.calls.flatMap(([fields]) => (fields as { kept: string[] }).kept);
+  expect(kept.map(read)).toEqual(foreign);
+  for (const path of kept) expect(statSync(path).mode & 0o077).toBe(0);
 });
