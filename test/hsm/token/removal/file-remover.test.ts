@@ -97,7 +97,8 @@ test.each([
   { doomed: 'newer', isOlderIndexed: true },
 ] as const)('the other copy of an object stays: %o', ({ doomed, isOlderIndexed }) => {
   const older = storeData('same');
-  if (isOlderIndexed) while (remover.indexSome(100));
+  // after a removal the folder is watched, so the index learns of the newer file too late
+  if (isOlderIndexed) destroyStored(fixture.token, storeData('other').handle);
   const object = { older, newer: storeData('same') }[doomed];
   const files = new TokenFiles(fixture.directory);
   const expected = listFilesWithout(object);
