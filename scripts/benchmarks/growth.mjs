@@ -20,11 +20,11 @@ import { readCpuMs, readMemoryMib } from './process-usage.mjs';
 const FEW = 200;
 const MANY = 20_000;
 const IN_FLIGHT = 16;
-/** few enough for the small tokens to stay below 250 objects, above which HSMs delete differently */
+/** keeps the small tokens below 250 objects, above which HSMs delete in another way */
 const DELETIONS = 25;
 const DELETION_ROUNDS = 5;
-/** HSMs have begun all their background work this long after a start */
-const BACKGROUND_DELAY_MS = 11_000;
+/** all background work has begun this long after a start, including the first repair round */
+const BACKGROUND_DELAY_MS = 32_000;
 const QUIET_CPU_MS_PER_SECOND = 30;
 
 /**
@@ -41,7 +41,7 @@ async function forEachConcurrently(items, work) {
 }
 
 /**
- * Creates keys, each with an alias, until there are `count`, and returns the ids of all.
+ * Creates keys until there are `count`, and returns the ids of all.
  * @param {Client} client
  * @param {number} count
  */
@@ -49,7 +49,6 @@ async function fill(client, count) {
   const keys = await listKeys(client);
   await forEachConcurrently(Array.from({ length: count - keys.length }), async () => {
     const { KeyId } = await client.kms.createKey();
-    await client.kms.createAlias({ AliasName: `alias/k-${KeyId}`, TargetKeyId: KeyId });
     keys.push(KeyId);
   });
   return keys;
@@ -104,7 +103,8 @@ async function measureStart({ cli }, home) {
 async function measureDeletion({ cli }, home, client) {
   const [username, password] = JSON.parse(cli(home, 'env', '--json')).CLOUDHSM_PIN.split(':');
   const user = await client.session({ username, password });
-  const generate = () => user.generateKey({ spec: { type: 'aes', length: 32 }, key: { label: 'k' } });
+  const generate = () =>
+    user.generateKey({ spec: { type: 'aes', length: 32 }, key: { label: 'k' } });
   const rounds = [];
   for (let round = 0; round < DELETION_ROUNDS; round += 1) {
     const generated = await Promise.all(Array.from({ length: DELETIONS }, generate));
@@ -131,6 +131,7 @@ function removeManifests(home) {
  * @returns {Promise<Figure[]>}
  */
 async function measureRunning(context, home, keys) {
+  const idleMs = await measureCpuMs(home, () => pause(60_000));
   const client = await context.connect(home);
   const Plaintext = Buffer.alloc(32, 7);
   await forEachConcurrently(keys, (KeyId) => client.call('Encrypt', { KeyId, Plaintext }));
@@ -138,7 +139,6 @@ async function measureRunning(context, home, keys) {
   const memory = readMemoryMib(home);
   const deletion = await measureDeletion(context, home, client);
   await client.close();
-  const idleMs = await measureCpuMs(home, () => pause(60_000));
   return [
     { name: 'memory, used', unit: 'MiB', value: memory },
     { name: 'destroy a key', unit: 'CPU ms', value: deletion },

@@ -18,6 +18,7 @@ import { clusters } from './clusters.mjs';
 import { busyConsole, openConsole } from './console.mjs';
 import { failover } from './failover.mjs';
 import { flush } from './flush.mjs';
+import { growth } from './growth.mjs';
 import { install } from './install.mjs';
 import { jce } from './jce.mjs';
 import { http, https, manyKeys, policies } from './kms.mjs';
@@ -253,6 +254,7 @@ const LONG = {
   keys: () => manyKeys({ root, cli: cliAt }),
   flush: () => flush({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   scale: () => scale({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
+  growth: () => growth({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
