@@ -1,3 +1,4 @@
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import {
   ClusterSession,
@@ -221,6 +222,50 @@ describe('a failover', () => {
     const error: unknown = await run(callAt(a), 'sign', ['token']).catch((why: unknown) => why);
     expect(error).toMatchObject({ code });
     expect((error as { detail?: unknown }).detail).toEqual(detail);
+  });
+});
+
+describe.each(['random', 'sign'] as const)('after a fault, %s', (operation) => {
+  const condition = fc.record({
+    inflight: fc.constantFrom(0, 1, 40),
+    failure: fc.constantFrom(undefined, 'HsmBusy', 'HsmDeviceError', 'KeyspanConnection'),
+    lacksKey: fc.boolean(),
+  });
+  const request = fc.record({
+    conditions: fc.tuple(condition, condition, condition),
+    entry: fc.nat(3),
+    healthy: fc.nat(2),
+  });
+
+  test('reaches a healthy HSM however busy it is, and asks no HSM twice', async () => {
+    const history = fc.array(request, { minLength: 2, maxLength: 4 });
+    const property = fc.asyncProperty(history, fc.constantFrom(0, 32), async (requests, fillTo) => {
+      hsms = [new FakeHsm(), new FakeHsm(), new FakeHsm()];
+      session = await logIn({ fillTo });
+      for (const { conditions, entry, healthy } of requests) {
+        for (const [at, { inflight, failure }] of conditions.entries()) {
+          Object.assign(hsms[at], { inflight, failure: at === healthy ? undefined : failure });
+        }
+        const withoutKey = hsms.filter((_, at) => at !== healthy && conditions[at].lacksKey);
+        lacking.set(KEYS.token, ids(...withoutKey));
+        const before = hsms.map(({ work }) => work);
+
+        // an HTTP request has no entry
+        await run({ ...callAt(a), entry: hsms[entry]?.id }, operation, ['token']);
+        for (const [at, hsm] of hsms.entries()) {
+          expect(hsm.work - before[at]).toBeLessThanOrEqual(withoutKey.includes(hsm) ? 0 : 1);
+        }
+      }
+    });
+    await fc.assert(property);
+  });
+
+  test('returns to the HSM of its ENI once that works again', async () => {
+    b.inflight = c.inflight = 5;
+    a.failure = 'HsmDeviceError';
+    expect(await route(a, operation, ['token'])).toBe('b');
+    a.failure = undefined;
+    expect(await route(a, operation, ['token'])).toBe('a');
   });
 });
 

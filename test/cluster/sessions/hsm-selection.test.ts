@@ -78,12 +78,10 @@ test('selectFreeHsm prefers the HSM of the ENI among the least busy ones', () =>
 });
 
 test.each([
-  ['encrypt', {}, false, false],
-  ['reencrypt', {}, false, false],
-  ['sign', {}, false, true],
-  ['sign', {}, true, true],
-  ['key-generate', { isSession: true }, false, true],
-  ['key-generate', { isSession: true }, true, false],
-] as const)('%s with %j, session keys %s: least busy HSM %s', (operation, fields, has, uses) => {
-  expect(usesLeastBusyHsm(operation, fields, has)).toBe(uses);
+  ['encrypt', false],
+  ['reencrypt', false],
+  ['sign', true],
+  ['key-generate', true],
+] as const)('%s goes to the least busy HSM: %s', (operation, uses) => {
+  expect(usesLeastBusyHsm(operation, {})).toBe(uses);
 });
