@@ -11,6 +11,8 @@ import type { Difference, Differences } from './reconcile.js';
 export interface MemberInspection extends Placed {
   readonly id: string;
   readonly state: string;
+  /** whether it should be running, but its last start has failed. A new start may be in progress */
+  readonly hasFailed?: boolean;
   readonly held: ReadonlySet<HsmKeyId> | undefined;
   readonly differences: Differences | undefined;
   /** damage to its token, beyond the differences */
@@ -74,7 +76,9 @@ export function summarize(
   }
   const hsms = examined.map((one) => hsmCheck(one));
   const clean =
-    counts.scarce + counts.lost + counts.buried === 0 && hsms.every((hsm) => isClean(hsm));
+    counts.scarce + counts.lost + counts.buried === 0 &&
+    hsms.every((hsm) => isClean(hsm)) &&
+    !examined.some(({ hasFailed }) => hasFailed);
   const lost = [...findLost(examined.map(({ differences }) => differences))];
   const lostKeys = describeLost(lost.slice(0, LIMITS.check_keys_listed_max), ledger);
   return { clean, ...counts, hsms, ...(lost.length > 0 && { lostKeys }) };

@@ -176,9 +176,9 @@ export class Upkeep implements AsyncDisposable {
 
   async #inspectMember(member: Member): Promise<MemberInspection> {
     const { id, machine } = member;
-    const { state } = member.supervisor;
+    const { state, intent, failures } = member.supervisor;
     const nothing = { id, machine, state, held: undefined, differences: undefined };
-    if (!member.channel) return nothing;
+    if (!member.channel) return { ...nothing, hasFailed: intent === 'run' && failures > 0 };
     const { copier, tokens } = this.#options;
     // separately, because the damage may keep the HSM from listing its keys
     const damage = await tokens.findDamage(member).catch(() => []);

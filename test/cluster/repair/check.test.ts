@@ -47,6 +47,14 @@ const away = (id: string): MemberInspection => ({
 });
 
 describe('a check', () => {
+  test.each(['FAILED', 'CATCHING_UP'])(
+    'fails for an HSM that is %s after a failed start',
+    (state) => {
+      const members = [hsm('a', [k1]), hsm('b', [k1]), { ...away('c'), state, hasFailed: true }];
+      expect(summarize({ ledger: buildLedger({ [k1]: 'live' }), members }, 2).clean).toBe(false);
+    },
+  );
+
   test('is clean without differences', () => {
     const ledger = buildLedger({ [k1]: 'live', [k2]: 'live' });
     const examined = [hsm('a', [k1, k2]), hsm('b', [k1, k2])];
