@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { FoundCluster } from '../client/address-lookup.js';
-import { deadlineIn, pause } from '../core/deadline.js';
+import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
 import { KeyspanError, type ErrorCode } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { retry } from '../core/tasks/retry.js';
@@ -12,7 +12,12 @@ import type { Credentials } from '../protocol/aws/signing.js';
 import type { CloudHsmSettings } from '../protocol/keyspan/cloudhsm-client.js';
 import { ClientLog } from './bridge/client-log.js';
 import { invalidValue, PLACEHOLDER, type ClusterConfig, type LoadedConfig } from './config-file.js';
-import { explainFailure, isNotListening, UNREACHABLE } from './connection-failure.js';
+import {
+  explainFailure,
+  isNotListening,
+  NOT_LISTENING,
+  UNREACHABLE,
+} from './connection-failure.js';
 import { InstallationLink } from './installation-link.js';
 import { CA_FILE, type Component, type Layout } from './layout.js';
 import { formatClusterUrl } from '../client/remote/client-folder.js';
@@ -124,6 +129,7 @@ export class ConfiguredCluster {
     this.#id = cluster.id;
     const { endpoints } = cluster;
     this.#log.write('debug', `The HSMs of ${cluster.id} listen at ${endpoints.join(', ')}`);
+    await this.#waitForHome(link);
     const identity = await chooseIdentity(link, mtls);
     const access = { ...link.sources, ...identity, endpoints, ca: await findCa(cluster.id) };
     const connection = await this.#keepTrying(open, access);
@@ -156,9 +162,22 @@ export class ConfiguredCluster {
     return async () => ca;
   }
 
+  /** Gives a home that is restarting as much time as an ENI. */
+  async #waitForHome(link: InstallationLink): Promise<void> {
+    const deadline = this.#chooseDeadline();
+    while (link.isInStoppedHome) {
+      if (hasPassed(deadline)) throw this.#fail(UNREACHABLE, NOT_LISTENING);
+      await pause(LIMITS.client_backoff_first_ms);
+    }
+  }
+
+  #chooseDeadline(): Deadline {
+    return deadlineIn(this.settings.retries ? LIMITS.client_eni_wait_ms : 0);
+  }
+
   /** ENIs begin to listen a moment after their cluster is initialized or their HSM restarts. */
   async #keepTrying<T>(open: (access: Access) => Promise<T>, access: Access): Promise<T> {
-    const deadline = deadlineIn(this.settings.retries ? LIMITS.client_eni_wait_ms : 0);
+    const deadline = this.#chooseDeadline();
     const beforeRetry = (): Promise<void> => pause(LIMITS.client_backoff_first_ms);
     const attempt = {
       caFile: this.#config.hsm_ca_file,

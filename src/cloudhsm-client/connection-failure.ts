@@ -6,7 +6,7 @@ export const UNREACHABLE = 'Failed to initialize hsm1 context';
 const DISCONNECTED = 'HSM is disconnected';
 
 const CLOSED = 'The cluster closed the connection. Keyspan may have just stopped.';
-const NOT_LISTENING =
+export const NOT_LISTENING =
   'Keyspan must be running, and the cluster must be initialized and have an active HSM.';
 const UNAUTHORIZED =
   'Give this client an access key with keyspan cloudhsm-client install --store-access-key.';

@@ -24,7 +24,7 @@ const DEFAULT_KEY: Credentials = { accessKeyId: 'test', secretAccessKey: 'test' 
 
 /**
  * The client's way to its installation: through the home if it can, or else with a client folder,
- * or else through the AWS endpoint.
+ * or else through the AWS endpoint. A client inside a home uses only that home.
  */
 export class InstallationLink {
   readonly folder: ClientFolder | undefined;
@@ -46,11 +46,19 @@ export class InstallationLink {
     this.#layout = layout;
     this.#record = record;
     const home = endpoint === undefined && record.home ? findHome(record.home) : undefined;
-    this.#home = home && existsSync(join(home.public, ADDRESS_FILE)) ? home : undefined;
+    const usesHome = home && (layout.isInHome || existsSync(join(home.public, ADDRESS_FILE)));
+    this.#home = usesHome ? home : undefined;
     const folder = this.#home ? undefined : findFolder(layout, record);
     const isElsewhere = endpoint !== undefined && !isSameHost(endpoint, folder?.tunnel);
     this.folder = isElsewhere ? undefined : folder;
     this.#endpoint = this.folder?.tunnel ?? endpoint ?? record.endpoint;
+  }
+
+  /** Whether the client is inside a stopped home. A copy of it may be listening at its addresses. */
+  get isInStoppedHome(): boolean {
+    return (
+      this.#home !== undefined && this.#layout.isInHome && !existsSync(this.#home.daemonRecord)
+    );
   }
 
   /** How messages refer to the installation. */

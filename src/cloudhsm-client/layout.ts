@@ -1,5 +1,7 @@
-import { resolve, sep } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, resolve, sep } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
+import { newHome } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import { readInputFile, unlessMissing } from '../core/text/input-file.js';
 import { decodeJson } from '../core/text/input-json.js';
@@ -42,6 +44,12 @@ export class Layout {
   /** Whether an absolute path is the prefix or lies within it. */
   contains(path: string): boolean {
     return `${path}${sep}`.startsWith(this.prefix === sep ? sep : `${this.prefix}${sep}`);
+  }
+
+  /** Whether it is a client that Keyspan keeps in a home's public folder. */
+  get isInHome(): boolean {
+    const home = newHome(resolve(this.prefix, '../..'));
+    return dirname(this.prefix) === home.public && existsSync(home.secrets);
   }
 
   config(component: Component): string {

@@ -8,7 +8,7 @@ import { quoteForScript } from '../core/text/shell-words.js';
 import { COMPONENTS } from './components.js';
 import type { InstallOptions } from './install-options.js';
 import type { ClientFile, ClientFiles } from './installed-files.js';
-import { COMPONENT_NAMES, type Component, type Layout } from './layout.js';
+import { COMPONENT_NAMES, RECORD_FILE, type Component, type Layout } from './layout.js';
 
 export interface Programs {
   readonly files: ClientFiles;
@@ -59,12 +59,23 @@ const formatCommand = (layout: Layout, tool: string): string =>
 
 const MOVED = 'Keyspan or Node.js has moved. Run keyspan cloudhsm-client install again.';
 
+const COPIED = 'This client belongs to another home. Start this copy with keyspan up --cloudhsm.';
+
+/** Lines that end a script in a copy of the home, because it would still run the original's tool. */
+const refuseCopy = (layout: Layout): string[] => [
+  `record=\${0%/*}/../${RECORD_FILE}`,
+  `if [ -e "$record" ] && ! [ "$record" -ef ${quoteForScript(layout.path(RECORD_FILE))} ]; then`,
+  `  echo ${quoteForScript(COPIED)} >&2; exit 1`,
+  'fi',
+];
+
 function script(layout: Layout, body: string): ClientFile {
   const [node, keyspan] = listCommand(layout).map(quoteForScript);
   const lines = [
     '#!/bin/sh',
     '# Written by keyspan cloudhsm-client install.',
     `[ -e ${node} ] && [ -e ${keyspan} ] || { echo ${quoteForScript(MOVED)} >&2; exit 127; }`,
+    ...(layout.isInHome ? refuseCopy(layout) : []),
     body,
   ];
   return { content: `${lines.join('\n')}\n`, mode: 0o755 };

@@ -163,3 +163,51 @@ test('a copy of an ephemeral home starts empty beside it', MANY_STEPS, async () 
   await run(copy(at('home'), at('copy')), ...UP, '--ephemeral');
   expect(listProcesses(at('home'))).toHaveLength(3);
 });
+
+test("a shell with the original's variables can work on a copy", MANY_STEPS, async () => {
+  const at = openFolder();
+  await run(at('home'), ...UP, '--cloudhsm', '--softhsm');
+  const variables = await run(at('home'), 'env', '--tls');
+  const inShell = (script: string) => {
+    const program = `keyspan() { "$NODE" "$CLI" "$@"; }\n${variables}\n${script}`;
+    const env = { ...process.env, NODE: testedNode(), CLI: testedFile('dist/cli/keyspan.cjs') };
+    return spawnSync('bash', ['-ec', program], { env, cwd: at('.'), encoding: 'utf8' });
+  };
+  expect(inShell('cloudhsm-cli key list').status).toBe(0);
+  copy(at('home'), at('copy'));
+
+  await step('nothing falls back to the original while the copy is stopped', async () => {
+    for (const [command, reason] of [
+      ['copy/public/cloudhsm/bin/cloudhsm-cli key list', 'belongs to another home'],
+      ['keyspan pkcs11 stdio --home copy', 'No daemon is listening'],
+      ['keyspan pkcs11 forward --home copy --listen /none/socket', 'names another home'],
+    ]) {
+      expect(inShell(command).stderr).toContain(reason);
+    }
+    expect(inShell('keyspan pkcs11 show').stdout).toContain('cluster-');
+    expect(inShell('keyspan pkcs11 show --home copy').stdout).not.toContain('cluster-');
+  });
+
+  await step("env removes the original's values, and keeps the user's", async () => {
+    await run(at('copy'), ...UP);
+    const own =
+      'export HSM_USER=ann OPENSSL_ENGINES=/my/engines PATH=/my/public/cloudhsm/bin:$PATH';
+    const { stdout } = inShell(`${own}; export KEYSPAN_HOME=copy; eval "$(keyspan env)"; env`);
+    expect(stdout).not.toContain(at('home'));
+    expect(stdout).not.toContain(findHome(at('home')).runtime);
+    expect(stdout.split('\n')).toEqual(
+      expect.arrayContaining([
+        'HSM_USER=ann',
+        'OPENSSL_ENGINES=/my/engines',
+        `PATH=/my/public/cloudhsm/bin:${process.env['PATH']}`,
+      ]),
+    );
+  });
+
+  await step("a stopped home's client does not reach a copy at the same addresses", async () => {
+    await run(at('home'), 'down');
+    execFileSync('cp', ['-a', at('home'), at('successor')]);
+    await run(at('successor'), ...UP);
+    expect(inShell('cloudhsm-cli key list').status).toBe(1);
+  });
+});

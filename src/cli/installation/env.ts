@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { Option } from 'commander';
-import { readVariable } from '../../core/processes/environment.js';
+import { readVariable, type Environment } from '../../core/processes/environment.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import {
@@ -26,6 +26,7 @@ import { clusterOption, withRouting } from '../shared-options.js';
 import { EXIT, note, printJson, printRaw } from '../../terminal/output.js';
 import { isRoleToken } from '../../core/ids.js';
 import { readRoleVariables, replaceCaller } from '../../installation/role-variables.js';
+import { CLIENT_FOLDERS, leaveOtherHomes } from './other-home-variables.js';
 
 const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
 
@@ -65,9 +66,11 @@ async function env(options: EnvOptions): Promise<number> {
   const home = findHome(options.home);
   const found = await readVariables(home, options.cluster);
   const hasClient = found.status.settings?.['cloudhsm'] === true && options.cluster === undefined;
+  const others = leaveOtherHomes(home, process.env);
   const own = {
+    ...others.variables,
     ...found.variables,
-    ...(hasClient && (await readClientVariables(home))),
+    ...(hasClient && (await readClientVariables(home, { ...process.env, ...others.variables }))),
     ...(options.tls && tlsVariables(home, found.status)),
   };
   const { as } = options;
@@ -77,8 +80,8 @@ async function env(options: EnvOptions): Promise<number> {
   }
   const { variables, unset: endpoints } = routeServices(all, options, process.env);
   // a PIN of another cluster would count towards the lockout of this one's users
-  const stale =
-    options.cluster === undefined ? [] : LOGIN_VARIABLES.filter((name) => !(name in variables));
+  const logins = options.cluster === undefined ? [] : LOGIN_VARIABLES;
+  const stale = [...logins, ...others.unset].filter((name) => !(name in variables));
   const unset = [...CALLER_VARIABLES, ...endpoints, ...stale];
   if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
   else if (options.github)
@@ -100,12 +103,15 @@ function unsetVariables({ json }: EnvOptions): number {
 }
 
 /** Those of `up --cloudhsm`. The command of `run --cloudhsm` already has its own. */
-async function readClientVariables(home: Home): Promise<Record<string, string>> {
+async function readClientVariables(
+  home: Home,
+  environment: Environment,
+): Promise<Record<string, string>> {
   const { describeClient, findHomeClient } = await import('../../cloudhsm-client/ready-client.js');
   const layout = findHomeClient(home);
   const { cryptoUser } = await callOperator(home, 'Credentials');
   if (!cryptoUser || !existsSync(layout.prefix)) return {};
-  return await describeClient(layout, cryptoUser, process.env);
+  return await describeClient(layout, cryptoUser, environment);
 }
 
 /** The client's folder stays on the PATH, which must not be unset. */
@@ -113,8 +119,7 @@ function findClientVariables(): string[] {
   const prefix = readVariable('KEYSPAN_CLOUDHSM_PREFIX');
   if (prefix === undefined) return [];
   const isOwn = (name: string): boolean => readVariable(name)?.startsWith(prefix) === true;
-  const folders = ['KEYSPAN_CLOUDHSM_PREFIX', 'OPENSSL_ENGINES', 'OPENSSL_MODULES'].filter(isOwn);
-  return ['HSM_USER', 'HSM_PASSWORD', ...folders];
+  return ['HSM_USER', 'HSM_PASSWORD', ...CLIENT_FOLDERS.filter(isOwn)];
 }
 
 /**

@@ -10,6 +10,9 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { getSocketPathMaxBytes } from '../../core/network/server.js';
 import { readVariable } from '../../core/processes/environment.js';
+import { inlineSh } from '../../core/text/shell-words.js';
+import { findHome } from '../../home/find-home.js';
+import { findInheritedHome } from '../../home/inherited-home.js';
 import { reportRefusedConnections } from '../../core/network/refused-connections.js';
 import { printError, note } from '../../terminal/output.js';
 import {
@@ -67,6 +70,11 @@ export async function forwardApplications(
 }
 
 function readNamedCluster(options: RemoteOptions): Pkcs11StreamOptions {
+  const { home } = options;
+  if (options.endpoint === undefined && home !== undefined && findInheritedHome(findHome(home))) {
+    const advice = `Set the variables from ${inlineSh`keyspan env --home ${home}`} first.`;
+    throw new KeyspanError('KeyspanUsage', `KEYSPAN_ENDPOINTS names another home. ${advice}`);
+  }
   const endpoint = options.endpoint ?? readVariable('KEYSPAN_ENDPOINTS');
   if (endpoint !== undefined) return remoteCluster({ ...options, endpoint });
   const message =

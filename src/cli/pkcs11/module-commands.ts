@@ -4,6 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { isClusterId } from '../../core/ids.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { findHome } from '../../home/find-home.js';
+import { findInheritedHome } from '../../home/inherited-home.js';
 import type { ShowQuestion } from '../../core/pkcs11-libraries/module-report.js';
 import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
@@ -23,21 +24,30 @@ export async function pkcs11Show(
 ): Promise<number> {
   const isOwn = options.module === undefined;
   const library = isOwn ? (await applicationModule()).path : resolve(options.module);
-  const socket = readVariable('KEYSPAN_PKCS11_SOCKET') ?? applicationSocket(findHome(options.home));
+  const hasOtherPin = options.home !== undefined && findInheritedHome(findHome(options.home));
   const report = await examine(
     {
       kind: 'show',
       library,
-      // do not send Keyspan's PIN to another module, whose token would count it as a failed login
-      ...(isOwn && options.pin === undefined
+      // do not send Keyspan's PIN to another module or home, which would count a failed login
+      ...(isOwn && !hasOtherPin && options.pin === undefined
         ? loginFromEnvironment(options.token)
         : { pin: options.pin, token: options.token }),
     },
-    isOwn ? { KEYSPAN_PKCS11_SOCKET: socket } : {},
+    isOwn ? chooseSocket(options.home) : {},
   );
   if (options.json) printJson(report);
   else print(moduleText(report));
   return EXIT.ok;
+}
+
+/** Returns the variables that lead the module to the daemon. `--home` overrides the shell's. */
+function chooseSocket(home: string | undefined): Record<string, string> {
+  if (home !== undefined) {
+    return { KEYSPAN_PKCS11_SOCKET: applicationSocket(findHome(home)), KEYSPAN_PKCS11_ADDRESS: '' };
+  }
+  const socket = readVariable('KEYSPAN_PKCS11_SOCKET') ?? applicationSocket(findHome());
+  return { KEYSPAN_PKCS11_SOCKET: socket };
 }
 
 /** KEYSPAN_P11_PIN is for KEYSPAN_P11_TOKEN, but an HSM user may exist in several clusters. */

@@ -32,7 +32,7 @@ const STANDARD: Ends = { input: process.stdin, output: process.stdout };
 
 /**
  * Connects to the given ENIs, or else with the client folder. Without either, it tries the local
- * daemon and then the ENIs in the environment.
+ * daemon and then, unless `home` is given, the ENIs in the environment.
  * @throws KeyspanError KeyspanConnection if nothing responds, KeyspanUsage, KeyspanConfig
  */
 export async function pipeApplication(
@@ -49,7 +49,7 @@ export async function pipeApplication(
   } catch (error) {
     const elsewhere = readVariable('KEYSPAN_ENDPOINTS');
     const isAbsent = isKeyspanError(error) && error.code === 'KeyspanConnection';
-    if (!isAbsent || elsewhere === undefined) throw error;
+    if (!isAbsent || elsewhere === undefined || options.home !== undefined) throw error;
     await pipeRemote({ ...options, endpoint: elsewhere }, ends);
   }
 }
