@@ -75,6 +75,8 @@ export const HSM_LIMITS = {
   home_disk_reserve_bytes: 8 << 20,
   start_disk_reserve_bytes: 256 << 10,
   hsm_inventory_page_max: 2_000,
+  /** the proofs that one page may compute, because requests wait behind it */
+  hsm_inventory_proofs_max: 200,
   request_id_max_chars: 64,
   // supervision of HSM processes
   /** how often the daemon checks an HSM's process */

@@ -95,6 +95,17 @@ test.each([1, 5, 7])('an inventory keeps to a limit of %i', async (limit) => {
   expect(copies.map(({ id }) => id)).toEqual(ids.toSorted());
 });
 
+test('an inventory proves only a few copies for each page', async () => {
+  const { hsm_inventory_proofs_max } = LIMITS;
+  Object.assign(LIMITS, { hsm_inventory_proofs_max: 2 });
+  onTestFinished(() => void Object.assign(LIMITS, { hsm_inventory_proofs_max }));
+  const entries = ids.flatMap((id) => hsm.device.member.keyring.get(id) ?? []);
+  for (const entry of entries) entry.proof = 'due';
+  await askAs('app_user')('inventory', { after: '', limit: 1_000 });
+  expect(entries.filter(({ proof }) => proof === 'good')).toHaveLength(2);
+  expect(await listCopies()).toEqual(ids.toSorted());
+});
+
 test('a backup gets every key that the HSM has', async () => {
   const held = ids.slice(0, 30);
   const keys = await readMaskedKeys([member], [newHsmKeyId(), ...held, newHsmKeyId()]);

@@ -17,7 +17,8 @@ export function inventory(
 ): HsmResults['inventory'] {
   const { keyring, secrets } = hsm.member;
   const next = [...keyring.idsAfter(after, limit + 1), ...secrets.idsAfter(after, limit + 1)];
-  const ids = next.sort().slice(0, limit);
+  const wanted = next.sort().slice(0, limit);
+  const ids = recorded ? wanted : limitProofs(hsm, wanted);
   const copies = ids.flatMap((id) => describeCopy(hsm, id, recorded) ?? []);
   const { items, more: isCut } = takePage(copies, limit);
   // packing saves time at a start, and in long lists
@@ -25,9 +26,16 @@ export function inventory(
   return {
     ...(shouldPack ? pack(items) : { items }),
     last: (isCut ? items.at(-1)?.id : ids.at(-1)) ?? '',
-    more: isCut || next.length > limit,
+    more: isCut || next.length > ids.length,
     version: `${hsm.identity.boot} ${keyring.changes + secrets.changes}`,
   };
+}
+
+/** Ends a page early if too many of its copies have not been proved yet. */
+function limitProofs(hsm: Hsm, ids: readonly HsmKeyId[]): readonly HsmKeyId[] {
+  const unproven = ids.filter((id) => hsm.member.keyring.get(id)?.proof === 'due');
+  const surplus = unproven[LIMITS.hsm_inventory_proofs_max];
+  return surplus === undefined ? ids : ids.slice(0, ids.indexOf(surplus));
 }
 
 /** @returns undefined if the manifest lists a key that the token lacks */
