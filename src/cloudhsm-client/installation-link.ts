@@ -54,7 +54,7 @@ export class InstallationLink {
     this.#endpoint = this.folder?.tunnel ?? endpoint ?? record.endpoint;
   }
 
-  /** Whether the client is inside a stopped home. A copy of it may be listening at its addresses. */
+  /** Whether the client is inside a stopped home. A copy may be listening at its addresses. */
   get isInStoppedHome(): boolean {
     return (
       this.#home !== undefined && this.#layout.isInHome && !existsSync(this.#home.daemonRecord)

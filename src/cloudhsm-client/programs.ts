@@ -61,7 +61,7 @@ const MOVED = 'Keyspan or Node.js has moved. Run keyspan cloudhsm-client install
 
 const COPIED = 'This client belongs to another home. Start this copy with keyspan up --cloudhsm.';
 
-/** Lines that end a script in a copy of the home, because it would still run the original's tool. */
+/** Lines that end a script in a copy of the home, where it would run the original's tool. */
 const refuseCopy = (layout: Layout): string[] => [
   `record=\${0%/*}/../${RECORD_FILE}`,
   `if [ -e "$record" ] && ! [ "$record" -ef ${quoteForScript(layout.path(RECORD_FILE))} ]; then`,

@@ -262,6 +262,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   if (lacking.length > 0 && settings.serial !== null) {
     log.warn({ lacking }, 'the HSM must join before it serves');
   }
+  if (hsm.isLarge) remover.indexSome(Infinity);
   const service = new Service({ hsm, log });
   reportRefusedConnections((message) => log.warn({}, message));
   let { socket } = settings;

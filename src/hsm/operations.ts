@@ -126,9 +126,9 @@ const ANONYMOUS: { readonly [Op in AnonymousOperation]: AnonymousHandler<Op> } =
 const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = {
   handover: joining.handover,
   backup: joining.backup,
-  'token-check': (hsm, _, { repairsMounts }) => {
+  'token-check': async (hsm, _, { repairsMounts }) => {
     if (repairsMounts) hsm.partitions?.discardDamaged();
-    const damage = [...hsm.findDamage(), ...(hsm.partitions?.findDamage() ?? [])];
+    const damage = [...(await hsm.scanForDamage()), ...(hsm.partitions?.findDamage() ?? [])];
     return { damage: damage.slice(0, LIMITS.check_keys_listed_max) };
   },
   'backup-keys': keys.backupKeys,

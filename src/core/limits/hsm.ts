@@ -74,6 +74,10 @@ export const HSM_LIMITS = {
   /** free space for a new home: enough for the tokens, keys and logs of the first few hours */
   home_disk_reserve_bytes: 8 << 20,
   start_disk_reserve_bytes: 256 << 10,
+  /** an HSM with more keys reads them all before it serves, even if it has a manifest */
+  hsm_unread_keys_max: 15_000,
+  /** the files that an HSM checks for damage before it turns to its requests again */
+  token_check_batch_files: 1_000,
   hsm_inventory_page_max: 2_000,
   /** the proofs that one page may compute, because requests wait behind it */
   hsm_inventory_proofs_max: 200,

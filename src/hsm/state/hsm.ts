@@ -249,10 +249,18 @@ export class Hsm {
     this.loadMember(masking, manifest);
     const lacking = MEMBER_METADATA.filter((name) => !this.member.metadata.get(name));
     if (!this.hasApplianceUser) lacking.push('appliance user');
-    if (manifest) return lacking;
+    if (manifest && !this.isLarge) return lacking;
+    this.member.keyring.listSome(Infinity);
+    this.member.dataListing.readSome(Infinity);
     if (!this.hasSoundMasking()) lacking.push(MASKING_KEYS);
     if (!hasWorkingIdentity(this.token)) lacking.push('identity');
     return lacking;
+  }
+
+  /** Whether reading the token on demand would make requests wait for seconds. */
+  get isLarge(): boolean {
+    if (!this.#member) return false;
+    return this.#member.keyring.size + this.#member.secrets.size > LIMITS.hsm_unread_keys_max;
   }
 
   /** Whether the token was unchanged since a clean stop when this process loaded it. */
@@ -282,11 +290,16 @@ export class Hsm {
     this.token.afterWrite = () => files.noteWrite();
   }
 
+  /** Like `findDamage`, but serves requests while it goes through the files. */
+  async scanForDamage(): Promise<string[]> {
+    return this.findDamage(await this.#files?.findSuspects());
+  }
+
   /** Describes the damage to the token since it was loaded. A restart repairs it. */
-  findDamage(): string[] {
+  findDamage(suspects?: ReadonlySet<string>): string[] {
     const { metadata, users, secrets, keyring } = this.member;
     const objects = OWN_KEYS + metadata.size + users.size + secrets.size + keyring.objectCount;
-    const damage = this.#files?.findDamage(objects) ?? [];
+    const damage = this.#files?.findDamage(objects, suspects) ?? [];
     if (damage.length > 0 || this.hasSoundMasking()) return damage;
     return ['the masking keys are damaged'];
   }

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 import { monotonic } from '../../core/clock.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
@@ -55,15 +56,29 @@ export class TokenFiles {
     }
   }
 
+  /** Lists the files that have changed or are gone. Other work runs between batches. */
+  async findSuspects(): Promise<Set<string>> {
+    const suspects = new Set<string>();
+    let checked = 0;
+    for (const [name, signature] of this.#known) {
+      if (this.#signature(name) !== signature) suspects.add(name);
+      checked += 1;
+      if (checked % LIMITS.token_check_batch_files === 0) await setImmediate();
+    }
+    return suspects;
+  }
+
   /**
    * Describes the damage. It stays on the list until the token is opened again.
    * @param objects how many objects the token must have at least
+   * @param suspects the result of `findSuspects`, if only those files need to be compared again
    */
-  findDamage(objects: number): string[] {
+  findDamage(objects: number, suspects?: ReadonlySet<string>): string[] {
     const names = this.#list();
     const present = new Set(names);
     for (const [name, signature] of this.#known) {
       if (present.has(name)) {
+        if (suspects && !suspects.has(name)) continue;
         if (this.#signature(name) !== signature) this.#damage.add(`file ${name} was changed`);
       } else if (!isObjectFile(name) || present.has(toLockFile(name))) {
         this.#damage.add(`file ${name} is missing`);

@@ -1,5 +1,6 @@
 import { copyFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
 import { CKO } from '../../../src/core/pkcs11.js';
 import { InProcessHsm } from '../../support/hsm/in-process-hsm.js';
 import {
@@ -27,6 +28,17 @@ test('an HSM with damaged masking keys is no member', async () => {
     copyFileSync(backup, path);
     expect(fixture.restart()).toBe(true);
   }
+});
+
+test('a large token is read before the HSM serves, even after a clean stop', async () => {
+  const { hsm_unread_keys_max } = LIMITS;
+  Object.assign(LIMITS, { hsm_unread_keys_max: -1 });
+  onTestFinished(() => void Object.assign(LIMITS, { hsm_unread_keys_max }));
+  using fixture = await InProcessHsm.founded();
+  const notes = fixture.device.notes();
+  expect(fixture.restart({ fingerprint: '', ...notes })).toBe(true);
+  const { keyring, dataListing } = fixture.device.member;
+  expect([keyring.listSome(0), dataListing.readSome(0)]).toEqual([false, false]);
 });
 
 test('after a clean stop the masking keys are loaded on first use', async () => {

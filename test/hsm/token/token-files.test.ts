@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
 import { createData, destroyObject } from '../../../src/hsm/token/objects.js';
 import type { Handle } from '../../../src/hsm/token/token.js';
 import { TokenFiles } from '../../../src/hsm/token/token-files.js';
@@ -38,6 +39,23 @@ test('changed and missing files are named', () => {
     'file token.object was changed',
   ];
   expect(files.findDamage(2).sort()).toEqual(expected.sort());
+});
+
+test('other work goes on during a scan, and is not taken for damage', async () => {
+  const { token_check_batch_files } = LIMITS;
+  Object.assign(LIMITS, { token_check_batch_files: 1 });
+  onTestFinished(() => void Object.assign(LIMITS, { token_check_batch_files }));
+  using fixture = TokenFixture.ready();
+  write(fixture);
+  const [damaged = ''] = objectFiles(fixture.directory);
+  const doomed = write(fixture);
+  const files = new TokenFiles(fixture.directory);
+  truncate(damaged, 0.9);
+
+  setImmediate(() => destroyObject(fixture.token, doomed));
+  const suspects = await files.findSuspects();
+  expect(objectFiles(fixture.directory)).toEqual([damaged]);
+  expect(files.findDamage(1, suspects)).toEqual([`file ${basename(damaged)} was changed`]);
 });
 
 test('an object that is lost together with its lock file is found by counting', () => {
