@@ -15,7 +15,7 @@ import { markPremature } from '../../core/tasks/required-waits.js';
 import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
-import { getFamily } from '../records/cluster.js';
+import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import { isActivated, shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -30,6 +30,8 @@ import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 export interface CloudHsmConnectorOptions {
   /** the clusters in the CloudHSM API, excluding deleted ones */
   readonly clusters: () => readonly RunningCluster[];
+  /** finds the record of an existing or recently deleted cluster */
+  readonly findRecord: (cluster: string) => Promise<ClusterRecord | undefined>;
   /** finds the cluster that a backup was taken of */
   readonly findBackupSource: (backup: string) => string | undefined;
   readonly placement: () => Promise<Placement>;
@@ -116,11 +118,15 @@ export class CloudHsmConnector
       return;
     }
     this.#requireZones(cluster);
-    if (former && !this.#isRelated(cluster, former)) {
+    if (former && !(await this.#isRelated(cluster, { ...store, place: former }))) {
       throw refusal('NotRelated', `${cluster.id} shares no backups with ${former.cluster}.`);
     }
     requireTrustAnchor(cluster, place);
-    this.#requireFree(cluster, store);
+    await this.#requireFree(cluster, store);
+  }
+
+  findFamily(store: Store): string | undefined {
+    return this.find(store)?.record.family ?? undefined;
   }
 
   /** @throws ConnectionFailure */
@@ -147,7 +153,11 @@ export class CloudHsmConnector
       }
       this.#requireZones(cluster);
     };
-    return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate });
+    // a key store stays connected when its cluster is deleted
+    const checkDestroy = (): void => {
+      if (!this.#options.clusters().includes(cluster)) throw unavailableError('cluster-gone');
+    };
+    return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate, checkDestroy });
   }
 
   /** Requires enough zones that have an active HSM according to DescribeClusters. */
@@ -164,20 +174,26 @@ export class CloudHsmConnector
     throw hasZones('ACTIVE', 'CREATE_IN_PROGRESS') ? markPremature(error) : error;
   }
 
-  /** Whether two clusters share a backup history, and therefore a certificate. */
-  #isRelated({ id, record }: RunningCluster, former: CloudHsmLocation): boolean {
-    if (id === former.cluster || getFamily(record) === former.cluster) return true;
-    // the former cluster may be deleted, and its family with it
-    if (this.#options.findBackupSource(record.sourceBackupId ?? '') === former.cluster) return true;
-    const before = this.#options.clusters().find((one) => one.id === former.cluster);
-    return before !== undefined && getFamily(before.record) === getFamily(record);
+  /** Whether a cluster shares a backup history with a key store's cluster. */
+  async #isRelated({ record }: RunningCluster, { place, family }: Store): Promise<boolean> {
+    if (getFamily(record) === (family ?? place.cluster)) return true;
+    // a key store from an earlier release does not know its family
+    const known = await this.#options.findRecord(place.cluster);
+    if (known) return getFamily(known) === getFamily(record);
+    return this.#options.findBackupSource(record.sourceBackupId ?? '') === place.cluster;
   }
 
   /**
    * Rejects a cluster if it, or a related cluster, is used by another key store or by KMS itself.
    */
-  #requireFree(cluster: RunningCluster, { others }: KeyStoreCheck<CloudHsmLocation>): void {
-    const taken = others.some(({ place }) => this.#isRelated(cluster, place));
+  async #requireFree(
+    cluster: RunningCluster,
+    { others, step }: KeyStoreCheck<CloudHsmLocation>,
+  ): Promise<void> {
+    // earlier releases let a second key store join the family of a deleted cluster, and it may stay
+    const rivals = step === 'update' ? others.filter((other) => this.find(other)) : others;
+    const related = await Promise.all(rivals.map((other) => this.#isRelated(cluster, other)));
+    const taken = related.includes(true);
     const own = this.#options.clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys);
     const isOwn = own.some(({ record }) => getFamily(record) === getFamily(cluster.record));
     if (!taken && !isOwn) return;

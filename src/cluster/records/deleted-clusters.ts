@@ -1,4 +1,4 @@
-// Deleted clusters, which DescribeClusters still lists for a while. Nothing else knows them.
+// Deleted clusters, which DescribeClusters still lists for a while.
 import { LIMITS } from '../../core/limits.js';
 import { divideWrites } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -11,6 +11,15 @@ const deletedAt = ({ dueMs }: ClusterRecord): number => dueMs ?? 0;
 
 const readRecords = async (store: Store): Promise<ClusterRecord[]> =>
   (await readAll(store, KEYSPACE.deletedClusters)).map(({ value }) => decodeCluster(value));
+
+/** Finds a deleted cluster's last record, even if it is no longer listed. */
+export async function findDeletedCluster(
+  store: Store,
+  id: string,
+): Promise<ClusterRecord | undefined> {
+  const entry = await store.get(KEYSPACE.deletedClusters + id);
+  return entry && decodeCluster(entry.value);
+}
 
 /** Keeps the last record of a cluster. The oldest records make room for it. */
 export async function keepDeletedCluster(store: Store, record: ClusterRecord): Promise<void> {

@@ -56,6 +56,8 @@ interface ClusterVaultOptions extends VaultReaderOptions {
   readonly watermarkAt: (revision: number) => number;
   /** throws if no key may be created at the moment */
   readonly checkCreate?: () => void;
+  /** throws if no key can be destroyed any more */
+  readonly checkDestroy?: () => void;
 }
 
 /** The leader's vault, which also creates and destroys keys. */
@@ -191,6 +193,7 @@ export class ClusterVault
   }
 
   async destroyKey(key: HsmKeyId): Promise<CommitPart> {
+    this.options.checkDestroy?.();
     await this.options.ledger.refresh();
     return this.options.ledger.tombstone(key);
   }

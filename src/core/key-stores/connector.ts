@@ -32,6 +32,11 @@ export interface KeyStore<P extends KeyStoreLocation = KeyStoreLocation> {
   readonly account: string;
   readonly region: string;
   readonly place: P;
+  /**
+   * the first cluster in the family of a restored cluster. It identifies the relatives once the key
+   * store's cluster is deleted. Keyspan 0.12.0 and earlier did not store it
+   */
+  readonly family?: string | undefined;
 }
 
 /** The password of `kmsuser`, or the secret access key for a proxy. */
@@ -81,6 +86,8 @@ export interface KeyStoreConnector<
    * @throws KeyspanError with the code of the AWS exception that the KMS caller receives
    */
   check(store: KeyStoreCheck<P>): Promise<void>;
+  /** Finds the `family` to store for a key store at this location. */
+  findFamily?(store: KeyStore<P>): string | undefined;
   /**
    * Connects a key store. The returned vault has the key store's id.
    * @throws ConnectionFailure

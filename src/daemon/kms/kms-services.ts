@@ -1,5 +1,6 @@
 import type { ClusterSet, ServedClusters } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
+import { findDeletedCluster } from '../../cluster/records/deleted-clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import { unavailableError } from '../../core/errors/unavailable.js';
 import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
@@ -119,6 +120,8 @@ export async function openKmsServices(
 ): Promise<LeaderServices> {
   const cloudHsm = new CloudHsmConnector({
     clusters: () => hsms.control.present(),
+    findRecord: async (id) =>
+      hsms.clusters.get(id)?.record ?? (await findDeletedCluster(context.store, id)),
     findBackupSource: (id) => hsms.backups.find(id)?.cluster,
     placement: hsms.networks.placement,
     steady: context.steady,

@@ -2,7 +2,11 @@ import { equalConstantTime, wipe } from '../../../core/bytes.js';
 import { joinParts } from '../../../core/commit.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { newKeyStoreId } from '../../../core/ids.js';
-import type { KeyStoreCheck, KeyStoreLocation } from '../../../core/key-stores/connector.js';
+import type {
+  KeyStore,
+  KeyStoreCheck,
+  KeyStoreLocation,
+} from '../../../core/key-stores/connector.js';
 import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { QuotaItem } from '../../../store/quotas.js';
@@ -114,7 +118,18 @@ async function create(
   const secrets = [connections.seal(secret, { path })];
   const createdAt = simulatedSeconds(kms.clock);
   const connection = 'DISCONNECTED';
-  const store = { id, account, region, name, place, createdAt, connection, secrets } as const;
+  const family = findFamily(kms, { id, account, region, place });
+  const store = {
+    id,
+    account,
+    region,
+    name,
+    place,
+    family,
+    createdAt,
+    connection,
+    secrets,
+  } as const;
   const response = { CustomKeyStoreId: id };
   await records.quotas.add(storeQuota(kms, caller, path), (turn) =>
     records.change(call, joinParts(createKeyStorePart(store, path), turn), response),
@@ -159,6 +174,9 @@ async function check(kms: KmsContext, store: Omit<KeyStoreCheck, 'others'>): Pro
     .filter((other) => other.id !== store.id && other.place.type === type);
   await kms.connections.connector(type).check({ ...store, others });
 }
+
+const findFamily = ({ connections }: KmsContext, store: KeyStore): string | undefined =>
+  connections.connector(store.place.type).findFamily?.(store);
 
 /** AWS's quota of key stores per account and region. */
 function storeQuota(kms: KmsContext, caller: KmsCaller, path: string): QuotaItem {
@@ -285,7 +303,8 @@ async function update(
     const secrets = secret ? [kms.connections.seal(secret, store)] : store.secrets;
     const isRotated = params.XksProxyAuthenticationCredential !== undefined;
     const credentialAt = isRotated ? simulatedSeconds(kms.clock) : store.credentialAt;
-    const changes = { name, place, secrets, credentialAt };
+    const family = findFamily(kms, { ...store, place }) ?? store.family;
+    const changes = { name, place, family, secrets, credentialAt };
     const turn = await kms.records.quotas.guard();
     await kms.records.change(call, joinParts(changeKeyStorePart(store, changes), turn));
     call.eventData = buildKeyStoreEventData(changes);

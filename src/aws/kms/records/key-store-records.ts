@@ -23,9 +23,9 @@ import { decodeValue, encodeValue, omitUndefined } from '../../../store/value.js
 
 /**
  * The record of a custom key store. Version 2 has added `ca` and `credentialAt`, and is written
- * only with one of them.
+ * only with one of them. The same goes for version 3 and `family`.
  */
-const VERSIONS = [1, 2] as const;
+const VERSIONS = [1, 2, 3] as const;
 
 const given = text({ max: 256 });
 const record = object({
@@ -47,6 +47,7 @@ const record = object({
   /** why connecting failed */
   failure: optional(oneOf(...CONNECTION_ERRORS)),
   cloudHsm: optional(object({ cluster: given, trustAnchor: text({ max: 5_000 }) })),
+  family: optional(given),
   proxy: optional(
     object({
       connectivity: oneOf('PUBLIC_ENDPOINT', 'VPC_ENDPOINT_SERVICE'),
@@ -63,7 +64,8 @@ const record = object({
 });
 type KeyStoreFields = Omit<Infer<typeof record>, 'v'>;
 
-export interface KeyStoreRecord extends KeyStore, Omit<KeyStoreFields, 'cloudHsm' | 'proxy'> {}
+export interface KeyStoreRecord
+  extends KeyStore, Omit<KeyStoreFields, 'cloudHsm' | 'proxy' | 'family'> {}
 export type ConnectionState = KeyStoreRecord['connection'];
 
 export interface StoredKeyStore extends KeyStoreRecord {
@@ -78,9 +80,14 @@ export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
   const fields = { id: store.id, account, region, name, createdAt, connection, dueMs, failure };
   const { type, ...place } = store.place;
   const of = { [type === 'AWS_CLOUDHSM' ? 'cloudHsm' : 'proxy']: omitUndefined(place) };
-  const { credentialAt } = store;
-  const isNewer = credentialAt !== undefined || ('ca' in place && place.ca !== undefined);
-  return encodeValue(isNewer ? 2 : 1, omitUndefined({ ...fields, credentialAt, ...of, secrets }));
+  const { credentialAt, family } = store;
+  const stored = omitUndefined({ ...fields, credentialAt, family, ...of, secrets });
+  return encodeValue(chooseVersion(store), stored);
+}
+
+function chooseVersion({ family, credentialAt, place }: KeyStoreRecord): number {
+  if (family !== undefined) return 3;
+  return credentialAt !== undefined || ('ca' in place && place.ca !== undefined) ? 2 : 1;
 }
 
 /** Whether two descriptions refer to the same location, ignoring undefined fields. */
