@@ -1,5 +1,6 @@
 import { asBuffer } from '../core/bytes.js';
 import type { CommitPart, Write } from '../core/commit.js';
+import type { ClusterId } from '../core/ids.js';
 import { KEYSPACE } from './keyspace.js';
 import { currentRevision } from './revision.js';
 import { waitForAllCaches, WatchCache, type WatchCacheOptions } from './watch-cache.js';
@@ -99,10 +100,17 @@ export function differences(earlier: StateImage, present: StateImage): EntryChan
 const isSame = (one: ImageEntry, other: ImageEntry): boolean =>
   one.modRevision === other.modRevision || asBuffer(one.value).equals(other.value);
 
-/** Whether a restore reverts this entry. Other entries are only read during a restore. */
-export const isRestored = ({ earlier, present }: EntryChange): boolean => {
+/**
+ * Whether a restore reverts this entry. Other entries are only read during a restore.
+ * @param clusters the clusters whose users are restored, and with them their stored passwords
+ */
+export const isRestored = (
+  { earlier, present }: EntryChange,
+  clusters: readonly ClusterId[] = [],
+): boolean => {
   const key = (earlier ?? present)?.key ?? '';
-  return RESTORED_PREFIXES.some((prefix) => key.startsWith(prefix));
+  const prefixes = [...RESTORED_PREFIXES, ...clusters.map(KEYSPACE.userSecrets)];
+  return prefixes.some((prefix) => key.startsWith(prefix));
 };
 
 /**

@@ -27,6 +27,7 @@ import { listActiveHsms, TestHsm } from './test-hsm.js';
 import { TestScope, type Runner, type TestKind } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
 import { note } from '../terminal/output.js';
+import { listMaterialWarnings } from '../terminal/restore-warnings.js';
 import { findJestTest } from './jest-test.js';
 import { warnOfUnwatched } from './test-warnings.js';
 
@@ -330,7 +331,11 @@ export class Keyspan implements AsyncDisposable {
   /** Restores what a snapshot contains. Keys that were destroyed in the meantime work again. */
   async restore(snapshot: Pick<InstallationSnapshot, 'id'>): Promise<void> {
     await this.#test?.claim();
-    await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
+    const restored = await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
+    for (const warning of listMaterialWarnings(restored)) {
+      if (this.#test) this.#test.warn(warning);
+      else note(warning);
+    }
   }
 
   /**

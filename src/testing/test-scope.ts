@@ -107,7 +107,7 @@ export class TestScope {
     const run = async (): Promise<void> => {
       if (this.#runner.undone?.has(this.id)) return;
       if (step.clearFaults) await this.warnOfIdleFaults();
-      await takeStep(this.#home, this.id, step);
+      for (const warning of await takeStep(this.#home, this.id, step)) this.warn(warning);
     };
     this.#undo.push({ run, step });
     await this.#sendSteps();

@@ -3,6 +3,7 @@ import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../installation/operator-client.js';
 import type { Orphan, UndoStep } from '../protocol/keyspan/test-actions.js';
+import { listMaterialWarnings } from '../terminal/restore-warnings.js';
 import { startHsms } from './test-hsm.js';
 
 /** A fault, or an HSM that is down, would make the other steps fail. */
@@ -12,14 +13,19 @@ const rank = (step: UndoStep = {}): number => (step.clearFaults ? 0 : step.start
 export const orderUndo = <T>(all: readonly T[], getStep: (undo: T) => UndoStep | undefined): T[] =>
   all.toReversed().sort((a, b) => rank(getStep(a)) - rank(getStep(b)));
 
-/** @param test the id of the test that the step belongs to */
-export async function takeStep(home: Home, test: number, step: UndoStep): Promise<void> {
+/**
+ * @param test the id of the test that the step belongs to
+ * @returns warnings about what could not be undone
+ */
+export async function takeStep(home: Home, test: number, step: UndoStep): Promise<string[]> {
   const { clockOffsetMs, restoreSnapshot, deleteSnapshot } = step;
   if (step.clearFaults) await callOperator(home, 'FaultClear', { test });
   if (step.startHsms) await startHsms(home, step.startHsms);
   if (clockOffsetMs !== undefined) await setClockOffset(home, clockOffsetMs);
-  if (restoreSnapshot) await callLongRunning(home, 'SnapshotRestore', { id: restoreSnapshot });
+  const restored =
+    restoreSnapshot && (await callLongRunning(home, 'SnapshotRestore', { id: restoreSnapshot }));
   if (deleteSnapshot) await deleteUnlessGone(home, deleteSnapshot);
+  return restored ? listMaterialWarnings(restored) : [];
 }
 
 /**
@@ -61,7 +67,10 @@ async function undoOrphan(home: Home, orphan: Orphan): Promise<string[]> {
       warn("Its snapshot was not restored, because that might undo other clients' changes.");
       continue;
     }
-    await takeStep(home, id, step).catch(({ message }: Error) => warn(message));
+    await takeStep(home, id, step).then(
+      (more) => warnings.push(...more),
+      ({ message }: Error) => warn(message),
+    );
   }
   return warnings;
 }

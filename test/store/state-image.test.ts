@@ -43,6 +43,7 @@ const STAYING_PREFIXES = [
   'removed-hsm/',
   'former-hsm/',
   'hsm-secret/',
+  // except for the clusters whose users are restored
   'user-secret/',
   'user-table/',
   'lease/',

@@ -4,7 +4,7 @@ import { isActivated } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { waitForAnyHsm } from '../../cluster/sessions/wait-for-hsm.js';
-import { KeyRestore } from '../../cluster/control-plane/key-restore.js';
+import type { KeyRestore } from '../../cluster/control-plane/key-restore.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import type { Sealer } from '../../store/sealed.js';
 import { listRevivedKeys } from './revived-keys.js';
@@ -27,7 +27,14 @@ import {
   type StateImage,
 } from '../../store/state-image.js';
 import type { Store } from '../../store/store.js';
-import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
+import { beginKeyRestore } from './cluster-restores.js';
+import {
+  clustersOfKeyStores,
+  findMovedKeys,
+  listKeysWithoutMaterial,
+  listStoreMaterials,
+  requireKeyStores,
+} from './key-stores.js';
 import { classifyChange, type RestoreGuard } from './restore-guard.js';
 import { findChanges, restoreRecords } from './restore-records.js';
 
@@ -48,6 +55,15 @@ interface TakenSnapshot extends SnapshotStatus {
   readonly clusters: readonly SavedCluster[];
   /** lets the HSMs and S3 delete the keys and files that they keep for this snapshot */
   readonly release: () => void;
+}
+
+/** The clusters at the time of a restore. */
+interface PresentClusters {
+  readonly serving: readonly RunningCluster[];
+  /** the clusters of key stores */
+  readonly connected: ReadonlySet<string>;
+  /** by cluster, the materials of a key store that has moved there */
+  readonly movedKeys: ReadonlyMap<string, SavedCluster['keys']>;
 }
 
 /**
@@ -186,12 +202,12 @@ export class InstallationSnapshots implements AsyncDisposable {
 
   async #read(): Promise<StateImage> {
     this.#mirror ??= this.#openMirror();
-    const ledgers = this.#options.clusters().map(({ id }) => KEYSPACE.ledger(id));
+    const clusters = this.#options.clusters();
     const prefixes = [
       ...RESTORED_PREFIXES,
       ...NETWORK_PREFIXES,
       KEYSPACE.allKmsKeyStores,
-      ...ledgers,
+      ...clusters.flatMap(({ id }) => [KEYSPACE.ledger(id), KEYSPACE.userSecrets(id)]),
     ];
     return await (await this.#mirror).read(prefixes);
   }
@@ -202,40 +218,50 @@ export class InstallationSnapshots implements AsyncDisposable {
    */
   restore(id: string): Promise<RestoredSnapshot> {
     return this.#turns.run(async () => {
-      const { created, image, clusters } = this.#find(id);
+      const snapshot = this.#find(id);
+      const { created, image, clusters } = snapshot;
       const serving = await this.#servingClusters(clusters);
-      const present = new Map(serving.map((one) => [one.id, one]));
-      const saved = clusters.flatMap((one) => {
-        const cluster = present.get(one.id);
-        return cluster ? [{ ...one, cluster }] : [];
-      });
       const now = await this.#readForRestore(id);
       requireKeyStores(image, now);
       const revived = listRevivedKeys({ earlier: image, present: now }, this.#options.sealer);
       this.#options.kms.forget();
-      await this.#takeBack({ id, image }, saved, clustersOfKeyStores(now));
-      await Promise.all(saved.map(({ cluster }) => cluster.waitForDiscards()));
+      const materials = listStoreMaterials(image, now);
+      const movedKeys = findMovedKeys(materials, clusters);
+      await this.#takeBack(snapshot, { serving, movedKeys, connected: clustersOfKeyStores(now) });
       // the files of newer objects
       (await this.#options.s3.load()).sweep();
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
-      return { id, created, ...(revived.length > 0 && { revivedAccessKeys: revived }) };
+      const lost = listKeysWithoutMaterial(materials, this.#options.clusters());
+      return {
+        id,
+        created,
+        ...(revived.length > 0 && { revivedAccessKeys: revived }),
+        ...(lost.length > 0 && { keysWithoutMaterial: lost }),
+      };
     });
   }
 
-  /** @param connected the clusters of key stores */
   async #takeBack(
-    { id: snapshot, image: earlier }: Pick<TakenSnapshot, 'id' | 'image'>,
-    saved: readonly (SavedCluster & { readonly cluster: RunningCluster })[],
-    connected: ReadonlySet<string>,
+    { id: snapshot, image: earlier, clusters }: TakenSnapshot,
+    { serving, connected, movedKeys }: PresentClusters,
   ): Promise<void> {
-    const keys = new Map<ClusterId, KeyRestore>(
-      saved.map((one) => [one.id, new KeyRestore(one.cluster, one.keys)]),
-    );
+    const saved = clusters.flatMap((contents) => {
+      const cluster = serving.find(({ id }) => id === contents.id);
+      return cluster ? [{ ...contents, cluster }] : [];
+    });
+    const keys = new Map<ClusterId, KeyRestore>();
     const leaves: (() => void)[] = [];
     try {
-      for (const { cluster } of saved) leaves.push(cluster.gate.enter());
+      for (const cluster of serving) {
+        const own = saved.find(({ id }) => id === cluster.id)?.keys;
+        const moved = cluster.gate.isClosed ? undefined : movedKeys.get(cluster.id);
+        if (!own && !moved) continue;
+        leaves.push(cluster.gate.enter());
+        keys.set(cluster.id, await beginKeyRestore(cluster, { own, moved }));
+      }
       const { store, kms } = this.#options;
-      const records = { store, earlier, keys, read: () => this.#readForRestore(snapshot) };
+      const read = (): Promise<StateImage> => this.#readForRestore(snapshot);
+      const records = { store, earlier, keys, read, clusters: saved.map(({ id }) => id) };
       // copying keys takes time, and user changes are blocked during the commit
       await findChanges(records);
       /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */
@@ -256,6 +282,7 @@ export class InstallationSnapshots implements AsyncDisposable {
       for (const restore of keys.values()) restore[Symbol.dispose]();
       for (const leave of leaves) leave();
     }
+    await Promise.all(saved.map(({ cluster }) => cluster.waitForDiscards()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

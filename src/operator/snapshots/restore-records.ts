@@ -22,6 +22,8 @@ interface RecordsToRestore {
   readonly read: () => Promise<StateImage>;
   readonly earlier: StateImage;
   readonly keys: ReadonlyMap<ClusterId, KeyRestore>;
+  /** the clusters whose users are restored */
+  readonly clusters: readonly ClusterId[];
 }
 
 /** What differs from the snapshot. */
@@ -54,7 +56,12 @@ export async function restoreRecords(
 }
 
 /** Finds what differs now, and copies deleted keys to the HSMs again. */
-export async function findChanges({ read, earlier, keys }: RecordsToRestore): Promise<Changes> {
+export async function findChanges({
+  read,
+  earlier,
+  keys,
+  clusters,
+}: RecordsToRestore): Promise<Changes> {
   const present = await read();
   const changed: Changes['keys'][number][] = [];
   for (const [cluster, restore] of keys) {
@@ -62,7 +69,9 @@ export async function findChanges({ read, earlier, keys }: RecordsToRestore): Pr
     await restore.prepare(deleted);
     for (const id of [...added, ...deleted]) changed.push({ restore, id });
   }
-  const entries = differences(earlier, present).filter(isRestored).map(keepRewound);
+  const entries = differences(earlier, present)
+    .filter((change) => isRestored(change, clusters))
+    .map(keepRewound);
   return { entries, networks: await findNetworkChanges(earlier, present), keys: changed };
 }
 

@@ -295,6 +295,13 @@ export interface RevivedAccessKey {
 export interface RestoredSnapshot extends SnapshotStatus {
   /** the access keys that were deleted or inactive, and work again; absent if there are none */
   readonly revivedAccessKeys?: readonly RevivedAccessKey[];
+  /** the KMS keys whose key store lacks their material; absent if there are none */
+  readonly keysWithoutMaterial?: readonly KeyWithoutMaterial[];
+}
+
+export interface KeyWithoutMaterial {
+  readonly keyId: string;
+  readonly keyStore: string;
 }
 
 const snapshot = object({ id: text({ max: 64 }) });
