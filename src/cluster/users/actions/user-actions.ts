@@ -10,7 +10,7 @@ import { TaskQueue } from '../../../core/tasks/queue.js';
 import { isTestName } from '../../../core/ids.js';
 import type { AwsBreach } from '../../../protocol/rules/aws-rules.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
-import { storeShownPassword, refuseKmsUser, userChange } from './user-change.js';
+import { storeShownPassword, refuseKmsUser, replacesShownUser, userChange } from './user-change.js';
 
 /** Tells a check whether an activation has succeeded, or has come too early. */
 async function observeActivation(
@@ -110,8 +110,11 @@ function userChanges(context: UserContext) {
     UserCreate: (user) =>
       change('user create', user, async ({ cluster, session }) => {
         const { username, role, password, approval } = user;
-        await new ClusterUsers({ cluster, secrets }).requireRoomFor(username);
+        const users = new ClusterUsers({ cluster, secrets });
+        await users.requireRoomFor(username);
+        const isShown = await replacesShownUser(users, user);
         await createUser(session, { username, role, password, approval });
+        if (isShown) await storeShownPassword({ cluster, secrets }, username, password);
       }),
     UserDelete: (user, { requestId }) =>
       change('user delete', user, async ({ cluster, session }) => {

@@ -2,6 +2,7 @@ import { USERS } from '../../records/new-cluster.js';
 import type { ServedCluster } from '../../served-cluster.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { ChangedUser, CliUser } from '../../../protocol/hsm/session-results.js';
+import type { ClusterUsers } from '../cluster-users.js';
 import type { LoginSessions } from './login-sessions.js';
 import type { UserContext } from './user-context.js';
 
@@ -42,7 +43,21 @@ export const userChange =
   };
 
 /** The users whose passwords `keyspan credentials` shows, if Keyspan generated them. */
-const SHOWN: ReadonlySet<string> = new Set([USERS.admin, USERS.cryptoUser]);
+const SHOWN: ReadonlyMap<string, CliUser['role']> = new Map([
+  [USERS.admin, 'admin'],
+  [USERS.cryptoUser, 'crypto-user'],
+]);
+
+/** Whether a new user would take the place of a deleted one whose password Keyspan may show. */
+export async function replacesShownUser(
+  users: ClusterUsers,
+  { username, role }: CliUser,
+): Promise<boolean> {
+  const name = username.toLowerCase();
+  if (SHOWN.get(name) !== role) return false;
+  // if some HSMs still have the user, the stored password stays valid there
+  return (await users.userList()).every((user) => user.username !== name);
+}
 
 /** Stores a changed password if `keyspan credentials` shows it. */
 export async function storeShownPassword(
