@@ -178,6 +178,7 @@ export const GROUPS = [
     name: 'backup-jobs',
     files: [
       'src/cluster/control-plane/backup-jobs.ts',
+      'src/cluster/control-plane/backup-purge.ts',
       'src/cluster/control-plane/backup-rules.ts',
     ],
     tests: [

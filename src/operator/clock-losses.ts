@@ -31,7 +31,7 @@ export function watchLosses(parts: LossParts): () => Promise<ClockEffects> {
     const isPassed = (atMs: number): boolean => startMs < atMs && atMs <= nowMs;
     const deleted = ending.filter(({ goneAtMs }) => isPassed(goneAtMs));
     const expired = ending.filter((key) => isPassed(key.expiryMs) && !isPassed(key.goneAtMs));
-    const backups = await parts.jobs.selectExpiring(earlierBackups);
+    const backups = await parts.jobs.purge.selectExpiring(earlierBackups);
     const due = {
       keys: deleted.map(({ name }) => name),
       materials: expired.map(({ name }) => name),

@@ -12,16 +12,12 @@ import type { Store } from '../../store/store.js';
 import {
   BACKUP_INTERVAL_MS,
   NEW_BACKUP,
-  expired,
   findLatestBackup,
-  excess,
-  isOverdue,
   takenAt,
   type BackupRecord,
 } from '../backups/backup-record.js';
-import { askForLost, isBackupOf } from './backup-questions.js';
-import { findObstacle, getQuietMs, holdsEveryKey, listRestoreSources } from './backup-rules.js';
-import { isInService } from '../keys/key-diagnosis.js';
+import { BackupPurge } from './backup-purge.js';
+import { findObstacle, getQuietMs, holdsEveryKey } from './backup-rules.js';
 import { dueAt, isActivated } from '../records/cluster-states.js';
 import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -55,6 +51,7 @@ const retryMs = backoff({
  * holds the cluster's lease does this.
  */
 export class BackupJobs implements AsyncDisposable {
+  readonly purge: BackupPurge;
   readonly #options: BackupJobsOptions;
   readonly #write: typeof takeBackup;
   readonly #job = new BackgroundJob();
@@ -69,6 +66,7 @@ export class BackupJobs implements AsyncDisposable {
   constructor(options: BackupJobsOptions, write = takeBackup) {
     this.#options = options;
     this.#write = write;
+    this.purge = new BackupPurge(options);
   }
 
   start(): void {
@@ -167,7 +165,7 @@ export class BackupJobs implements AsyncDisposable {
       if (this.#job.signal.aborted) return 0;
       await this.#backUpIfDue(cluster);
     }
-    await this.#purge().catch((error: unknown) => {
+    await this.purge.removeExpired().catch((error: unknown) => {
       this.#options.log.warn({ err: error }, 'old backups could not be removed');
     });
     const isUnsettled = this.#options
@@ -214,7 +212,7 @@ export class BackupJobs implements AsyncDisposable {
 
   async #takeNow(cluster: RunningCluster, source?: Member): Promise<TakenBackup> {
     const { backups, store, secrets, simulated, steady, rewound, timeScale, log } = this.#options;
-    await this.#freeCapacity(cluster.id);
+    await this.purge.freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
     const { account, region, retentionDays, hsmType, mode } = cluster.record;
     const users = await listUserNames(cluster);
@@ -247,69 +245,6 @@ export class BackupJobs implements AsyncDisposable {
     );
     log.info({ cluster: cluster.id, backup: record.id }, 'a backup was taken');
     return { record, omitted };
-  }
-
-  /** Removes the oldest backups so that a new one fits within the limit. */
-  async #freeCapacity(cluster: ClusterId): Promise<void> {
-    const { backups } = this.#options;
-    const own = backups.present().filter((one) => one.cluster === cluster);
-    const maxKept = LIMITS.backups_per_cluster_max - 1;
-    for (const { id } of excess(own, maxKept, await this.#needed())) await backups.remove(id);
-  }
-
-  /**
-   * The backups that clusters are being restored from or may roll back to, and those that may hold
-   * a key that KMS's own clusters have lost.
-   */
-  async #needed(): Promise<ReadonlySet<BackupId>> {
-    const { clusters, steady } = this.#options;
-    const needed = clusters().flatMap(({ record }) => listRestoreSources(record, steady()));
-    for (const cluster of clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
-      needed.push(...(await this.#listLastCopies(cluster)));
-    }
-    return new Set(needed);
-  }
-
-  async #listLastCopies(cluster: RunningCluster): Promise<BackupId[]> {
-    const { search } = this.#options;
-    // without an HSM in service, any key may be lost
-    if (!cluster.members.some(isInService)) {
-      return search.list(isBackupOf(cluster)).map(({ id }) => id);
-    }
-    const { holders, unreadable } = await search.search(askForLost(cluster));
-    return [...holders.map(({ id }) => id), ...unreadable];
-  }
-
-  /**
-   * Selects the backups that the next pass will remove. That includes a cluster's latest backup if
-   * it is overdue, because the pass first takes a newer one.
-   */
-  async selectExpiring(records: readonly BackupRecord[]): Promise<BackupRecord[]> {
-    const { clusters, simulated, rewound } = this.#options;
-    const expiring = records.filter((record) => {
-      const cluster = clusters().find(({ id }) => id === record.cluster);
-      if (!isOverdue(record, simulated(), cluster?.record.retentionDays, rewound())) return false;
-      const isRenewed = cluster !== undefined && !findObstacle(cluster);
-      return isRenewed || findLatestBackup(record.cluster, records) !== record;
-    });
-    if (expiring.length === 0) return [];
-    const needed = await this.#needed();
-    return expiring.filter(({ id }) => !needed.has(id));
-  }
-
-  async #purge(): Promise<void> {
-    const { backups, clusters, simulated, rewound, log } = this.#options;
-    const getRetentionDays = (cluster: ClusterId): number | undefined =>
-      clusters().find(({ id }) => id === cluster)?.record.retentionDays;
-    const needed = await this.#needed();
-    for (const { id } of expired(backups.all(), simulated(), getRetentionDays, rewound())) {
-      if (needed.has(id)) continue;
-      try {
-        await backups.remove(id);
-      } catch (error) {
-        log.warn({ err: error, backup: id }, 'a backup could not be removed');
-      }
-    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -226,7 +226,7 @@ describe('of three overdue backups', () => {
     ],
   ])('%s keeps %j, as predicted', async (_, kept, arrange) => {
     arrange();
-    const expiring = await jobs.selectExpiring(scene.records);
+    const expiring = await jobs.purge.selectExpiring(scene.records);
     expect(await purge()).toEqual(kept);
     expect(expiring).toEqual(Object.values(old).filter((r) => !scene.records.includes(r)));
   });
@@ -235,7 +235,7 @@ describe('of three overdue backups', () => {
     for (const record of Object.values(old)) {
       Object.assign(record, { cluster: 'cluster-aaaaaaaaaaa', retentionDays: 7 });
     }
-    expect(await jobs.selectExpiring(scene.records)).toEqual([old.oldest, old.older]);
+    expect(await jobs.purge.selectExpiring(scene.records)).toEqual([old.oldest, old.older]);
     expect(await purge()).toEqual(['latest']);
   });
 

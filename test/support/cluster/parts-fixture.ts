@@ -16,7 +16,7 @@ import {
 import { readConfig, type DaemonConfig } from '../../../src/daemon/config.js';
 import { prepareHome } from '../../../src/daemon/home/installation.js';
 import { loadClusterTls } from '../../../src/daemon/enis/cluster-certificate.js';
-import { MemoryStore } from '../../../src/store/memory.js';
+import { MemoryStore, type StoreContent } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 import { silentLog } from '../silent-log.js';
@@ -28,11 +28,13 @@ export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadl
  */
 export class PartsFixture implements AsyncDisposable {
   readonly config: DaemonConfig;
-  readonly store: MemoryStore;
-  readonly secrets: Secrets;
+  store: MemoryStore;
+  secrets: Secrets;
   readonly sealer: Sealer;
   /** simulated time */
   readonly clock = { nowMs: Date.now() };
+  /** A test may replace these readings of the clock. */
+  time = neverRewound(() => this.clock.nowMs);
   parts!: ClusterServices;
   readonly #cleanup = new Cleanup();
 
@@ -69,7 +71,9 @@ export class PartsFixture implements AsyncDisposable {
       secrets,
       sealer,
       log: silentLog(),
-      ...neverRewound(() => this.clock.nowMs),
+      simulated: () => this.time.simulated(),
+      steady: () => this.time.steady(),
+      rewound: () => this.time.rewound(),
       claimed: nothing,
       hsmAdded: nothing,
       changed: nothing,
@@ -90,6 +94,13 @@ export class PartsFixture implements AsyncDisposable {
     await this.#cleanup.run((error) => {
       throw error;
     });
+  }
+
+  /** Replaces the database with a copy, while the services are closed. */
+  async replaceStore(content: StoreContent): Promise<void> {
+    await this.store[Symbol.asyncDispose]();
+    this.store = new MemoryStore({ content });
+    this.secrets = new Secrets(this.store, this.sealer);
   }
 
   get own(): RunningCluster {

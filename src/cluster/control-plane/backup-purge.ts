@@ -1,0 +1,91 @@
+import type { BackupId, ClusterId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/logs/log.js';
+import {
+  excess,
+  expired,
+  findLatestBackup,
+  isOverdue,
+  type BackupRecord,
+} from '../backups/backup-record.js';
+import { isInService } from '../keys/key-diagnosis.js';
+import type { RunningCluster } from '../running-cluster.js';
+import { askForLost, isBackupOf } from './backup-questions.js';
+import type { BackupRequestsOptions } from './backup-requests.js';
+import { findObstacle, listRestoreSources } from './backup-rules.js';
+
+interface BackupPurgeOptions extends BackupRequestsOptions {
+  readonly log: Logger;
+}
+
+/** Removes the backups that have expired or exceed a cluster's limit, unless they are needed. */
+export class BackupPurge {
+  readonly #options: BackupPurgeOptions;
+
+  constructor(options: BackupPurgeOptions) {
+    this.#options = options;
+  }
+
+  /** Removes the oldest backups so that a new one fits within the limit. */
+  async freeCapacity(cluster: ClusterId): Promise<void> {
+    const { backups } = this.#options;
+    const own = backups.present().filter((one) => one.cluster === cluster);
+    const maxKept = LIMITS.backups_per_cluster_max - 1;
+    for (const { id } of excess(own, maxKept, await this.#needed())) await backups.remove(id);
+  }
+
+  /**
+   * The backups that clusters are being restored from or may roll back to, and those that may hold
+   * a key that KMS's own clusters have lost.
+   */
+  async #needed(): Promise<ReadonlySet<BackupId>> {
+    const { clusters, steady } = this.#options;
+    const needed = clusters().flatMap(({ record }) => listRestoreSources(record, steady()));
+    for (const cluster of clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
+      needed.push(...(await this.#listLastCopies(cluster)));
+    }
+    return new Set(needed);
+  }
+
+  async #listLastCopies(cluster: RunningCluster): Promise<BackupId[]> {
+    const { search } = this.#options;
+    // without an HSM in service, any key may be lost
+    if (!cluster.members.some(isInService)) {
+      return search.list(isBackupOf(cluster)).map(({ id }) => id);
+    }
+    const { holders, unreadable } = await search.search(askForLost(cluster));
+    return [...holders.map(({ id }) => id), ...unreadable];
+  }
+
+  /**
+   * Selects the backups that the next pass will remove. That includes a cluster's latest backup if
+   * it is overdue, because the pass first takes a newer one.
+   */
+  async selectExpiring(records: readonly BackupRecord[]): Promise<BackupRecord[]> {
+    const { clusters, simulated, rewound } = this.#options;
+    const expiring = records.filter((record) => {
+      const cluster = clusters().find(({ id }) => id === record.cluster);
+      if (!isOverdue(record, simulated(), cluster?.record.retentionDays, rewound())) return false;
+      const isRenewed = cluster !== undefined && !findObstacle(cluster);
+      return isRenewed || findLatestBackup(record.cluster, records) !== record;
+    });
+    if (expiring.length === 0) return [];
+    const needed = await this.#needed();
+    return expiring.filter(({ id }) => !needed.has(id));
+  }
+
+  async removeExpired(): Promise<void> {
+    const { backups, clusters, simulated, rewound, log } = this.#options;
+    const getRetentionDays = (cluster: ClusterId): number | undefined =>
+      clusters().find(({ id }) => id === cluster)?.record.retentionDays;
+    const needed = await this.#needed();
+    for (const { id } of expired(backups.all(), simulated(), getRetentionDays, rewound())) {
+      if (needed.has(id)) continue;
+      try {
+        await backups.remove(id);
+      } catch (error) {
+        log.warn({ err: error, backup: id }, 'a backup could not be removed');
+      }
+    }
+  }
+}
