@@ -131,7 +131,7 @@ export const KEYSPACE = {
   machineView: (cluster: ClusterId): string => `machine/view/${cluster}`,
   invitations: 'machine/invitation/',
   invitation: (id: string): string => `machine/invitation/${id}`,
-  /** a leader has found that the store is older than a cluster's tokens, before this adoption */
+  /** a daemon has found that the store is older than a cluster's tokens, before this adoption */
   machineOldStore: (cluster: ClusterId, adoption: number): string =>
     `machine/old-store/${cluster}/${adoption}`,
   /** what changes too often to be under `machine/`, which every part of a daemon watches */

@@ -9,6 +9,7 @@ import {
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { isInService } from '../keys/key-diagnosis.js';
+import type { Member } from '../records/member.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { askForLost, isBackupOf } from './backup-questions.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
@@ -17,6 +18,9 @@ import { findObstacle, listRestoreSources } from './backup-rules.js';
 interface BackupPurgeOptions extends BackupRequestsOptions {
   readonly log: Logger;
 }
+
+const isStarting = ({ record, channel, supervisor }: Member): boolean =>
+  record.joined && !channel && supervisor.isExpected;
 
 /** Removes the backups that have expired or exceed a cluster's limit, unless they are needed. */
 export class BackupPurge {
@@ -28,10 +32,20 @@ export class BackupPurge {
 
   /** Removes the oldest backups so that a new one fits within the limit. */
   async freeCapacity(cluster: ClusterId): Promise<void> {
+    if (this.#mayStoreBeOld()) return;
     const { backups } = this.#options;
     const own = backups.present().filter((one) => one.cluster === cluster);
     const maxKept = LIMITS.backups_per_cluster_max - 1;
     for (const { id } of excess(own, maxKept, await this.#needed())) await backups.remove(id);
+  }
+
+  /**
+   * An old copy of the store does not know which backups were marked to be kept since. Any token
+   * may reveal that the store is one, so this includes the time in which an HSM is starting.
+   */
+  #mayStoreBeOld(): boolean {
+    const clusters = this.#options.clusters();
+    return clusters.some(({ isStoreBehind, members }) => isStoreBehind || members.some(isStarting));
   }
 
   /**
@@ -63,6 +77,7 @@ export class BackupPurge {
    */
   async selectExpiring(records: readonly BackupRecord[]): Promise<BackupRecord[]> {
     const { clusters, simulated, rewound } = this.#options;
+    if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
     const expiring = records.filter((record) => {
       const cluster = clusters().find(({ id }) => id === record.cluster);
       if (!isOverdue(record, simulated(), cluster?.record.retentionDays, rewound())) return false;
@@ -75,6 +90,7 @@ export class BackupPurge {
   }
 
   async removeExpired(): Promise<void> {
+    if (this.#mayStoreBeOld()) return;
     const { backups, clusters, simulated, rewound, log } = this.#options;
     const getRetentionDays = (cluster: ClusterId): number | undefined =>
       clusters().find(({ id }) => id === cluster)?.record.retentionDays;

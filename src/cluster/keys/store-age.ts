@@ -96,13 +96,13 @@ export class StoreAge {
         'the store is behind this token: nothing is repaired until the store is adopted',
       );
     }
-    if (this.#store.isShared) await this.#shareFinding();
+    await this.#storeFinding();
     this.#awaited.delete(hsm);
     if (this.#awaited.size === 0) this.#allCompared.notify();
   }
 
-  /** Tells later leaders, from whom this one's commits may hide that the store is an old copy. */
-  async #shareFinding(): Promise<void> {
+  /** Tells later daemons, from whom this one's commits may hide that the store is an old copy. */
+  async #storeFinding(): Promise<void> {
     const { id, adoption } = this.#record();
     const key = KEYSPACE.machineOldStore(id, adoption);
     const isKnown = (await this.#store.get(key)) !== undefined;
@@ -110,7 +110,13 @@ export class StoreAge {
     this.#isBehind ||= isKnown;
     if (isKnown || !this.#isBehind) return;
     const value = encodeValue(1, {});
-    await this.#store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
+    try {
+      await this.#store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
+    } catch (error) {
+      if (this.#store.isShared) throw error;
+      // an HSM must start even on a full disk
+      this.#log.warn({ err: error }, 'the store could not be marked as an old copy');
+    }
   }
 
   /** Waits briefly for the other starting HSMs, because one of them may have a higher watermark. */
