@@ -10,6 +10,7 @@ import {
 } from 'node:crypto';
 import { unwrapPadded, wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
+import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { importPublicKey, deriveSpki } from '../../core/cryptography/spki.js';
 import type { WrappedMaskingKeys } from '../../protocol/hsm/member-frames.js';
@@ -31,7 +32,8 @@ const ROLES = ['wrap', 'seal', 'auth'] as const;
 
 /**
  * The key that decrypts an installation's backups. HSMs agree to wrap their masking keys for it
- * because the emulated hardware has certified it. It is generated when the first backup is taken.
+ * because the emulated hardware has certified it. A home from Keyspan 0.12.0 or earlier may lack
+ * it, and then gets it with its first backup.
  */
 export class BackupKey {
   readonly #store: Store;
@@ -98,17 +100,22 @@ export class BackupKey {
 
   async #make(): Promise<KeyAndCertificate> {
     const hardware = await this.#secrets.authority('hardware');
-    const pair = generateKeyPairSync('ec', {
-      namedCurve: 'P-256',
-      publicKeyEncoding: SPKI,
-      privateKeyEncoding: { type: 'pkcs8', format: 'der' },
-    });
-    const certificate = certifyBackupKey({ hardware, publicKey: pair.publicKey });
-    const made = { certificate, privateKey: pair.privateKey };
     // if another daemon created the key first, that one is used
-    await tryCommit(this.#store.commit(this.#secrets.newAuthority(NAME, made)));
+    await tryCommit(this.#store.commit(newBackupKey(this.#secrets, hardware)));
     return await this.#secrets.authority(NAME);
   }
+}
+
+/** Generates the key. A home starts with it, so that any copy of its store opens later backups. */
+export function newBackupKey(secrets: Secrets, hardware: KeyAndCertificate): CommitPart {
+  const pair = generateKeyPairSync('ec', {
+    namedCurve: 'P-256',
+    publicKeyEncoding: SPKI,
+    privateKeyEncoding: { type: 'pkcs8', format: 'der' },
+  });
+  const certificate = certifyBackupKey({ hardware, publicKey: pair.publicKey });
+  const made = { certificate, privateKey: pair.privateKey };
+  return secrets.newAuthority(NAME, made);
 }
 
 /**

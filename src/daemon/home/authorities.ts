@@ -1,5 +1,6 @@
 // The installation's certificate authorities, and the files of the home that are derived from them.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { newBackupKey } from '../../cluster/backups/backup-key.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { makeAuthority } from '../../cluster/trust/certificates.js';
 import { joinParts } from '../../core/commit.js';
@@ -57,7 +58,7 @@ async function makeAuthorities(store: Store, secrets: Secrets): Promise<void> {
   const hardware = makeAuthority('Emulated hardware', manufacturer);
   const authorities = { aws, manufacturer, hardware, operator, clients };
   const parts = Object.entries(authorities).map(([name, made]) => secrets.newAuthority(name, made));
-  await store.commit(joinParts(...parts));
+  await store.commit(joinParts(...parts, newBackupKey(secrets, hardware)));
 }
 
 /** Adds the emulated AWS root to an installation created before that root existed. */
