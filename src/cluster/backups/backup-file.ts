@@ -201,6 +201,25 @@ export async function readBackupFile(path: string): Promise<Buffer> {
   }
 }
 
+/** Reads only the head of a backup file. Returns undefined if it is missing or damaged. */
+export async function readBackupHead(
+  path: string,
+  sealing: Sealing,
+): Promise<BackupHead | undefined> {
+  try {
+    const found = await stat(path);
+    if (!found.isFile() || found.size > LIMITS.backup_file_max_bytes) return undefined;
+    await using file = await open(path);
+    const readStart = async (length: number): Promise<Buffer> =>
+      (await file.read(Buffer.alloc(Math.min(length, found.size)), { position: 0 })).buffer;
+    const prefix = await readStart(HEADER_BYTES + LENGTH_BYTES);
+    const start = await readStart(prefix.length + prefix.readUInt32BE(HEADER_BYTES));
+    return head(decryptPieces(start, sealing).next().value);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Extracts the salt of a passphrase-encrypted file. */
 export const readSalt = (file: Buffer): Uint8Array => file.subarray(MAGIC.length, HEADER_BYTES);
 

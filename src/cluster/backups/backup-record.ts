@@ -51,9 +51,16 @@ const schema = object({
   /** the resource policy, from PutResourcePolicy */
   policy: nullable(text({ max: 20_000 })),
 });
-export type BackupRecord = Omit<Infer<typeof schema>, 'v'>;
+export interface BackupRecord extends Omit<Infer<typeof schema>, 'v'> {
+  /** the watermark in the backup's file, if that can be read; it is not stored in the record */
+  readonly watermark?: number;
+}
 
-export const encodeBackup = (record: BackupRecord): Uint8Array => encodeValue(VERSION, record);
+export function encodeBackup(record: BackupRecord): Uint8Array {
+  const { watermark: _, ...stored } = record;
+  return encodeValue(VERSION, stored);
+}
+
 export const decodeBackup = (value: Uint8Array): BackupRecord => decodeValue(value, schema);
 
 /** The initial fields of a backup that is not a copy. */
@@ -100,14 +107,56 @@ export const takenAt = ({ createdMs, rewoundMs = 0 }: BackupSortKey): number =>
 export const newestFirst = (a: BackupSortKey, b: BackupSortKey): number =>
   takenAt(b) - takenAt(a) || (a.id < b.id ? 1 : -1);
 
-/** Finds the newest complete backup of a cluster, ignoring copies. */
+const wasTakenHere = ({ copiedMs }: BackupRecord): boolean => copiedMs === null;
+
+/**
+ * Orders one cluster's backups by their watermarks, which no clock affects. An original comes
+ * before an import of it.
+ */
+const newestContentsFirst = (a: BackupRecord, b: BackupRecord): number =>
+  (b.watermark ?? -1) - (a.watermark ?? -1) ||
+  Number(wasTakenHere(b)) - Number(wasTakenHere(a)) ||
+  newestFirst(a, b);
+
+/** Lists a cluster's complete backups, without copies. */
+const listComplete = (cluster: ClusterId, records: readonly BackupRecord[]): BackupRecord[] =>
+  records.filter(
+    (record) => record.cluster === cluster && record.source === null && isComplete(record),
+  );
+
+/** Finds the complete backup with a cluster's newest contents, ignoring copies. */
 export const findLatestBackup = (
   cluster: ClusterId,
   records: readonly BackupRecord[],
-): BackupRecord | undefined =>
-  records
-    .filter((one) => one.cluster === cluster && one.source === null && isComplete(one))
-    .toSorted(newestFirst)[0];
+): BackupRecord | undefined => listComplete(cluster, records).toSorted(newestContentsFirst)[0];
+
+/**
+ * Lists a cluster's latest backup, and the last one taken here if its time is later. That one may
+ * be the true latest: its file may be unreadable for now, or the other may be from a copied home.
+ */
+export function listPossiblyLatest(
+  cluster: ClusterId,
+  records: readonly BackupRecord[],
+): BackupId[] {
+  const latest = findLatestBackup(cluster, records);
+  if (!latest) return [];
+  const [last] = listComplete(cluster, records).filter(wasTakenHere).toSorted(newestFirst);
+  return last && takenAt(last) > takenAt(latest) ? [latest.id, last.id] : [latest.id];
+}
+
+/**
+ * Whether a cluster was backed up within the last day. A time in the future, which an old store can
+ * cause, does not count.
+ * @param nowMs steady time
+ */
+export const hasRecentBackup = (
+  cluster: ClusterId,
+  records: readonly BackupRecord[],
+  nowMs: number,
+): boolean =>
+  listComplete(cluster, records)
+    .filter(wasTakenHere)
+    .some((record) => takenAt(record) <= nowMs && nowMs < takenAt(record) + BACKUP_INTERVAL_MS);
 
 /**
  * Selects the backups to remove: deleted ones whose grace period is over, and those older than
@@ -124,7 +173,7 @@ export function expired(
   rewoundMs = 0,
 ): BackupRecord[] {
   const clusters = new Set(records.map(({ cluster }) => cluster));
-  const last = new Set([...clusters].map((cluster) => findLatestBackup(cluster, records)?.id));
+  const last = new Set([...clusters].flatMap((cluster) => listPossiblyLatest(cluster, records)));
   return records.filter(
     (record) =>
       !last.has(record.id) && isOverdue(record, nowMs, getRetentionDays(record.cluster), rewoundMs),
@@ -158,7 +207,7 @@ export function excess(
   const over = Math.max(0, own.length - max);
   return own
     .filter((one) => isComplete(one) && !one.neverExpires && !needed.has(one.id))
-    .toSorted((a, b) => newestFirst(b, a))
+    .toSorted((a, b) => newestContentsFirst(b, a))
     .slice(0, over);
 }
 

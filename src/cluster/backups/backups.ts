@@ -19,6 +19,7 @@ import {
   isSealedBy,
   openBackup,
   readBackupFile,
+  readBackupHead,
   readSalt,
   type BackupContent,
   type BackupHead,
@@ -29,6 +30,7 @@ import {
   decodeBackup,
   encodeBackup,
   shownBackupState,
+  takenAt,
   type BackupRecord,
 } from './backup-record.js';
 import { BackupKey } from './backup-key.js';
@@ -57,6 +59,7 @@ export class Backups implements AsyncDisposable {
   readonly backupKey: BackupKey;
   readonly #options: BackupsOptions;
   readonly #records: WatchCache<BackupRecord>;
+  readonly #watermarks = new Map<BackupId, number>();
 
   private constructor(options: BackupsOptions, records: WatchCache<BackupRecord>) {
     this.#options = options;
@@ -73,6 +76,7 @@ export class Backups implements AsyncDisposable {
     );
     const backups = new Backups(options, records);
     await backups.#sweep(files);
+    for (const { id } of backups.all()) await backups.#readWatermark(id);
     return backups;
   }
 
@@ -84,7 +88,17 @@ export class Backups implements AsyncDisposable {
 
   /** All records, including expired ones. */
   all(): BackupRecord[] {
-    return [...this.#records.entries()].map(({ value }) => value);
+    return [...this.#records.entries()].map(({ value }) => this.#withWatermark(value));
+  }
+
+  #withWatermark(record: BackupRecord): BackupRecord {
+    const watermark = this.#watermarks.get(record.id);
+    return watermark === undefined ? record : { ...record, watermark };
+  }
+
+  async #readWatermark(id: BackupId): Promise<void> {
+    const head = await readBackupHead(this.getPath(id), this.getSealing(id));
+    if (head) this.#watermarks.set(id, head.stamp);
   }
 
   getPath(id: BackupId): string {
@@ -123,6 +137,7 @@ export class Backups implements AsyncDisposable {
     try {
       await write(id);
       await this.#flushFile(id);
+      await this.#readWatermark(id);
     } catch (error) {
       await this.remove(id);
       throw error;
@@ -148,7 +163,7 @@ export class Backups implements AsyncDisposable {
       return encodeBackup(record);
     });
     await this.#records.waitFor(revision);
-    return record as BackupRecord;
+    return this.#withWatermark(record as BackupRecord);
   }
 
   /**
@@ -167,6 +182,7 @@ export class Backups implements AsyncDisposable {
     if (!isEphemeral(home)) await flushPath(home.backups);
     const keys = [KEYSPACE.backup(id), KEYSPACE.resourceTags(id)];
     await this.#commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });
+    this.#watermarks.delete(id);
   }
 
   /**
@@ -240,7 +256,20 @@ export class Backups implements AsyncDisposable {
   #describe(head: BackupHead, { account, region }: Place): Omit<BackupRecord, 'id' | 'readyMs'> {
     const { cluster, createdMs, retentionDays, hsmType, mode } = head;
     const ofCluster = { cluster, createdMs, retentionDays, hsmType, mode };
-    return { ...NEW_BACKUP, account, region, ...ofCluster, rewoundMs: this.#options.rewound() };
+    return { ...NEW_BACKUP, account, region, ...ofCluster, rewoundMs: this.#estimateRewound(head) };
+  }
+
+  /**
+   * A file does not say how far the clock had been moved back when it was written. But that was
+   * before now, and before its cluster's newer backups.
+   */
+  #estimateRewound({ cluster, createdMs, stamp }: BackupHead): number {
+    const { steady, rewound } = this.#options;
+    const newer = this.all().filter(
+      (record) => record.cluster === cluster && (record.watermark ?? -1) >= stamp,
+    );
+    const atMostMs = Math.min(Math.floor(steady()), ...newer.map(takenAt)) - 1;
+    return Math.max(0, Math.min(rewound(), atMostMs - createdMs));
   }
 
   /** Lists the intact files that have no record, as after the store was replaced with a copy. */
@@ -270,6 +299,7 @@ export class Backups implements AsyncDisposable {
         clusters.find((cluster) => cluster.id === head.cluster) ??
         originals.find((backup) => backup.cluster === head.cluster) ??
         fallback;
+      this.#watermarks.set(id, head.stamp);
       const readyMs = Math.floor(steady());
       const value = encodeBackup({
         ...this.#describe(head, place),

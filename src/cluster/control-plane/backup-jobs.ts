@@ -10,10 +10,9 @@ import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import type { Store } from '../../store/store.js';
 import {
-  BACKUP_INTERVAL_MS,
   NEW_BACKUP,
   findLatestBackup,
-  takenAt,
+  hasRecentBackup,
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { BackupPurge } from './backup-purge.js';
@@ -201,9 +200,7 @@ export class BackupJobs implements AsyncDisposable {
     const { backups, steady } = this.#options;
     const { id } = cluster;
     if (!this.#canBackUp(cluster) || !isSettled(cluster, this.#changedAt.get(id))) return false;
-    if (this.#requested.has(id)) return true;
-    const latest = findLatestBackup(id, backups.present());
-    return !latest || steady() >= takenAt(latest) + BACKUP_INTERVAL_MS;
+    return this.#requested.has(id) || !hasRecentBackup(id, backups.present(), steady());
   }
 
   #take(cluster: RunningCluster, source?: Member): Promise<TakenBackup> {

@@ -4,8 +4,8 @@ import type { Logger } from '../../core/logs/log.js';
 import {
   excess,
   expired,
-  findLatestBackup,
   isOverdue,
+  listPossiblyLatest,
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { isInService } from '../keys/key-diagnosis.js';
@@ -82,7 +82,7 @@ export class BackupPurge {
       const cluster = clusters().find(({ id }) => id === record.cluster);
       if (!isOverdue(record, simulated(), cluster?.record.retentionDays, rewound())) return false;
       const isRenewed = cluster !== undefined && !findObstacle(cluster);
-      return isRenewed || findLatestBackup(record.cluster, records) !== record;
+      return isRenewed || !listPossiblyLatest(record.cluster, records).includes(record.id);
     });
     if (expiring.length === 0) return [];
     const needed = await this.#needed();
