@@ -42,7 +42,7 @@ const schema = object({
   neverExpires: flag,
   /** when it will be deleted; set by DeleteBackup */
   deleteMs: nullable(moment),
-  /** the cluster's retention policy when the backup was taken */
+  /** the cluster's retention policy when the backup was taken, or a longer one at its deletion */
   retentionDays: int({ min: 7, max: 379 }),
   hsmType: text({ max: 32 }),
   mode: oneOf('FIPS', 'NON_FIPS'),
@@ -174,18 +174,30 @@ export function expired(
 ): BackupRecord[] {
   const clusters = new Set(records.map(({ cluster }) => cluster));
   const last = new Set([...clusters].flatMap((cluster) => listPossiblyLatest(cluster, records)));
-  return records.filter(
-    (record) =>
-      !last.has(record.id) && isOverdue(record, nowMs, getRetentionDays(record.cluster), rewoundMs),
-  );
+  return listOverdue(records, nowMs, getRetentionDays, rewoundMs).filter(({ id }) => !last.has(id));
 }
 
-/** Whether a backup is to be removed, unless it is its cluster's latest. */
-export function isOverdue(
+/** Like `expired`, but makes no exception for a cluster's latest backup. */
+export function listOverdue(
+  records: readonly BackupRecord[],
+  nowMs: number,
+  getRetentionDays: (cluster: ClusterId) => number | undefined,
+  rewoundMs: number,
+): BackupRecord[] {
+  // Only its newest backup tells a cluster's last policy to an import, or to a backup whose
+  // cluster was deleted by Keyspan 0.12.0 or earlier.
+  const oldestFirst = records.toSorted((a, b) => newestContentsFirst(b, a));
+  const lastPolicies = new Map(oldestFirst.map((record) => [record.cluster, record.retentionDays]));
+  const findDays = ({ cluster, retentionDays }: BackupRecord): number =>
+    getRetentionDays(cluster) ?? Math.max(retentionDays, lastPolicies.get(cluster) ?? 0);
+  return records.filter((record) => isOverdue(record, nowMs, findDays(record), rewoundMs));
+}
+
+function isOverdue(
   record: BackupRecord,
   nowMs: number,
-  retentionDays = record.retentionDays,
-  rewoundMs = 0,
+  retentionDays: number,
+  rewoundMs: number,
 ): boolean {
   const { source, neverExpires, deleteMs, createdMs, copiedMs } = record;
   if (deleteMs !== null) return nowMs + rewoundMs >= deleteMs;

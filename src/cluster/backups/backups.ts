@@ -166,17 +166,29 @@ export class Backups implements AsyncDisposable {
     return this.#withWatermark(record as BackupRecord);
   }
 
+  /** Keeps a cluster's backups for at least this long once the cluster is gone. */
+  async extendRetention(cluster: ClusterId, retentionDays: number): Promise<void> {
+    for (const record of this.present()) {
+      if (record.cluster !== cluster || record.retentionDays >= retentionDays) continue;
+      await this.#changeIfPresent(record.id, { retentionDays });
+    }
+  }
+
+  async #changeIfPresent(id: BackupId, changes: Partial<BackupRecord>): Promise<void> {
+    try {
+      await this.change(id, (record) => ({ ...record, ...changes }));
+    } catch (error) {
+      if (!isKeyspanError(error, 'CloudHsmResourceNotFoundException')) throw error;
+    }
+  }
+
   /**
    * Removes a backup with its tags. The record goes last, because a file without a record makes the
    * store look old. The record is first marked as deleted, so that the next purge finishes an
    * interrupted removal.
    */
   async remove(id: BackupId): Promise<void> {
-    try {
-      await this.change(id, (record) => ({ ...record, deleteMs: 0 }));
-    } catch (error) {
-      if (!isKeyspanError(error, 'CloudHsmResourceNotFoundException')) throw error;
-    }
+    await this.#changeIfPresent(id, { deleteMs: 0 });
     const { home } = this.#options;
     await rm(this.getPath(id), { force: true });
     if (!isEphemeral(home)) await flushPath(home.backups);

@@ -4,7 +4,7 @@ import type { Logger } from '../../core/logs/log.js';
 import {
   excess,
   expired,
-  isOverdue,
+  listOverdue,
   listPossiblyLatest,
   type BackupRecord,
 } from '../backups/backup-record.js';
@@ -29,6 +29,9 @@ export class BackupPurge {
   constructor(options: BackupPurgeOptions) {
     this.#options = options;
   }
+
+  readonly #getRetentionDays = (cluster: ClusterId): number | undefined =>
+    this.#options.clusters().find(({ id }) => id === cluster)?.record.retentionDays;
 
   /** Removes the oldest backups so that a new one fits within the limit. */
   async freeCapacity(cluster: ClusterId): Promise<void> {
@@ -78,9 +81,9 @@ export class BackupPurge {
   async selectExpiring(records: readonly BackupRecord[]): Promise<BackupRecord[]> {
     const { clusters, simulated, rewound } = this.#options;
     if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
-    const expiring = records.filter((record) => {
+    const overdue = listOverdue(records, simulated(), this.#getRetentionDays, rewound());
+    const expiring = overdue.filter((record) => {
       const cluster = clusters().find(({ id }) => id === record.cluster);
-      if (!isOverdue(record, simulated(), cluster?.record.retentionDays, rewound())) return false;
       const isRenewed = cluster !== undefined && !findObstacle(cluster);
       return isRenewed || !listPossiblyLatest(record.cluster, records).includes(record.id);
     });
@@ -91,11 +94,9 @@ export class BackupPurge {
 
   async removeExpired(): Promise<void> {
     if (this.#mayStoreBeOld()) return;
-    const { backups, clusters, simulated, rewound, log } = this.#options;
-    const getRetentionDays = (cluster: ClusterId): number | undefined =>
-      clusters().find(({ id }) => id === cluster)?.record.retentionDays;
+    const { backups, simulated, rewound, log } = this.#options;
     const needed = await this.#needed();
-    for (const { id } of expired(backups.all(), simulated(), getRetentionDays, rewound())) {
+    for (const { id } of expired(backups.all(), simulated(), this.#getRetentionDays, rewound())) {
       if (needed.has(id)) continue;
       try {
         await backups.remove(id);

@@ -149,7 +149,8 @@ export class ControlPlane implements AsyncDisposable {
 
   /** The cluster's record goes last, so that the next daemon finishes an interrupted deletion. */
   async #erase({ id, record }: RunningCluster): Promise<void> {
-    const { placement, clusters, store } = this.#options;
+    const { placement, clusters, backups, store } = this.#options;
+    await backups.extendRetention(id, record.retentionDays);
     await keepDeletedCluster(store, record);
     await (await placement()).release(record);
     await clusters.erase(id);
