@@ -7,6 +7,8 @@ import {
   encodeBackup,
   expired,
   findLatestBackup,
+  hasRecentBackup,
+  listPossiblyLatest,
   newestFirst,
   shownBackupState,
   excess,
@@ -164,4 +166,40 @@ describe('the Backup object', () => {
     const record = backupRecord({ region: 'us-gov-west-1' });
     expect(backupArn(record, 'aws-us-gov')).toMatch(/^arn:aws-us-gov:cloudhsm:us-gov-west-1:/);
   });
+});
+
+test.each([
+  ['an import of older contents', { watermark: 4, createdMs: 9, copiedMs: 9 }, ['own']],
+  ['an import of the same contents', { watermark: 5, createdMs: 9, copiedMs: 9 }, ['own']],
+  ['an import of newer contents', { watermark: 6, createdMs: 9, copiedMs: 9 }, ['other']],
+  ['an import from a copied home', { watermark: 6, createdMs: 1, copiedMs: 9 }, ['other', 'own']],
+  ['a later one that cannot be read', { createdMs: 9 }, ['own', 'other']],
+  ['an earlier one that cannot be read', { createdMs: 1 }, ['own']],
+])('which backups may be the latest, beside %s', (_, fields, expected) => {
+  const own = backupRecord({ cluster: CLUSTER, watermark: 5, createdMs: 5 });
+  const ids = listPossiblyLatest(CLUSTER, [backupRecord({ cluster: CLUSTER, ...fields }), own]);
+  expect(ids.map((id) => (id === own.id ? 'own' : 'other'))).toEqual(expected);
+});
+
+test.each([
+  [{ createdMs: 0 }, false],
+  [{ createdMs: 1 }, true],
+  [{ createdMs: DAY_MS }, true],
+  [{ createdMs: DAY_MS + 1 }, false],
+  [{ createdMs: 1, copiedMs: 1 }, false],
+])('after one day, a backup with %j counts as the daily one: %s', (fields, isRecent) => {
+  const records = [-DAY_MS, fields.createdMs].map((createdMs) =>
+    backupRecord({ cluster: CLUSTER, ...fields, createdMs }),
+  );
+  expect(hasRecentBackup(CLUSTER, records, DAY_MS)).toBe(isRecent);
+});
+
+test.each([
+  [7, 379],
+  [379, 7],
+])('without its cluster, the longer of %i days and the latest %i holds', (own, last) => {
+  const older = backupRecord({ cluster: CLUSTER, watermark: 1, retentionDays: own });
+  const records = [backupRecord({ cluster: CLUSTER, watermark: 2, retentionDays: last }), older];
+  expect(expired(records, 379 * DAY_MS - 1, () => undefined)).toEqual([]);
+  expect(expired(records, 379 * DAY_MS, () => undefined)).toEqual([older]);
 });

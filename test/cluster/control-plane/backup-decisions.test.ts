@@ -206,6 +206,7 @@ describe('of three overdue backups', () => {
     ['a longer retention', ['oldest', 'older', 'latest'], () => (second.record.retentionDays = 9)],
     ['a cluster that cannot take a new one', ['latest'], () => second.killAll()],
     ['a restore by another cluster', ['older'], () => (first.record.restoreFrom = old.older.id)],
+    ['an old store', ['oldest', 'older', 'latest'], () => (first.isStoreBehind = true)],
     ["a customer's lost keys", [], findLostKeys],
     [
       "KMS's lost keys",
@@ -237,6 +238,21 @@ describe('of three overdue backups', () => {
     }
     expect(await jobs.purge.selectExpiring(scene.records)).toEqual([old.oldest, old.older]);
     expect(await purge()).toEqual(['latest']);
+  });
+
+  test('all stay while an HSM that may reveal an old store is starting', async () => {
+    const [member] = first.members;
+    member.record.joined = true;
+    member.channel = undefined;
+    member.supervisor.isExpected = true;
+    expect(await purge()).toEqual(['oldest', 'older', 'latest']);
+  });
+
+  test('none makes room for a new one on an old store', async () => {
+    while (scene.records.length < LIMITS.backups_per_cluster_max) scene.addRecord(second, 3);
+    first.isStoreBehind = true;
+    await jobs.create(second.running);
+    expect(scene.records).toContain(old.oldest);
   });
 
   test('one that cannot be removed does not keep the others', async () => {

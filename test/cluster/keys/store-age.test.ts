@@ -109,6 +109,21 @@ test('a store is behind a token with a higher watermark', async () => {
   expect(token.stamp).toBe(age.watermarkAt(2));
 });
 
+test('writes and a restart do not hide that a store is old', async () => {
+  Object.assign(token, { store: store.id, stamp: age.watermarkAt(1) });
+  await compare();
+  restart(await write('a'));
+  await compare();
+  expect(age.isBehind).toBe(true);
+});
+
+test('an old store is recognized on a full disk', async () => {
+  store.commit = () => Promise.reject(new Error('the disk is full'));
+  token.stamp = age.watermarkAt(1);
+  await compare();
+  expect(age.isBehind).toBe(true);
+});
+
 test('a different store is always behind', async () => {
   for (const key of ['a', 'b', 'c']) await write(key);
   Object.assign(token, { store: 'another', stamp: 0 });
@@ -125,7 +140,8 @@ test('an adopted store is ahead of all tokens, even after a restart', async () =
   await compare();
   expect(age.isBehind).toBe(false);
   await age.note(member());
-  expect(token.stamp).toBe(age.watermarkAt(0));
+  // the only commit is the note that the store was old
+  expect(token.stamp).toBe(age.watermarkAt(1));
 });
 
 test('an old copy is detected again after an adoption', async () => {

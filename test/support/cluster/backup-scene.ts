@@ -41,6 +41,7 @@ class FakeCluster {
   failures = 0;
   attempts = 0;
   holdsKmsKeys = false;
+  isStoreBehind = false;
   isLeader = true;
   readonly ledger = {
     refresh: async () => undefined,

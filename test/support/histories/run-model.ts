@@ -70,6 +70,6 @@ export async function runModel<Model extends object, Real extends AsyncDisposabl
   });
   const numRuns = Math.ceil(histories.runs * SCALE);
   for (const seed of new Set(histories.seeds.map((usual) => fuzzSeed(usual)))) {
-    await fc.assert(property, { seed, numRuns, unbiased: true });
+    await fc.assert(property, { seed, numRuns, unbiased: true, includeErrorInReport: true });
   }
 }
