@@ -78,9 +78,10 @@ describe('the backups of a cluster', () => {
 
   test("a deleted cluster's last retention policy still applies", () => {
     const old = made(0, { retentionDays: 10 });
+    const latest = { ...made(1), retentionDays: 10 };
     const gone = (): undefined => undefined;
-    expect(expired([old, made(1)], 10 * DAY_MS - 1, gone)).toEqual([]);
-    expect(expired([old, made(1)], 10 * DAY_MS, gone)).toEqual([old]);
+    expect(expired([old, latest], 10 * DAY_MS - 1, gone)).toEqual([]);
+    expect(expired([old, latest], 10 * DAY_MS, gone)).toEqual([old]);
   });
 
   test('a deleted one is removed after the grace period, even if it is the last', () => {

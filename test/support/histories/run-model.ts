@@ -1,5 +1,5 @@
 // Runs generated histories on the product and on a model of it, and shrinks one that fails.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fuzzSeed } from '../faults/mutation.js';
 import { MANY_STEPS } from '../step.js';
 
