@@ -179,10 +179,10 @@ export const GROUPS = [
     files: [
       'src/cluster/control-plane/backup-jobs.ts',
       'src/cluster/control-plane/backup-purge.ts',
-      'src/cluster/control-plane/backup-rules.ts',
+      'src/cluster/backups/backup-rules.ts',
     ],
     tests: [
-      'test/cluster/control-plane/backup-rules.test.ts',
+      'test/cluster/backups/backup-rules.test.ts',
       'test/cluster/control-plane/backup-decisions.test.ts',
     ],
   },

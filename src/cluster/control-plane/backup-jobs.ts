@@ -16,7 +16,7 @@ import {
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { BackupPurge } from './backup-purge.js';
-import { findObstacle, getQuietMs, holdsEveryKey } from './backup-rules.js';
+import { findObstacle, getQuietMs, holdsEveryKey } from '../backups/backup-rules.js';
 import { dueAt, isActivated } from '../records/cluster-states.js';
 import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';

@@ -13,7 +13,7 @@ import type { Member } from '../records/member.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { askForLost, isBackupOf } from './backup-questions.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
-import { findObstacle, listRestoreSources } from './backup-rules.js';
+import { findObstacle, listRestoreSources } from '../backups/backup-rules.js';
 
 interface BackupPurgeOptions extends BackupRequestsOptions {
   readonly log: Logger;

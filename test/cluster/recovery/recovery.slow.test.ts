@@ -221,7 +221,6 @@ test('an old copy of the store stops a recovery until it is adopted', MANY_STEPS
   const scene = await openScene();
   const restoreTokens = await scene.save('hsms');
   const works = await scene.createKey('saved');
-  // the first backup puts the backup key into the store
   await scene.text('backup create');
   const restoreStore = await scene.save('store');
   const backup = await scene.text('backup create');

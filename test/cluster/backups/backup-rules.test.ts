@@ -4,7 +4,7 @@ import {
   getQuietMs,
   holdsEveryKey,
   listRestoreSources,
-} from '../../../src/cluster/control-plane/backup-rules.js';
+} from '../../../src/cluster/backups/backup-rules.js';
 import type { LedgerEntry } from '../../../src/cluster/keys/key-ledger.js';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import type { Channel } from '../../../src/cluster/supervision/channel.js';
