@@ -203,7 +203,11 @@ export function serviceHandlers(
     ...clockHandlers(
       clock,
       events,
-      () => kms.jobs.runDueJobs(),
+      async () => {
+        await kms.jobs.runDueJobs();
+        // a cluster that is deleted meanwhile has nothing left to wait for
+        await Promise.allSettled(control.present().map((cluster) => cluster.waitForDiscards()));
+      },
       () => watchLosses({ ...parts.hsms, kms, simulated }),
     ),
   } satisfies Partial<OperatorHandlers>;
