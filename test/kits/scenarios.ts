@@ -200,7 +200,7 @@ async function warnsOfADeadWorker(runner: Runner, keyspan: string): Promise<void
   // `go test` hides all output of a package that passes
   (await run.next()).fail();
   const { output } = await run.ended;
-  expect(output).toMatch(/a worker died during a crash.* snapshot was not restored/);
+  expect(output).toMatch(/a worker died during "a crash".* snapshot was not restored/);
 }
 
 async function explainsAFailedStart(runner: Runner): Promise<void> {
