@@ -45,7 +45,7 @@ export interface AwsService {
   readonly keepsDeadlines?: boolean;
   /** whether the response to an action has no body, not even `{}` */
   readonly isSilent?: (action: string) => boolean;
-  /** whether a request may take as long as the generation of a key */
+  /** whether a request may take minutes, as generating a key or reading a backup can */
   readonly isSlow?: (action: string, params: unknown) => boolean;
   /** returns its operations, which may be loaded lazily to speed up the daemon's startup */
   readonly load: () => AwsOperations | Promise<AwsOperations>;

@@ -15,6 +15,7 @@ import type { RunningCluster } from '../running-cluster.js';
 import { getHsmSocket, prepareLaunch } from '../startup/launch.js';
 import { copyToken, listTokens } from './token-folders.js';
 import { TrialHsm } from './trial-hsm.js';
+import { removeLargeFolder } from '../../core/files/large-folder.js';
 
 /** The folder of a present or former HSM. */
 export interface TokenFolder {
@@ -134,7 +135,7 @@ export class TokenTrials {
   /** Removes the last trial's process and files, which a killed daemon leaves behind. */
   async #clear(): Promise<void> {
     await killLeftover(this.#directory);
-    await rm(this.#directory, { recursive: true, force: true });
+    await removeLargeFolder(this.#directory);
   }
 
   async #requireSpace(): Promise<void> {

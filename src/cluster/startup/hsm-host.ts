@@ -13,6 +13,7 @@ import {
 } from '../supervision/supervisor.js';
 import type { Member } from '../records/member.js';
 import { getHsmSocket } from './launch.js';
+import { removeLargeFolder } from '../../core/files/large-folder.js';
 
 /** An HSM that a cluster wants to be connected to. */
 export interface WatchedHsm extends Omit<SupervisorOptions, 'launch' | 'tokenCreated'> {
@@ -73,7 +74,7 @@ export class LocalHost implements HsmHost {
 
   async erase(hsm: HsmId): Promise<boolean> {
     await this.killLeftover(hsm);
-    await rm(join(this.#home.hsms, hsm), { recursive: true, force: true });
+    await removeLargeFolder(join(this.#home.hsms, hsm));
     const socket = getHsmSocket(this.#home, hsm);
     const paths = [socket, getApplicationSocket(socket), permitFilePath(socket)];
     for (const path of paths) await rm(path, { force: true });

@@ -11,6 +11,7 @@ import type { DaemonContext } from '../context.js';
 import type { LeaderServices } from '../kms/kms-services.js';
 import { findServiceResources } from './service-resources.js';
 import type { ClusterRecord } from '../../cluster/records/cluster.js';
+import { isSlowCloudHsmAction } from '../../protocol/cloudhsm/slow-actions.js';
 
 export interface AwsOptions extends DaemonContext, LeaderServices {
   readonly hsms: HsmServices;
@@ -56,7 +57,12 @@ export function createCloudHsmService(options: AwsOptions): AwsService {
     const parts = { clusters, control, backups, simulated, steady, rewound, tags, identities };
     return cloudHsmService({ ...parts, waits: options.waits, events, log });
   };
-  return { target: 'BaldrApiService', signingName: 'cloudhsm', load: once(open) };
+  return {
+    target: 'BaldrApiService',
+    signingName: 'cloudhsm',
+    isSlow: isSlowCloudHsmAction,
+    load: once(open),
+  };
 }
 
 function createStsService({ callers, simulated, events, log }: AwsOptions): AwsService {
