@@ -9,6 +9,7 @@ import { reportRefusedConnections } from '../core/network/refused-connections.js
 import { startThread } from '../core/processes/thread.js';
 import { loadCryptoki } from './token/cryptoki.js';
 import { Flusher } from './token/flusher.js';
+import type { Token } from './token/token.js';
 import { FileRemover } from './token/removal/file-remover.js';
 import { computeFingerprint, hasTornFiles } from './token/keys/files-fingerprint.js';
 import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from './token/softhsm.js';
@@ -224,6 +225,13 @@ function examineFiles(
   return { manifest, start };
 }
 
+function attachRemover(token: Token, userPin: Uint8Array): FileRemover {
+  const remover = new FileRemover(token, userPin);
+  token.remover = remover;
+  remover.indexInBackground();
+  return remover;
+}
+
 async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const soPin = Buffer.from(settings.soPin, 'base64');
   const userPin = Buffer.from(settings.userPin, 'base64');
@@ -235,9 +243,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const { manifest, start } = examineFiles(place, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
-  const remover = new FileRemover(token, userPin);
-  token.remover = remover;
-  remover.indexInBackground();
+  const remover = attachRemover(token, userPin);
   if (settings.flushes) token.flusher = new Flusher(directory);
   await token.flusher?.flushAtStart({ wasStoppedCleanly: manifest !== undefined });
   reportStage();

@@ -56,5 +56,5 @@ function listDefaultLogin(env: Environment): string[] {
 /** Lists the variables of `--softhsm`. Those of a temporary home stay: a check may be watching. */
 function listRedirection(root: string, env: Environment): string[] {
   if (!env['KEYSPAN_SOFTHSM_SOCKET'] || existsSync(newHome(root).ephemeralMark)) return [];
-  return [...VARIABLES.filter((name) => name.startsWith('KEYSPAN_SOFTHSM_')), ...findOwnLists(env)];
+  return [...VARIABLES.filter((name) => name.includes('SOFTHSM')), ...findOwnLists(env)];
 }
