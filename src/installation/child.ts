@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/home-paths.js';
+import { newHome, type Home } from '../core/home-paths.js';
 import { findHome } from '../home/find-home.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
 import { CALLER_VARIABLES, endpointVariables } from './client-variables.js';
+import { leaveOtherClients } from './other-home-variables.js';
 import { bypassProxy } from './proxy-bypass.js';
 import { routeServices, type RoutingOptions } from './service-endpoints.js';
 import { credentialVariables, findOuterRole } from './role-variables.js';
@@ -23,9 +24,11 @@ export function environmentWith(
   given: Readonly<Record<string, string>>,
   routing: RoutingOptions = {},
 ): NodeJS.ProcessEnv {
-  const env = { ...process.env };
+  const root = given['KEYSPAN_HOME'];
+  const clients = root ? leaveOtherClients(newHome(root), process.env) : undefined;
+  const env = { ...process.env, ...clients?.variables };
   const { variables, unset } = routeServices(given, routing, env);
-  for (const name of [...CALLER_VARIABLES, ...unset]) delete env[name];
+  for (const name of [...CALLER_VARIABLES, ...unset, ...(clients?.unset ?? [])]) delete env[name];
   return { ...env, ...variables };
 }
 

@@ -188,6 +188,12 @@ test("a shell with the original's variables can work on a copy", MANY_STEPS, asy
     expect(inShell('keyspan pkcs11 show --home copy').stdout).not.toContain('cluster-');
   });
 
+  await step("a temporary installation's command does not get the original's client", async () => {
+    const { stdout } = inShell('keyspan run --hsms 1 -- env');
+    expect(stdout).toContain('KEYSPAN_HOME=');
+    expect(stdout).not.toContain(at('home/public/cloudhsm'));
+  });
+
   await step("env removes the original's values, and keeps the user's", async () => {
     await run(at('copy'), ...UP);
     const own =

@@ -26,7 +26,7 @@ import { clusterOption, withRouting } from '../shared-options.js';
 import { EXIT, note, printJson, printRaw } from '../../terminal/output.js';
 import { isRoleToken } from '../../core/ids.js';
 import { readRoleVariables, replaceCaller } from '../../installation/role-variables.js';
-import { CLIENT_FOLDERS, leaveOtherHomes } from './other-home-variables.js';
+import { CLIENT_FOLDERS, leaveOtherHomes } from '../../installation/other-home-variables.js';
 
 const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
 

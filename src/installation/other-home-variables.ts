@@ -1,12 +1,12 @@
 // Finds what `keyspan env` has set for another home, and would still lead programs there.
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
-import { newHome, type Home } from '../../core/home-paths.js';
-import type { Environment } from '../../core/processes/environment.js';
-import { namesAnotherHome } from '../../home/home-processes.js';
-import { findInheritedHome } from '../../home/inherited-home.js';
-import { ownTlsVariables, VARIABLES } from '../../installation/client-variables.js';
-import { findOwnLists } from '../../native-files/redirect-variables.js';
+import { newHome, type Home } from '../core/home-paths.js';
+import type { Environment } from '../core/processes/environment.js';
+import { namesAnotherHome } from '../home/home-processes.js';
+import { findInheritedHome } from '../home/inherited-home.js';
+import { ownTlsVariables, VARIABLES } from './client-variables.js';
+import { findOwnLists } from '../native-files/redirect-variables.js';
 
 /** The variables that name a folder of AWS's client. */
 export const CLIENT_FOLDERS = ['KEYSPAN_CLOUDHSM_PREFIX', 'OPENSSL_ENGINES', 'OPENSSL_MODULES'];
@@ -21,6 +21,18 @@ interface Changes {
 
 /** Returns the changes that remove other homes from an environment. The user's own values stay. */
 export function leaveOtherHomes(home: Home, env: Environment): Changes {
+  const clients = leaveOtherClients(home, env);
+  const inherited = findInheritedHome(home, env);
+  if (inherited === undefined) return clients;
+  const tls = Object.fromEntries(ownTlsVariables(env).map((name) => [name, home.customerCa]));
+  return {
+    variables: { ...clients.variables, ...tls },
+    unset: [...clients.unset, ...listDefaultLogin(env), ...listRedirection(inherited, env)],
+  };
+}
+
+/** Returns the changes that remove AWS's client of another home from an environment. */
+export function leaveOtherClients(home: Home, env: Environment): Changes {
   const inherited = findInheritedHome(home, env);
   const isInOtherClient = (path = ''): boolean => {
     const root = IN_HOME_CLIENT.exec(path)?.[1];
@@ -32,10 +44,6 @@ export function leaveOtherHomes(home: Home, env: Environment): Changes {
   const folders = env['PATH']?.split(delimiter) ?? [];
   if (folders.some(isInOtherClient)) {
     variables['PATH'] = folders.filter((folder) => !isInOtherClient(folder)).join(delimiter);
-  }
-  if (inherited !== undefined) {
-    for (const name of ownTlsVariables(env)) variables[name] = home.customerCa;
-    unset.push(...listDefaultLogin(env), ...listRedirection(inherited, env));
   }
   return { variables, unset };
 }
