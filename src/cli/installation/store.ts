@@ -37,7 +37,7 @@ async function adoptStore(options: ClusterOptions): Promise<number> {
   });
   const text = 'The store was accepted. The HSMs will be repaired to match it.';
   const code = printResult(options, status, text);
-  if (!options.json) note(addHome(NEWER_KEYS));
+  if (!options.json) note(addHome(`${NEWER_KEYS}\n${OLDER_SETTINGS}`));
   return code;
 }
 
@@ -45,6 +45,11 @@ const NEWER_KEYS = [
   'Keys that are newer than this store stay on the HSMs, as unknown copies.',
   KEEP_UNKNOWN_KEYS,
   '`keyspan cluster discard-unknown` would destroy the newer keys for good.',
+].join('\n');
+
+const OLDER_SETTINGS = [
+  'Backups have their earlier settings again. Those that would expire now are marked NeverExpires.',
+  'If you have changed a password since this copy, Keyspan still shows the earlier one.',
 ].join('\n');
 
 type MoveResult =

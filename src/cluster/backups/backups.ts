@@ -29,6 +29,7 @@ import {
   NEW_BACKUP,
   decodeBackup,
   encodeBackup,
+  listOverdue,
   shownBackupState,
   takenAt,
   type BackupRecord,
@@ -171,6 +172,18 @@ export class Backups implements AsyncDisposable {
     for (const record of this.present()) {
       if (record.cluster !== cluster || record.retentionDays >= retentionDays) continue;
       await this.#changeIfPresent(record.id, { retentionDays });
+    }
+  }
+
+  /**
+   * Marks the backups that an old store would remove at once as never expiring. Their files still
+   * exist, so the newer store may have had a reason to keep them.
+   */
+  async keepOverdue(getRetentionDays: (cluster: ClusterId) => number | undefined): Promise<void> {
+    const { simulated, rewound } = this.#options;
+    for (const { id } of listOverdue(this.all(), simulated(), getRetentionDays, rewound())) {
+      const hasFile = this.#watermarks.has(id);
+      if (hasFile) await this.#changeIfPresent(id, { neverExpires: true, deleteMs: null });
     }
   }
 

@@ -28,7 +28,10 @@ export class OwnBackups {
 
   /** Adopts an old copy of the store, and gives it the backups that were taken since. */
   async adoptStore(cluster: RunningCluster): Promise<void> {
-    const { backups, store } = this.#options;
+    const { backups, store, clusters } = this.#options;
+    if (cluster.isStoreBehind) {
+      await backups.keepOverdue((id) => clusters.get(id)?.record.retentionDays);
+    }
     await backups.adoptUnrecorded(cluster.record);
     let newestStamp = 0;
     for (const { id } of this.list(cluster)) {

@@ -49,7 +49,7 @@ test.each([
 });
 
 describe('an old database', () => {
-  test('removes no backup until it is adopted, also after many writes and a restart', async () => {
+  test('removes no backup, even after many writes, a restart and its adoption', async () => {
     const [expiring, deleted] = [await home.takeBackup(), await home.takeBackup()];
     const latest = await home.takeBackup();
     await home.parts.backups.delete(home.getRecord(deleted));
@@ -61,7 +61,9 @@ describe('an old database', () => {
     await home.restart();
     expect(await home.purge()).toEqual(all);
     await adopt();
-    expect(await home.purge()).toEqual([latest]);
+    expect(await home.purge()).toEqual(all);
+    await home.parts.backups.setNeverExpires(home.getRecord(expiring), false);
+    expect(await home.purge()).toEqual([deleted, latest].sort());
   });
 
   test('from before the first backup can restore that backup', async () => {

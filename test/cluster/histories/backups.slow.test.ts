@@ -168,6 +168,11 @@ const HOME_STEPS: Steps = {
       model.snapshot = undefined;
       await real.parts.recovery.ownBackups.adoptStore(real.cluster);
       adoptOldDatabase(model);
+      // adoption keeps overdue backups, which must be older than the shortest retention
+      for (const backup of listReady(model)) {
+        if (model.state.day - backup.day < Math.min(...RETENTION_DAYS)) continue;
+        backup.neverExpires ||= real.getRecord(backup.id).neverExpires;
+      }
     },
   },
 };
