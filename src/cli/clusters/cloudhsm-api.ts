@@ -6,7 +6,6 @@ import { timedOut } from '../../core/errors/timeout.js';
 import { LIMITS } from '../../core/limits.js';
 import { signingHeaders, type Credentials } from '../../protocol/aws/signing.js';
 import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
-import { isSlowCloudHsmAction } from '../../protocol/cloudhsm/slow-actions.js';
 
 export interface CloudHsmAccess {
   /** the installation's AWS endpoint */
@@ -28,15 +27,12 @@ export async function callCloudHsm(
     const what = `the AWS endpoint did not respond to ${action}`;
     const isLate = (cause as Error).name === 'AbortError';
     if (!isLate) throw new KeyspanError('KeyspanConnection', what, { cause });
-    throw timedOut('KeyspanConnection', { what, limitMs: chooseTimeoutMs(action), cause });
+    throw timedOut('KeyspanConnection', { what, limitMs: LIMITS.work_answer_timeout_ms, cause });
   });
   if (status === 200) return answer;
   const { __type: code, message, Message = message } = answer;
   throw readServiceError({ code, message: Message });
 }
-
-const chooseTimeoutMs = (action: string): number =>
-  isSlowCloudHsmAction(action) ? LIMITS.work_answer_timeout_ms : LIMITS.operator_timeout_ms;
 
 async function post(
   { endpoint, region, credentials }: CloudHsmAccess,
@@ -53,7 +49,7 @@ async function post(
     ...signingHeaders(message, { credentials, region, service: 'cloudhsm', nowMs: Date.now() }),
     'user-agent': SET_UP_USER_AGENT,
   };
-  const signal = AbortSignal.timeout(chooseTimeoutMs(action));
+  const signal = AbortSignal.timeout(LIMITS.work_answer_timeout_ms);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, { method: 'POST', headers, signal, agent: false }, resolve)
       .once('error', reject)

@@ -10,7 +10,6 @@ import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
 import { userViews } from './user-views.js';
 import type { ServiceViews, ViewParts } from './console-parts.js';
-import { isSlowCloudHsmAction } from '../../protocol/cloudhsm/slow-actions.js';
 
 /** The console's own actions (src/protocol/console/api.ts). */
 export const createViews = (parts: ViewParts): ServiceViews => ({
@@ -46,7 +45,7 @@ function callCloudHsm(parts: ViewParts): ViewHandlers['CloudHsmCall'] {
     const origin = { sourceIp, isSecure: false, userAgent: 'keyspan-console' };
     const caller = { principal: parsePrincipal(rootArn(account)), region, origin };
     const operations = await parts.cloudHsm.load();
-    const call = newCall(isSlowCloudHsmAction(action) ? LIMITS.work_timeout_ms : undefined);
+    const call = newCall(LIMITS.work_timeout_ms);
     return await within(operations.perform(action, params, caller, call), call.deadline, action);
   };
 }

@@ -11,7 +11,6 @@ import type { DaemonContext } from '../context.js';
 import type { LeaderServices } from '../kms/kms-services.js';
 import { findServiceResources } from './service-resources.js';
 import type { ClusterRecord } from '../../cluster/records/cluster.js';
-import { isSlowCloudHsmAction } from '../../protocol/cloudhsm/slow-actions.js';
 
 export interface AwsOptions extends DaemonContext, LeaderServices {
   readonly hsms: HsmServices;
@@ -60,7 +59,8 @@ export function createCloudHsmService(options: AwsOptions): AwsService {
   return {
     target: 'BaldrApiService',
     signingName: 'cloudhsm',
-    isSlow: isSlowCloudHsmAction,
+    // any action may read a whole backup, or wait while a large cluster is erased
+    isSlow: () => true,
     load: once(open),
   };
 }
