@@ -1,4 +1,5 @@
 // Keys get lost in different ways, and come back from the backups of the default cluster.
+// @module-tag faketime
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -9,6 +10,7 @@ import { signal } from '../../support/daemon/daemon-fixture.js';
 import { deleteBackup, openScene } from '../../support/daemon/recovery-scene.js';
 import { unpackHome } from '../../support/daemon/released-home.js';
 import { inShell } from '../../support/daemon/shell.js';
+import { fakeDate } from '../../support/faketime.js';
 import { sample } from '../../support/sample.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -306,7 +308,9 @@ test.each(sample(['home-0.2.0', 'home-0.9.0'], 1))(
     await using old = unpackHome(join(import.meta.dirname, '../../vectors', folder, 'home.tar.gz'));
     const released = readdirSync(old.home.backups);
     rmSync(old.home.hsms, { recursive: true });
-    const { run } = await openScene({ hsms: undefined, recover: true }, old);
+    // on this date, none of these backups has expired
+    const env = fakeDate('@2027-01-01 00:00:00');
+    const { run } = await openScene({ hsms: undefined, recover: true, env }, old);
     const { stdout } = await run('cluster check --json');
     expect(JSON.parse(stdout).hsms[0].held).toBeGreaterThan(1);
     expect(readdirSync(old.home.backups)).toEqual(expect.arrayContaining(released));

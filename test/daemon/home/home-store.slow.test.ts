@@ -1,9 +1,11 @@
 // @module-tag etcd
+// @module-tag faketime
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { keyspan } from '../../support/daemon/command.js';
+import { fakeDate } from '../../support/faketime.js';
 import { startEtcd, type Etcd } from '../../support/machines/etcd.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -15,10 +17,10 @@ let etcd: Etcd;
 beforeAll(async () => void (etcd = await startEtcd()));
 afterAll(() => etcd?.[Symbol.asyncDispose]());
 
-function makeHome() {
+function makeHome(env = {}) {
   const home = join(temporaryDirectory(), 'home');
   onTestFinished(async () => void (await keyspan(['down'], { home })));
-  const attempt = (...args: string[]) => keyspan(args, { home });
+  const attempt = (...args: string[]) => keyspan(args, { home, env });
   const run = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await attempt(...args);
     if (code !== 0) throw new Error(`keyspan ${args.join(' ')}: ${stderr}`);
@@ -43,7 +45,8 @@ test('a home in etcd restarts without an option, and no other daemon can use its
 });
 
 test('a home of the first release moves to etcd and back, and keeps working', async () => {
-  const { home, run, call } = makeHome();
+  // on this date, none of the home's backups has expired
+  const { home, run, call } = makeHome(fakeDate('@2027-01-01 00:00:00'));
   const url = etcd.url();
   const { letters } = JSON.parse(readFileSync(join(RELEASED, 'expect.json'), 'utf8'));
   mkdirSync(home, { mode: 0o700 });
