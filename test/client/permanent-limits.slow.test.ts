@@ -42,6 +42,22 @@ test('a key whose list of shares is full takes another user only after one has l
   await owner.share({ key, username: name(shares) });
 });
 
+test('a cluster with 1,024 users takes another only after one was deleted', async () => {
+  await using full = await DaemonFixture.start({ hsms: 1 });
+  await using client = await full.client(PATIENT);
+  const login = (await callOperator(full.home, 'Credentials')).admin ?? expect.unreachable();
+  await using admin = await client.session({ ...login, role: 'admin' });
+  const role = 'crypto-user';
+  const create = (username: string) => admin.createUser({ username, role, password: 'a-password' });
+  const countUsers = async () => (await callOperator(full.home, 'UserList', {})).users.length;
+  for (let count = await countUsers(); count < 1_024; count += 1) await create(`user_${count}`);
+
+  await expect(create('surplus')).rejects.toEqual(refused('HsmBusy'));
+  await admin.deleteUser({ username: 'user_1000', role });
+  await create('surplus');
+  expect(await countUsers()).toBe(1_024);
+});
+
 test('a multi-Region key that is too large rotates again once it is smaller', async () => {
   await using client = await daemon.client(PATIENT);
   const statement = { Effect: 'Allow', Principal: { AWS: '*' }, Action: 'kms:*', Resource: '*' };
