@@ -12,7 +12,6 @@ export interface ListedKey {
   readonly handle: Handle;
   /** CKA_ID */
   readonly recordBytes: Buffer;
-  readonly label: string;
 }
 
 /**
@@ -74,8 +73,8 @@ export function tryReadExisting(
 
 /**
  * Iterates over all of the users' secret and private keys on the token, skipping the HSM's own keys
- * and session objects. All keys on a token are sensitive, so one search finds both classes. Reading
- * each key takes 75 µs. Unreadable keys have an empty record and label.
+ * and session objects. All keys on a token are sensitive, so one search finds both classes.
+ * Unreadable keys have an empty record.
  */
 export function* iterateKeys(token: Token): Generator<ListedKey> {
   const own = Buffer.from(OWN_KEY_PREFIX);
@@ -84,11 +83,11 @@ export function* iterateKeys(token: Token): Generator<ListedKey> {
     { type: CKA.SENSITIVE, value: true },
   ];
   for (const handle of findObjects(token, template)) {
-    const read = tryReadExisting(token, handle, [CKA.ID, CKA.LABEL]);
+    const read = tryReadExisting(token, handle, [CKA.ID]);
     if (read === 'gone') continue;
-    const [recordBytes = Buffer.alloc(0), label = Buffer.alloc(0)] = read ?? [];
+    const [recordBytes = Buffer.alloc(0)] = read ?? [];
     if (recordBytes.subarray(0, own.length).equals(own)) continue;
-    yield { handle, recordBytes, label: label.toString('utf8') };
+    yield { handle, recordBytes };
   }
 }
 
