@@ -22,6 +22,7 @@ import {
   toJavaProperties,
   type RoutingOptions,
 } from '../../installation/service-endpoints.js';
+import { leaveOtherClients } from '../../installation/other-home-variables.js';
 import { callOperator } from '../../installation/operator-client.js';
 import {
   credentialVariables,
@@ -229,9 +230,12 @@ export class KitMethods {
 
   #describeAccount({ id, aws, env }: Omit<TestAccount, 'as'>): object {
     const { endpoint, region, credentials } = aws;
-    const { variables, unset } = this.#route(env);
-    const all = [...CALLER_VARIABLES, ...unset].filter((one) => !(one in variables));
-    return { id, aws: { endpoint, region, ...credentials }, env: variables, unset: all };
+    const clients = leaveOtherClients(findHome(this.#installation.keyspan.home), process.env);
+    const routed = this.#route(env);
+    const variables = { ...clients.variables, ...routed.variables };
+    const stale = [...CALLER_VARIABLES, ...routed.unset, ...clients.unset];
+    const unset = stale.filter((one) => !(one in variables));
+    return { id, aws: { endpoint, region, ...credentials }, env: variables, unset };
   }
 
   #route(env: TestAccount['env']): ReturnType<typeof routeServices> {

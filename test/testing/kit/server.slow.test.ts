@@ -19,9 +19,14 @@ interface Reply {
 }
 
 /** Starts an engine, and returns a function that sends a line, if any, and reads a reply. */
-function startEngine(place: RunDirectory, cwd: string): (line?: string) => Promise<Reply> {
+function startEngine(
+  place: RunDirectory,
+  cwd: string,
+  variables = {},
+): (line?: string) => Promise<Reply> {
   const words = [packageFile('dist/cli/keyspan.cjs'), 'kit', '--protocol=1', '--share=run'];
-  const { stdin, stdout } = spawn(process.execPath, words, { cwd, env: place.environment });
+  const env = { ...place.environment, ...variables };
+  const { stdin, stdout } = spawn(process.execPath, words, { cwd, env });
   const replies = createInterface(stdout)[Symbol.asyncIterator]();
   return async (line) => {
     if (line !== undefined) stdin.write(`${line}\n`);
@@ -43,6 +48,19 @@ test("workers share an installation only if they read the same project's setting
   const regions = results.map(({ account }) => account.aws.region);
   expect(regions).toEqual(['eu-west-1', 'eu-west-1', 'eu-west-2']);
   expect(results[1]?.home).toBe(results[0]?.home);
+});
+
+test("a kit's tests do not inherit AWS's client of another home", async () => {
+  await using other = await startKeyspan({ hsms: 1 });
+  using place = new RunDirectory();
+  const prefix = join(other.home, 'public/cloudhsm');
+  const { PATH } = place.environment;
+  const inherited = { KEYSPAN_CLOUDHSM_PREFIX: prefix, PATH: `${prefix}/bin:${PATH}` };
+  const ask = startEngine(place, createProject('eu-west-1'), inherited);
+  expect((await ask()).result.account).toMatchObject({
+    env: { PATH },
+    unset: expect.arrayContaining(['KEYSPAN_CLOUDHSM_PREFIX']),
+  });
 });
 
 test('says that a request is not JSON, and that the daemon has ended', async () => {
