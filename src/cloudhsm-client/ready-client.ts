@@ -10,7 +10,7 @@ import { configure } from './configure/configure.js';
 import { writeClient } from './install.js';
 import { writeClientFile } from './installed-files.js';
 import { CA_FILE, COMPONENT_NAMES, Layout, type Component, readInstallRecord } from './layout.js';
-import type { Programs } from './programs.js';
+import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import { namesAnotherHome } from '../home/home-processes.js';
 import { tryOr } from '../core/fallback.js';
 
@@ -25,7 +25,8 @@ export async function prepareClient(
   home: Home,
   env: Environment,
 ): Promise<Record<string, string>> {
-  return await describeClient(layout, await installConfigured(layout, home, COMPONENT_NAMES), env);
+  const cryptoUser = await installConfigured(layout, home, COMPONENT_NAMES);
+  return await describeClient(layout, cryptoUser, env);
 }
 
 /** Where `keyspan up --cloudhsm` keeps the client. */
@@ -41,7 +42,7 @@ export function removeCopiedClient(home: Home): void {
 /** The variables with which programs find an installed client, and log in. */
 export async function describeClient(
   layout: Layout,
-  { username, password }: { readonly username: string; readonly password: string },
+  user: CredentialsDocument['cryptoUser'],
   env: Environment,
 ): Promise<Record<string, string>> {
   const folders = (readVariable('PATH', env) ?? '/usr/bin:/bin').split(delimiter);
@@ -49,10 +50,12 @@ export async function describeClient(
   const variables = {
     KEYSPAN_CLOUDHSM_PREFIX: layout.prefix,
     PATH: [bin, ...folders.filter((folder) => folder !== bin)].join(delimiter),
-    HSM_USER: username,
-    HSM_PASSWORD: password,
-    CLOUDHSM_ROLE: 'crypto-user',
-    CLOUDHSM_PIN: `${username}:${password}`,
+    ...(user && {
+      HSM_USER: user.username,
+      HSM_PASSWORD: user.password,
+      CLOUDHSM_ROLE: 'crypto-user',
+      CLOUDHSM_PIN: `${user.username}:${user.password}`,
+    }),
     // an inherited value would lead the libraries to another cluster
     ...(readVariable('CLOUDHSM_CONFIG_FILENAME', env) && { CLOUDHSM_CONFIG_FILENAME: '' }),
   };
@@ -64,25 +67,25 @@ export async function describeClient(
 
 /**
  * Installs components, and configures them for an installation's default cluster.
- * @returns the cluster's crypto-user, and what the components lack
+ * @returns the cluster's crypto-user, if Keyspan knows the password
  * @throws KeyspanError KeyspanUsage if there is no default cluster
  */
 export async function installConfigured(
   layout: Layout,
   home: Home,
   components: readonly Component[],
-): Promise<{ username: string; password: string; missing: Programs['missing'] }> {
+): Promise<CredentialsDocument['cryptoUser']> {
   const { cluster } = await callOperator(home, 'Status');
   const { cryptoUser } = await callOperator(home, 'Credentials');
-  if (!cluster || !cryptoUser) {
+  if (!cluster) {
     const message =
       "AWS's client can be configured only for the default cluster. Omit --no-cluster.";
     throw new KeyspanError('KeyspanUsage', message);
   }
   const options = { prefix: layout.prefix, home: home.root, components };
-  const { missing } = await writeClient(layout, options);
+  await writeClient(layout, options);
   writeClientFile(layout.path(CA_FILE), { content: readFileSync(home.customerCa), mode: 0o644 });
   for (const component of components)
     await configure({ layout, component }, { clusterId: cluster.id });
-  return { ...cryptoUser, missing };
+  return cryptoUser;
 }

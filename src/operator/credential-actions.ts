@@ -2,6 +2,7 @@ import type { Events } from '../audit/events.js';
 import type { Clusters } from '../cluster/clusters.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
+import { listOutdatedPasswords } from '../cluster/users/outdated-passwords.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { OperatorHandlers } from './server.js';
@@ -36,10 +37,12 @@ export function rootCredentialHandlers(
   callers: { rootAccessKey(): AccessKeyPair },
 ) {
   return {
-    Credentials: async ({ cluster }) => {
-      const id = cluster === undefined ? clusters.own?.id : selectCluster(clusters, cluster).id;
+    Credentials: async ({ cluster: id }) => {
+      const cluster = id === undefined ? clusters.own : selectCluster(clusters, id);
+      const outdated = cluster ? await listOutdatedPasswords(cluster) : [];
       const findUser = async (username: string): Promise<CredentialsDocument['admin']> => {
-        const password = id && (await secrets.findPassword(id, username));
+        if (!cluster || outdated.includes(username)) return undefined;
+        const password = await secrets.findPassword(cluster.id, username);
         return password === undefined ? undefined : { username, password };
       };
       const [admin, cryptoUser] = [await findUser(USERS.admin), await findUser(USERS.cryptoUser)];

@@ -79,7 +79,11 @@ async function deleteOwnKeys(session: CliSession): Promise<void> {
 
 async function asAdmin<T>(home: Home, work: (admin: CliSession) => Promise<T>): Promise<T> {
   const { admin } = await callOperator(home, 'Credentials');
-  if (!admin) throw new KeyspanError('KeyspanRefused', 'A token needs the default cluster.');
+  if (!admin) {
+    const message =
+      "A token needs the default cluster, and its admin's password in `keyspan credentials`.";
+    throw new KeyspanError('KeyspanRefused', message);
+  }
   const { username, password } = admin;
   return await asUser(home, { username, password, role: 'admin' }, work);
 }

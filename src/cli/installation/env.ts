@@ -109,8 +109,8 @@ async function readClientVariables(
 ): Promise<Record<string, string>> {
   const { describeClient, findHomeClient } = await import('../../cloudhsm-client/ready-client.js');
   const layout = findHomeClient(home);
+  if (!existsSync(layout.prefix)) return {};
   const { cryptoUser } = await callOperator(home, 'Credentials');
-  if (!cryptoUser || !existsSync(layout.prefix)) return {};
   return await describeClient(layout, cryptoUser, environment);
 }
 

@@ -49,7 +49,7 @@ const NEWER_KEYS = [
 
 const OLDER_SETTINGS = [
   'Backups have their earlier settings again. Those that would expire now are marked NeverExpires.',
-  'If you have changed a password since this copy, Keyspan still shows the earlier one.',
+  'If you have changed a password since this copy, it stays valid, but Keyspan does not know it.',
 ].join('\n');
 
 type MoveResult =

@@ -68,6 +68,11 @@ export class Secrets {
     await this.#store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
   }
 
+  async forgetPassword(cluster: ClusterId, user: string): Promise<void> {
+    const key = KEYSPACE.userSecret(cluster, user);
+    await this.#store.commit({ compares: [], writes: [{ op: 'delete', key }] });
+  }
+
   async getPassword(cluster: ClusterId, user: string): Promise<string> {
     return Buffer.from(await this.get(KEYSPACE.userSecret(cluster, user))).toString('utf8');
   }

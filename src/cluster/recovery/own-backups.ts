@@ -9,13 +9,16 @@ import type { Backups } from '../backups/backups.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import type { Clusters } from '../clusters.js';
 import { askFor, isBackupOf } from '../control-plane/backup-questions.js';
+import type { Secrets } from '../records/secrets.js';
 import type { RunningCluster } from '../running-cluster.js';
+import { listOutdatedPasswords } from '../users/outdated-passwords.js';
 import type { ClosedSource } from '../../core/recovery/recovery-rule.js';
 
 interface OwnBackupsOptions {
   readonly backups: Backups;
   readonly search: BackupSearch;
   readonly store: Store;
+  readonly secrets: Secrets;
   readonly clusters: Pick<Clusters, 'get'>;
 }
 
@@ -28,9 +31,12 @@ export class OwnBackups {
 
   /** Adopts an old copy of the store, and gives it the backups that were taken since. */
   async adoptStore(cluster: RunningCluster): Promise<void> {
-    const { backups, store, clusters } = this.#options;
+    const { backups, store, secrets, clusters } = this.#options;
     if (cluster.isStoreBehind) {
       await backups.keepOverdue((id) => clusters.get(id)?.record.retentionDays);
+    }
+    for (const user of await listOutdatedPasswords(cluster)) {
+      await secrets.forgetPassword(cluster.id, user);
     }
     await backups.adoptUnrecorded(cluster.record);
     let newestStamp = 0;

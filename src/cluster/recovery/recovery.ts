@@ -34,7 +34,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
   const { home, store, secrets, clusters, backups, search, jobs } = options;
   const trials = new TokenTrials({ home, secrets });
   const oldTokens = new OldTokens({ home, store, clusters, trials });
-  const ownBackups = new OwnBackups({ backups, search, store, clusters });
+  const ownBackups = new OwnBackups({ backups, search, store, secrets, clusters });
   return {
     hsms: new HsmRecovery({ home, ownBackups, oldTokens, trials, jobs }),
     keys: new KeyRecovery({ ownBackups, oldTokens, search, store }),

@@ -1,5 +1,6 @@
 // Generated histories of HSM users. Every password logs in, Keyspan shows the right ones, only a
 // share gives access to a key, and everything can finally be deleted.
+import { cp, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { callLongRunning } from '../../../src/installation/operator-client.js';
 import { RealInstallation } from '../../support/histories/real-installation.js';
@@ -26,6 +27,7 @@ interface Model {
   passwordCount: number;
 }
 
+const SHOWN = ['admin', 'crypto_user'];
 const OWNER = 'alice';
 const GUESTS = ['bob', 'crypto_user'];
 
@@ -63,6 +65,9 @@ async function setPassword(model: Model, real: RealInstallation, user: [Cluster,
   const verb = exists(user) ? 'change-password' : 'create';
   await runAsAdmin(real, cluster, `${verb} ${name}`, `${password}\n`);
   cluster.passwords.set(name, password);
+  if (cluster === model.clusters[0]) {
+    cluster.shown = SHOWN.filter((other) => other === name || cluster.shown.includes(other));
+  }
 }
 
 async function readShown(real: RealInstallation, cluster: string): Promise<Map<string, string>> {
@@ -89,6 +94,26 @@ async function addCluster(model: Model, real: RealInstallation, id: string): Pro
 async function takeSnapshot(model: Model, real: RealInstallation): Promise<void> {
   const id = await real.text('snapshot take');
   model.snapshots.push({ id, clusters: structuredClone(model.clusters) });
+}
+
+/** The HSMs keep the new password, which the old database does not know. */
+async function adoptDatabaseFromBeforeChange(model: Model, real: RealInstallation, choice: number) {
+  const { store } = real.daemon.home;
+  const copy = `${store}-${model.passwordCount}`;
+  await real.restart(() => cp(store, copy, { recursive: true }));
+  const [changed, name] = pick(listUsers(model, SHOWN), choice);
+  await setPassword(model, real, [changed, name]);
+  await real.restart(async () => {
+    await rm(store, { recursive: true });
+    await cp(copy, store, { recursive: true });
+  });
+  model.snapshots = [];
+  changed.shown = changed.shown.filter((other) => other !== name);
+  for (const cluster of model.clusters) {
+    cluster.shown = cluster.shown.filter((other) => cluster.passwords.has(other));
+  }
+  await check(model, real);
+  for (const { id } of model.clusters) await real.run(`store adopt --cluster ${id}`);
 }
 
 const STEPS: Record<string, Step<Model, RealInstallation>> = {
@@ -159,6 +184,7 @@ const STEPS: Record<string, Step<Model, RealInstallation>> = {
       model.clusters = model.clusters.filter((other) => other !== cluster);
     },
   },
+  'change a password, and go back to the earlier database': { run: adoptDatabaseFromBeforeChange },
   restart: {
     async run(model, real) {
       await real.restart();

@@ -66,7 +66,11 @@ export async function storeShownPassword(
   password: string,
 ): Promise<void> {
   const name = username.toLowerCase();
-  const isShown = SHOWN.has(name) && (await secrets.findPassword(cluster.id, name)) !== undefined;
+  if (!SHOWN.has(name)) return;
+  // the default cluster's password may have been forgotten when an old store was adopted
+  const isShown =
+    cluster.record.origin === 'installation' ||
+    (await secrets.findPassword(cluster.id, name)) !== undefined;
   if (isShown) await secrets.replacePassword(cluster.id, name, password);
 }
 
