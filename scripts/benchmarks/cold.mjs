@@ -12,7 +12,7 @@ import { freePort } from './run.mjs';
 import { compare, measure } from './softhsm.mjs';
 
 const SUITE = new URL('./cold_suite.py', import.meta.url).pathname;
-const LOCAL_KMS = process.env.BENCH_LOCAL_KMS;
+export const LOCAL_KMS = process.env.BENCH_LOCAL_KMS;
 const ROUNDS = 5;
 /** The variables switch off their telemetry, their downloads and their other servers. */
 const EMULATORS = [
@@ -42,14 +42,21 @@ const WORK = {
 };
 const ANY_RESPONSE = JSON.stringify({ KeyMetadata: { KeyId: 'a' }, CiphertextBlob: 'AAAA' });
 
-/** The other emulators listen on every interface, so they get a network that has only loopback. */
 export function cold({ root, program }) {
   const python = join(root, 'cold-venv/bin/python');
   execFileSync('python3', ['-m', 'venv', join(root, 'cold-venv')]);
   execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'boto3==1.45.8']);
   const context = { root, program, python };
   if (!LOCAL_KMS && EMULATORS.length === 0) return measureAll(context);
-  const script = `import { measureAll } from '${import.meta.url}';
+  return runIsolated(import.meta.url, context);
+}
+
+/**
+ * Runs a module's `measureAll` in a network that has only loopback, because the other emulators
+ * listen on every interface.
+ */
+export function runIsolated(moduleUrl, context) {
+  const script = `import { measureAll } from '${moduleUrl}';
     console.log(JSON.stringify(await measureAll(${JSON.stringify(context)})));`;
   const isolated = ['--net', '--map-root-user', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
   const node = [process.execPath, '--input-type=module', '--eval', script];
@@ -104,6 +111,8 @@ const emulator =
 
 const startLocalKms = (port, folder) =>
   spawn(LOCAL_KMS, [], { env: { PORT: String(port), KMS_DATA_PATH: folder }, stdio: 'ignore' });
+
+export const withLocalKms = (context, use) => emulator(context, startLocalKms)(use);
 
 const startInPython =
   ({ python, module, toVariables }) =>

@@ -18,6 +18,7 @@ import { clusters } from './clusters.mjs';
 import { busyConsole, openConsole } from './console.mjs';
 import { failover } from './failover.mjs';
 import { flush } from './flush.mjs';
+import { awsSdk } from './aws-sdk.mjs';
 import { growth } from './growth.mjs';
 import { install } from './install.mjs';
 import { jce } from './jce.mjs';
@@ -258,6 +259,7 @@ const LONG = {
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
+  'aws-sdk': () => awsSdk({ root }),
   cold: () => cold({ root, program: CLI }),
   pytest: () => pytest({ root, program: CLI }),
   vitest: () => vitest({ root }),

@@ -1,11 +1,21 @@
-import { randomUUID } from 'node:crypto';
+import { EventEmitter } from 'node:events';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { encodeMessage, ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
+import { ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
 import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { resolveEndpoints } from './address-lookup.js';
+import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
+import { listServerUrls, requireOneRegion } from './aws-sdk/destination.js';
+import { toCallerError } from './calls/call-errors.js';
+import {
+  createRequest,
+  joinSignals,
+  type Invocation,
+  type RequestDefaults,
+} from './calls/new-request.js';
+import type { ConnectionEvents, EventData } from './events.js';
 import { Connection, isFatal, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
 import { waitForSlowEnis } from './handshake.js';
@@ -20,10 +30,10 @@ import {
   type Answer,
   type CallOptions,
   type Request,
+  type SdkAnswer,
   type Settlement,
 } from './requests.js';
-import { isSlow } from '../protocol/aws/kms.js';
-import { areCredentialsRejected, forbidsRetry, isTransient, needsToken } from './retry.js';
+import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions, type EventListener } from './subscriptions.js';
 import { readTlsOptions } from './tls-options.js';
@@ -38,6 +48,8 @@ export { decryptStream, encryptStream } from './envelope/envelope.js';
 export type { Answer, CallOptions } from './requests.js';
 export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
 export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connect-options.js';
+export type { AwsConfig } from './aws-sdk/aws-config.js';
+export type * from './events.js';
 export type { ClientIdentity } from './connection.js';
 export type { CredentialSource } from './signed-identity.js';
 export type { Credentials } from '../protocol/aws/signing.js';
@@ -52,27 +64,32 @@ export type * from '../protocol/hsm/session-results.js';
 /**
  * A client for one cluster. It connects to one HSM's address (ENI) at a time. If the connection is
  * lost, the client connects to another ENI and resends the unanswered requests. A resent change
- * takes effect only once.
+ * takes effect only once. The client is an `EventEmitter` of `ConnectionEvents`.
  *
  * The server's certificate must chain to `ca`, and its common name must begin with `HSM:`. The
  * client does not verify the host name. Node's `NODE_TLS_REJECT_UNAUTHORIZED=0` turns verification
  * off.
  */
-export class KeyspanClient {
+export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   /** the typed KMS API */
   readonly kms: KmsActions;
   readonly #options: ConnectionOptions;
-  readonly #requestTimeoutMs: number;
+  readonly #defaults: RequestDefaults;
   readonly #failover: Failover;
   readonly #configured: readonly string[];
   readonly #requests = new Requests<Connection>();
   readonly #subscriptions: Subscriptions;
   readonly #closing = new AbortController();
+  /** the URLs at which the installation is known to listen */
+  readonly #serverUrls: Set<string>;
   #connection: Connection | undefined;
+  #draining: Promise<void> | undefined;
+  #awsConfig: AwsConfig | undefined;
   /** one timer for all deadlines; runs only while there are requests */
   #sweeper: NodeJS.Timeout | undefined;
 
   private constructor(options: ClientOptions) {
+    super();
     this.#options = {
       tls: readTlsOptions({ ...options, ...options.mtls }),
       identity: options,
@@ -82,7 +99,11 @@ export class KeyspanClient {
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,
       ...(options.hsmName === undefined ? {} : { hsmName: options.hsmName }),
     };
-    this.#requestTimeoutMs = options.requestTimeoutMs ?? LIMITS.client_request_timeout_ms;
+    this.#defaults = {
+      subprotocol: this.#options.subprotocol,
+      timeoutMs: options.requestTimeoutMs ?? LIMITS.client_request_timeout_ms,
+    };
+    this.#serverUrls = new Set(options.endpoints.concat(options.tunnel ?? []));
     this.#configured = [...options.endpoints];
     this.#failover = new Failover(this.#configured);
     this.kms = kmsActions(this);
@@ -104,12 +125,28 @@ export class KeyspanClient {
       );
       return client;
     };
-    return await (options.connectTimeoutMs === undefined ? waitForSlowEnis(connect) : connect());
+    try {
+      return await (options.connectTimeoutMs === undefined ? waitForSlowEnis(connect) : connect());
+    } catch (error) {
+      throw toCallerError(error);
+    }
   }
 
   /** the ENI in use; undefined while disconnected */
   get endpoint(): string | undefined {
     return this.#connection?.endpoint;
+  }
+
+  /**
+   * The options that make AWS's SDK use this client: `new KMSClient(client.awsConfig)`. The caller
+   * and the region are the connection's. Every endpoint of the client must name that region.
+   */
+  get awsConfig(): AwsConfig {
+    return (this.#awsConfig ??= createAwsConfig({
+      region: requireOneRegion(this.#configured),
+      listUrls: () => [...this.#serverUrls],
+      call: (action, params, options) => this.#call({ action, params, options, isFromSdk: true }),
+    }));
   }
 
   /**
@@ -120,16 +157,7 @@ export class KeyspanClient {
    * request fails in the client. If `signal` is aborted, throws the signal's reason
    */
   call(action: string, params: object = {}, options: CallOptions = {}): Promise<Answer> {
-    return new Promise<Answer>((resolve, reject) => {
-      options.signal?.throwIfAborted();
-      if (this.#closing.signal.aborted) throw closedError();
-      const settlement = { resolve, reject };
-      const request = this.#request({ action, params, options }, settlement);
-      this.#requests.add(request);
-      this.#sweeper ??= setInterval(() => this.#sweep(), LIMITS.client_sweep_interval_ms);
-      if (options.signal) this.#watch(request, settlement, options.signal);
-      this.#pump();
-    });
+    return this.#call({ action, params, options, isFromSdk: false });
   }
 
   /**
@@ -160,12 +188,19 @@ export class KeyspanClient {
    * Subscribes to events (`hsm`, `cluster`, ...) until the returned subscription is disposed. The
    * subscription survives a failover, but events that occur during the failover are lost.
    */
-  async subscribe(events: readonly string[], listener: EventListener): Promise<AsyncDisposable> {
-    return await this.#subscriptions.add(events, listener);
+  async subscribe<Name extends string>(
+    events: readonly Name[],
+    listener: (event: string, data: EventData<Name>) => void,
+  ): Promise<AsyncDisposable> {
+    return await this.#subscriptions.add(events, listener as EventListener);
   }
 
-  /** Closes the client; pending requests fail. */
-  async close(): Promise<void> {
+  /**
+   * Closes the client, so that new requests fail. Pending requests fail too, unless you set `drain`.
+   * The client then waits until each of them is answered or has timed out.
+   */
+  async close(options?: { readonly drain?: boolean }): Promise<void> {
+    if (options?.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     clearInterval(this.#sweeper);
@@ -177,39 +212,29 @@ export class KeyspanClient {
     await this.close();
   }
 
-  #request(
-    what: { action: string; params: object; options: CallOptions },
-    settlement: Settlement,
-  ): Request<Connection> {
-    const { action, params, options } = what;
-    if (this.#requests.size >= LIMITS.client_pending_max) {
+  async #call(invocation: Invocation): Promise<SdkAnswer> {
+    const signal = joinSignals(invocation.options);
+    signal?.throwIfAborted();
+    try {
+      return await new Promise<SdkAnswer>((resolve, reject) => {
+        this.#enqueue(invocation, { resolve, reject }, signal);
+      });
+    } catch (error) {
+      throw error === signal?.reason ? error : toCallerError(error);
+    }
+  }
+
+  #enqueue(invocation: Invocation, settlement: Settlement, signal: AbortSignal | undefined): void {
+    if (this.#draining || this.#closing.signal.aborted) throw closedError();
+    const { size, nextId } = this.#requests;
+    if (size >= LIMITS.client_pending_max) {
       throw new KeyspanError('ThrottlingException', 'too many pending requests in this client');
     }
-    const usual = this.#requestTimeoutMs;
-    const slow = Math.max(usual, LIMITS.client_key_pair_timeout_ms);
-    const isWork =
-      options.timeoutMs === undefined && (action === 'KeyGeneratePair' || isSlow(action, params));
-    const id = this.#requests.nextId;
-    const token = options.token ?? (needsToken(action) ? randomUUID() : undefined);
-    const frame = token === undefined ? { id, action, params } : { id, action, params, token };
-    const message = encodeMessage(this.#options.subprotocol, frame);
-    if (message.length > LIMITS.request_size_max_bytes) {
-      const bound = LIMITS.request_size_max_bytes;
-      throw new KeyspanError('ValidationException', `the request is larger than ${bound} bytes`);
-    }
-    return {
-      id,
-      message,
-      deadline: deadlineIn(options.timeoutMs ?? (isWork ? slow : usual)),
-      workDeadline: isWork ? deadlineIn(LIMITS.work_answer_timeout_ms) : undefined,
-      retries: options.retries ?? true,
-      settlement,
-      state: 'waiting',
-      sends: 0,
-      via: undefined,
-      notBefore: 0,
-      refusal: undefined,
-    };
+    const request = createRequest<Connection>(nextId, invocation, this.#defaults, settlement);
+    this.#requests.add(request);
+    this.#sweeper ??= setInterval(() => this.#sweep(), LIMITS.client_sweep_interval_ms);
+    if (signal) this.#watch(request, settlement, signal);
+    this.#pump();
   }
 
   /** Cancels a request when `signal` aborts, and removes the listener when the request settles. */
@@ -237,7 +262,7 @@ export class KeyspanClient {
 
   #sweep(): void {
     for (const request of this.#requests.sweep(monotonic()))
-      request.settlement.reject(timeoutError(request));
+      request.settlement.reject(timeoutError(request, this.#connection !== undefined));
     this.#pump();
     if (this.#requests.size > 0) return;
     clearInterval(this.#sweeper);
@@ -245,7 +270,8 @@ export class KeyspanClient {
   }
 
   #received(connection: Connection, message: unknown): void {
-    const { id, result, hsm, error, event, data } = message as Record<string, unknown>;
+    const fields = message as Record<string, unknown>;
+    const { id, event, data } = fields;
     // the endpoints event is unsolicited, so it does not prove that this ENI can serve requests
     if (event === ENDPOINTS_EVENT) this.#updateEndpoints(connection, data);
     else this.#failover.succeeded();
@@ -255,14 +281,18 @@ export class KeyspanClient {
     }
     const request = typeof id === 'number' ? this.#requests.get(id) : undefined;
     if (request?.via !== connection) return;
-    if (error !== undefined) {
-      this.#refused(request, error);
-    } else {
-      this.#requests.remove(request);
-      const answer = { result: (result ?? {}) as Record<string, unknown> };
-      request.settlement.resolve(typeof hsm === 'string' ? { ...answer, hsm } : answer);
-    }
+    this.#answered(request, fields);
     if (this.#requests.waiting > 0) this.#pump();
+  }
+
+  #answered(request: Request<Connection>, response: Readonly<Record<string, unknown>>): void {
+    const { hsm, error } = response;
+    const requestId = typeof response['requestId'] === 'string' ? response['requestId'] : undefined;
+    if (error !== undefined) return this.#refused(request, error, requestId);
+    this.#requests.remove(request);
+    const result = (response['result'] ?? {}) as Record<string, unknown>;
+    if (request.isFromSdk) request.settlement.resolve({ result, requestId });
+    else request.settlement.resolve(typeof hsm === 'string' ? { result, hsm } : { result });
   }
 
   /**
@@ -278,8 +308,8 @@ export class KeyspanClient {
   }
 
   /** Retries a rejected request if the error is transient, and fails it otherwise. */
-  #refused(request: Request<Connection>, error: unknown): void {
-    const refusal = readServiceError(error);
+  #refused(request: Request<Connection>, error: unknown, requestId: string | undefined): void {
+    const refusal = readServiceError(error, requestId);
     if (isTransient(refusal.code) && !forbidsRetry(error) && canRetry(request)) {
       request.refusal = refusal;
       this.#requests.postpone(request, monotonic() + backoffMs(request.sends));
@@ -302,8 +332,13 @@ export class KeyspanClient {
     if (connection !== this.#connection) return;
     this.#connection = undefined;
     this.#failover.failed({ fatal: isFatal(reason) });
+    // a listener that throws must not interrupt the failover
+    queueMicrotask(() => this.emit('disconnect', { endpoint: connection.endpoint, reason }));
     // never rejects: without a deadline it retries until it connects or the client is closed
-    void this.#connect(undefined);
+    void this.#connect(undefined).then(() => {
+      const { endpoint } = this;
+      if (endpoint !== undefined) this.emit('reconnect', { endpoint });
+    });
   }
 
   /**
@@ -352,6 +387,8 @@ export class KeyspanClient {
       return;
     }
     this.#connection = connection;
+    for (const url of listServerUrls(connection.endpoint, connection.awsPorts))
+      this.#serverUrls.add(url);
     this.#subscriptions.renew();
     this.#pump();
   }

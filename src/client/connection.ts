@@ -1,12 +1,15 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { WebSocket, type RawData } from 'ws';
 import { KeyspanError } from '../core/errors.js';
 import { attachDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import {
+  AWS_PORTS_HEADER,
   decodeMessage,
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
+  REQUEST_IDS_HEADER,
   SET_UP_HEADER,
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
@@ -72,6 +75,8 @@ export function isFatal(error: unknown): boolean {
 /** One WebSocket to one ENI. */
 export class Connection {
   readonly endpoint: string;
+  /** the ports of the AWS endpoint on the ENI's machine; an older daemon names none */
+  readonly awsPorts: readonly number[];
   /** Sends a message. Messages sent in the same event loop turn are written together. */
   readonly send: (message: Uint8Array | string) => void;
   readonly #socket: WebSocket;
@@ -85,9 +90,11 @@ export class Connection {
   private constructor(
     socket: WebSocket,
     stream: Duplex,
+    headers: IncomingHttpHeaders,
     setup: { endpoint: string; options: ConnectionOptions; owner: ConnectionOwner },
   ) {
     this.endpoint = setup.endpoint;
+    this.awsPorts = String(headers[AWS_PORTS_HEADER]).match(/\d+/g)?.map(Number) ?? [];
     this.#socket = socket;
     this.send = createMessageWriter(socket, stream);
     this.#subprotocol = setup.options.subprotocol;
@@ -119,7 +126,12 @@ export class Connection {
     const { credentials } = options.identity;
     const signed = credentials && (await signUpgrade(endpoint, credentials));
     const marks = options.isSetUp && { [SET_UP_HEADER]: 'yes' };
-    const headers = { ...signed, ...marks, [FOLLOW_HEADER]: ENDPOINTS_EVENT };
+    const headers = {
+      ...signed,
+      ...marks,
+      [FOLLOW_HEADER]: ENDPOINTS_EVENT,
+      [REQUEST_IDS_HEADER]: 'yes',
+    };
     const { tls, subprotocol, hsmName, tunnel } = options;
     const settings = {
       ...tls,
@@ -136,7 +148,7 @@ export class Connection {
       return await openEniSocket(
         endpoint,
         settings,
-        (socket, stream) => new Connection(socket, stream, setup),
+        (socket, stream, received) => new Connection(socket, stream, received, setup),
       );
     } catch (error) {
       throw findServiceError(error) ?? connectionFailed(endpoint, tunnel, error);

@@ -29,7 +29,7 @@ export interface EniSocketOptions extends ClientOptions {
 export async function openEniSocket<T>(
   endpoint: string,
   { subprotocol, hsmName, tunnel, ...options }: EniSocketOptions,
-  take: (socket: WebSocket, stream: Duplex) => T,
+  take: (socket: WebSocket, stream: Duplex, headers: IncomingMessage['headers']) => T,
 ): Promise<T> {
   const socket = new WebSocket(endpoint, subprotocol, {
     ...KEY_EXCHANGE,
@@ -47,10 +47,10 @@ export async function openEniSocket<T>(
     followRedirects: false,
   });
   return await new Promise<T>((resolve, reject) => {
-    socket.once('upgrade', ({ socket: stream }) => {
+    socket.once('upgrade', ({ socket: stream, headers }) => {
       socket.once('open', () => {
         socket.removeAllListeners();
-        resolve(take(socket, stream));
+        resolve(take(socket, stream, headers));
       });
     });
     socket.on('error', reject);

@@ -54,9 +54,14 @@ type Method<Request, Response> = object extends Request
   ? (request?: Request, options?: CallOptions) => Promise<Response>
   : (request: Request, options?: CallOptions) => Promise<Response>;
 
+/** `ValidTo`, the only timestamp in a request, can also be a `Date`. */
+type WithDates<Request> = {
+  [K in keyof Request]: K extends 'ValidTo' ? Request[K] | Date : Request[K];
+};
+
 /** The methods of all actions, with AWS's parameters and results. */
 type Methods = {
-  readonly [A in KmsAction as Uncapitalize<A>]: Method<KmsRequest<A>, KmsResponse<A>>;
+  readonly [A in KmsAction as Uncapitalize<A>]: Method<WithDates<KmsRequest<A>>, KmsResponse<A>>;
 };
 
 /** A method that takes one value instead of AWS's parameters. */

@@ -13,6 +13,10 @@ export interface Answer {
   readonly hsm?: string;
 }
 
+export interface SdkAnswer extends Answer {
+  readonly requestId?: string | undefined;
+}
+
 /** Options of one request. */
 export interface CallOptions {
   /** replaces the client's `requestTimeoutMs` */
@@ -23,13 +27,15 @@ export interface CallOptions {
    */
   readonly token?: string;
   readonly signal?: AbortSignal;
+  /** the same as `signal`, under the name that AWS's SDK uses */
+  readonly abortSignal?: AbortSignal;
   /** if `false`, the request is sent at most once, and its first error is final */
   readonly retries?: boolean;
 }
 
 /** Settles the promise of a request. */
 export interface Settlement {
-  resolve: (answer: Answer) => void;
+  resolve: (answer: SdkAnswer) => void;
   reject: (error: unknown) => void;
 }
 
@@ -43,6 +49,8 @@ export interface Request<Via> {
   readonly workDeadline?: Deadline | undefined;
   /** whether it may be sent more than once */
   readonly retries: boolean;
+  /** AWS's SDK decides by itself which errors to retry, and needs the request's id */
+  readonly isFromSdk: boolean;
   readonly settlement: Settlement;
   state: 'waiting' | 'postponed' | 'in flight' | 'done';
   /** the number of times it was sent */
@@ -69,6 +77,7 @@ export class Requests<Via> {
   #queue: Request<Via>[] = [];
   #first = 0;
   #waiting = 0;
+  #onEmpty: (() => void) | undefined;
 
   get size(): number {
     return this.#all.size;
@@ -120,6 +129,12 @@ export class Requests<Via> {
     if (request.state === 'waiting') this.#waiting -= 1;
     if (request.state === 'postponed') this.#postponed.delete(request);
     request.state = 'done';
+    if (this.size === 0) this.#onEmpty?.();
+  }
+
+  /** Resolves when no request is left. Only one caller may wait. */
+  async waitUntilEmpty(): Promise<void> {
+    if (this.size > 0) await new Promise<void>((resolve) => (this.#onEmpty = resolve));
   }
 
   postpone(request: Request<Via>, notBefore: number): void {
@@ -187,15 +202,20 @@ export class Requests<Via> {
 
 /** Whether a refused request may be sent again. */
 export function canRetry(request: Request<unknown>): boolean {
-  return request.retries && request.sends < LIMITS.client_sends_max && !hasPassed(request.deadline);
+  if (!request.retries || request.isFromSdk) return false;
+  return request.sends < LIMITS.client_sends_max && !hasPassed(request.deadline);
 }
 
 /** The error of a request that ran out of time: the service's last error, if there was one. */
-export function timeoutError(request: Request<unknown>): Error {
+export function timeoutError(request: Request<unknown>, isConnected: boolean): Error {
   if (request.refusal) return request.refusal;
   if (request.sends > 0) {
     const message = `the deadline passed (requestTimeoutMs). ${TIMEOUT_ADVICE}`;
     return new KeyspanError('KeyspanDeadlineExceeded', message, withKind('timeout'));
   }
-  return new KeyspanError('KeyspanConnection', 'no ENI could be reached before the deadline');
+  const message = isConnected
+    ? "the deadline passed while the request waited in this client's queue, so it was not sent. " +
+      `At most ${LIMITS.client_inflight_max} are in flight: send fewer at once, or raise the timeout.`
+    : 'no ENI could be reached before the deadline';
+  return new KeyspanError('KeyspanConnection', message);
 }

@@ -7,15 +7,18 @@ import type { ErrorDetail } from '../core/errors/detail.js';
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';
   readonly code: string;
+  /** the request's id in the audit log; absent if the service refused before it assigned one */
+  declare readonly requestId?: string;
   /**
    * only on the operator socket
    * @internal
    */
   declare readonly detail?: ErrorDetail;
 
-  constructor(code: string, message: string) {
+  constructor(code: string, message: string, requestId?: string) {
     super(message);
     this.code = code;
+    if (requestId !== undefined) this.requestId = requestId;
   }
 }
 
@@ -46,10 +49,11 @@ export class UnexpectedResponse extends Error {
 }
 
 /** Parses the `{code, message}` of a response. */
-export function readServiceError(value: unknown): ServiceError {
+export function readServiceError(value: unknown, requestId?: string): ServiceError {
   const { code, message } = (value ?? {}) as { code?: unknown; message?: unknown };
   return new ServiceError(
     typeof code === 'string' ? code : 'InternalFailure',
     typeof message === 'string' ? message : '',
+    requestId,
   );
 }

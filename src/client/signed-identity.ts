@@ -10,8 +10,10 @@ export type CredentialSource = Credentials | (() => Credentials | Promise<Creden
 const DEFAULT_REGION = 'us-east-1';
 
 /** Extracts the region from an endpoint, `wss://ADDRESS:PORT/v1/REGION`. */
-export const parseRegion = ({ pathname }: URL): string =>
-  /^\/(?:v1|p11)\/([a-z0-9-]+)/.exec(pathname)?.[1] ?? DEFAULT_REGION;
+export const findRegion = ({ pathname }: URL): string | undefined =>
+  /^\/(?:v1|p11)\/([a-z0-9-]+)/.exec(pathname)?.[1];
+
+export const parseRegion = (endpoint: URL): string => findRegion(endpoint) ?? DEFAULT_REGION;
 
 /**
  * Signs the WebSocket upgrade request, as an alternative to a client certificate.

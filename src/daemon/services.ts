@@ -84,7 +84,7 @@ export async function startServices(
   const own = clusters.own?.record;
   const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };
   const acceptClients = (): void => {
-    enis.admit(served, pkcs11.endpoint);
+    enis.admit({ ...served, awsPorts: () => aws.ports }, pkcs11.endpoint);
     operator.add(serviceHandlers(context, { hsms, served, seedTarget, recorder }));
   };
   // with a seed, clients are accepted only after it has been applied

@@ -22,6 +22,8 @@ export async function findOuterRole(home: Home): Promise<string | undefined> {
   return command && (await callOperator(home, 'RecordStart', command.plan)).role;
 }
 
+type CallerKey = Pick<OperatorResults['RoleKey'], 'caller' | 'accessKeyId'>;
+
 export type RoleVariables = Readonly<Record<string, string>>;
 
 /**
@@ -35,11 +37,18 @@ export async function readRoleVariables(
   account?: string,
 ): Promise<RoleVariables> {
   const key = await callOperator(home, 'RoleKey', { principal, account });
+  return {
+    ...credentialVariables(key.temporary ?? key),
+    ...(await readCertificateVariables(home, key)),
+  };
+}
+
+/** The variables of a client certificate that stands for an access key. */
+export async function readCertificateVariables(home: Home, key: CallerKey): Promise<RoleVariables> {
   const folder = join(home.secrets, key.accessKeyId);
   if (existsSync(folder) && !isIntact(folder)) rmSync(folder, { recursive: true, force: true });
   if (!existsSync(folder)) await writeCertificate(home, key, folder);
   return {
-    ...credentialVariables(key.temporary ?? key),
     KEYSPAN_CERTIFICATE: join(folder, 'client.crt'),
     KEYSPAN_PRIVATE_KEY: join(folder, 'client.key'),
   };
@@ -68,7 +77,7 @@ function isIntact(folder: string): boolean {
 /** Both files appear at once, because parallel workers may ask for the same role. */
 async function writeCertificate(
   home: Home,
-  { caller, accessKeyId }: OperatorResults['RoleKey'],
+  { caller, accessKeyId }: CallerKey,
   folder: string,
 ): Promise<void> {
   const request = { principal: caller, accessKeyId };

@@ -11,10 +11,11 @@ import { homeModuleVariables } from '../native-files/home-module.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import {
   credentialVariables,
+  readCertificateVariables,
   readRoleVariables,
   replaceCaller,
 } from '../installation/role-variables.js';
-import { parseArn } from '../core/arn.js';
+import { parseArn, rootArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/home-paths.js';
@@ -279,7 +280,9 @@ export class Keyspan implements AsyncDisposable {
     const accessKey = { id: credentials.accessKeyId, secret: credentials.secretAccessKey };
     await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
     await this.#test?.addAccount(id);
-    const env = replaceCaller(this.env, credentialVariables(credentials));
+    const key = { caller: rootArn(id), accessKeyId: credentials.accessKeyId };
+    const certificate = await readCertificateVariables(this.#home, key);
+    const env = replaceCaller(this.env, { ...credentialVariables(credentials), ...certificate });
     return this.#toAccount(id, credentials, env);
   }
 

@@ -82,6 +82,7 @@ export interface WebSocketEndpointOptions {
   readonly region: string;
   /** returns the URLs of the current ENIs, for a client that reached this machine at `host` */
   readonly endpoints: (host: string | undefined) => readonly string[];
+  readonly awsPorts?: (() => readonly number[]) | undefined;
   /** serves PKCS #11 applications on other machines */
   readonly pkcs11?: ((stream: Duplex, client: Omit<RemoteClient, 'cluster'>) => void) | undefined;
   /** only on several machines */
@@ -106,6 +107,7 @@ export interface ConnectionOptions extends WebSocketEndpointOptions, Authenticat
   /** whether the upgrade request subscribed to changes of the cluster's ENIs */
   readonly isFollowing: boolean;
   readonly isSetUp: boolean;
+  readonly wantsRequestIds: boolean;
 }
 
 type Result = Readonly<Record<string, unknown>>;
@@ -229,7 +231,8 @@ export class Connection {
       const result = await this.#perform(request, call);
       const { servedBy } = call;
       const { id } = request;
-      this.#send(servedBy === undefined ? { id, result } : { id, result, hsm: servedBy });
+      const response = servedBy === undefined ? { id, result } : { id, result, hsm: servedBy };
+      this.#respond(response, call.requestId);
       const { Plaintext } = result;
       if (Plaintext instanceof Uint8Array) wipe(Plaintext);
     } catch (error) {
@@ -420,10 +423,13 @@ export class Connection {
     if (!known) this.#options.log.error({ err: error, requestId }, 'a request failed');
     const code = known ? error.code : 'InternalFailure';
     const message = known ? choosePublicMessage(error) : 'The request could not be processed.';
-    this.#send({
-      id,
-      error: { code, message, ...(isPermanentLimit(error) && { retryable: false }) },
-    });
+    const limit = isPermanentLimit(error) && ({ retryable: false } as const);
+    this.#respond({ id, error: { code, message, ...limit } }, requestId);
+  }
+
+  #respond(response: ServerMessage, requestId: string | undefined): void {
+    if (this.#options.wantsRequestIds && requestId) Object.assign(response, { requestId });
+    this.#send(response);
   }
 
   #send(message: ServerMessage): void {

@@ -12,6 +12,8 @@ import type { Principal } from '../auth/principal.js';
 import {
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
+  AWS_PORTS_HEADER,
+  REQUEST_IDS_HEADER,
   SET_UP_HEADER,
   P11_RESUMABLE_SUBPROTOCOL,
   P11_SUBPROTOCOL,
@@ -83,6 +85,9 @@ export class WebSocketEndpoint {
         return SUBPROTOCOLS.find((name) => offered.has(name)) ?? false;
       },
     });
+    this.#server.on('headers', (headers) => {
+      if (options.awsPorts) headers.push(`${AWS_PORTS_HEADER}: ${options.awsPorts().join()}`);
+    });
     this.#ping = setInterval(() => this.#pingAll(), LIMITS.ping_interval_ms);
     this.#offer = options.streamRelay?.offer(this.#findRelayed);
   }
@@ -117,6 +122,7 @@ export class WebSocketEndpoint {
         load: this.#load,
         subprotocol: webSocket.protocol as Subprotocol,
         isSetUp: SET_UP_HEADER in request.headers,
+        wantsRequestIds: REQUEST_IDS_HEADER in request.headers,
         isFollowing: request.headers[FOLLOW_HEADER] === ENDPOINTS_EVENT,
       });
       this.#connections.add(connection);

@@ -74,6 +74,18 @@ const PROGRAMS = {
     await startKeyspan({ hsm: 2 });
     console.log(key, KeyId, now);
   `,
+  // listeners with and without the events' types
+  events: `import type { KeyspanClient } from 'keyspan';
+    declare const client: KeyspanClient, names: string[];
+    await client.subscribe(['cluster'], (_, { activeHsms }) => activeHsms.toFixed());
+    await client.subscribe(['hsm', 'cluster'], (event, data) => [event === 'other', data['any']]);
+    await client.subscribe(['hsm'], (_: string, data: Record<string, unknown>) => data);
+    await client.subscribe(['hsm'], (_, data) => data as { state: 'ACTIVE' });
+    await client.subscribe(names, (_, data) => data['state']);
+    client.on('disconnect', ({ endpoint, reason }) => endpoint + reason.message);
+    await client.subscribe(['hsm'], (_, { state }) => state.toFixed());
+    client.on('reconnect', ({ reason }) => reason);
+  `,
   // the shorthand calls and the named types
   forms: `import {
       decryptStream, encryptStream, KeyspanClient, ServiceError,
@@ -142,6 +154,7 @@ test('the type declarations reject incorrect code and accept correct code', () =
   expect(errorsIn(PROGRAMS)).toEqual({
     actions: ['12', '13', '14', '15'],
     clusters: ['8', '9'],
+    events: ['9', '10'],
     forms: [],
     elsewhere: [],
   });
@@ -167,6 +180,11 @@ const APPLICATION = `import { CloudHSMV2Client } from '@aws-sdk/client-cloudhsm-
   new S3Client({ ...(await keyspan.account()).aws, forcePathStyle: true });
   new CloudHSMV2Client((await keyspan.as('role/backend')).aws);
   await KeyspanClient.connect({ credentials: sdk.config.credentials });
+  const client = await keyspan.client();
+  new KMSClient(client.awsConfig);
+  new KMSClient({ ...client.awsConfig, maxAttempts: 5 });
+  const material = { KeyId: 'k', ImportToken: Buffer.of(), EncryptedKeyMaterial: Buffer.of() };
+  await client.kms.importKeyMaterial({ ...material, ValidTo: new Date() });
   declare const sessionToken: string | undefined;
   const { kms } = await keyspan.client({ ...credentials, sessionToken });
   await kms.listKeys({ Marker: (await kms.listKeys()).NextMarker });

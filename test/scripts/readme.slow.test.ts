@@ -35,7 +35,10 @@ describe('example programs', () => {
   test.each([
     ['docs/guides/aws-endpoint.md', /^cluster-\w+ is ACTIVE\n$/],
     ['docs/reference/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
-    ['docs/guides/client-library.md', /^hello\n1000000 bytes decrypted\ntrue\n$/],
+    [
+      'docs/guides/client-library.md',
+      /^hello\nEnabled\n16 random bytes\n1000000 bytes decrypted\ntrue\n$/,
+    ],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');
     const env = {

@@ -5,7 +5,8 @@ import { structure, type Shape } from '../../protocol/aws/shapes.js';
 import type { Received } from './codec.js';
 import { hasValidQuery, readTarget, type RequestHead } from './request-head.js';
 import { toAnswer, type AwsAnswer, type Failure } from './response.js';
-import { findStatus, type Operation, type RpcProtocol } from './rpc-codec.js';
+import type { Operation, RpcProtocol } from './rpc-codec.js';
+import { findStatus } from '../../protocol/aws/json-responses.js';
 
 const PROTOCOL_HEADER = 'smithy-protocol';
 const PROTOCOL = 'rpc-v2-cbor';

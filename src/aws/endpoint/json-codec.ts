@@ -1,13 +1,17 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer, formatBase64 } from '../../core/bytes.js';
+import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { toJson } from '../../protocol/keyspan/client-frames.js';
+import {
+  findStatus,
+  formatJsonError,
+  formatJsonResult,
+  JSON_CONTENT_TYPE,
+} from '../../protocol/aws/json-responses.js';
 import type { Received } from './codec.js';
 import { hasValidQuery, readTarget } from './request-head.js';
 import { toAnswer, type AwsAnswer, type Failure } from './response.js';
-import { findStatus, type RpcProtocol } from './rpc-codec.js';
+import type { RpcProtocol } from './rpc-codec.js';
 
-const CONTENT_TYPE = 'application/x-amz-json-1.1';
 const TARGET = /^([\w.]+)\.(\w+)$/;
 
 /** AWS JSON 1.1, where `X-Amz-Target` names the service and the action. */
@@ -26,7 +30,12 @@ export const AWS_JSON: RpcProtocol = {
   },
   parse: parseJson,
   encodeResult: (result, { service, action, requestId }) =>
-    toAnswer(200, CONTENT_TYPE, service.isSilent?.(action) ? '' : formatResult(result), requestId),
+    toAnswer(
+      200,
+      JSON_CONTENT_TYPE,
+      service.isSilent?.(action) ? '' : formatJsonResult(result),
+      requestId,
+    ),
   encodeError: jsonError,
 };
 
@@ -40,34 +49,6 @@ function parseJson(body: Uint8Array): unknown {
   }
 }
 
-/** Blobs are written in base64. */
-function formatResult(result: object): string {
-  // a fast path for flat results: most blobs are top-level fields, and a replacer would be called
-  // for every field
-  const fields: Record<string, unknown> = {};
-  let isPlain = true;
-  // eslint-disable-next-line guard-for-in -- as fast as can be: answers are plain objects
-  for (const name in result) {
-    const value: unknown = (result as Record<string, unknown>)[name];
-    const isBlob = value instanceof Uint8Array;
-    fields[name] = isBlob ? formatBase64(value) : value;
-    if (typeof value === 'object' && !isBlob) isPlain = false;
-  }
-  return isPlain ? JSON.stringify(fields) : toJson(result);
-}
-
-/**
- * Errors whose message field is spelled `Message`: CloudHSM's errors (CloudHSM V2 API), and AWS's
- * authorization error, which is raised before KMS sees the request.
- */
-const CAPITAL_MESSAGE = /^(CloudHsm|AccessDeniedException$)/;
-
-/** An empty message is omitted. */
-export function jsonError(
-  { code, message }: Failure,
-  { requestId }: Pick<Received, 'requestId'>,
-): AwsAnswer {
-  const field = CAPITAL_MESSAGE.test(code) ? 'Message' : 'message';
-  const body = JSON.stringify({ __type: code, ...(message !== '' && { [field]: message }) });
-  return toAnswer(findStatus(code), CONTENT_TYPE, body, requestId);
+export function jsonError(failure: Failure, { requestId }: Pick<Received, 'requestId'>): AwsAnswer {
+  return toAnswer(findStatus(failure.code), JSON_CONTENT_TYPE, formatJsonError(failure), requestId);
 }

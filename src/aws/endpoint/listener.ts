@@ -79,6 +79,10 @@ export class Listener implements AsyncDisposable {
     for (const port of ports) if (!this.#servers.has(port)) await this.#open(this.#create(), port);
   }
 
+  get ports(): number[] {
+    return [...this.#servers.keys()];
+  }
+
   #create(): Server {
     const server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
     return Object.assign(server, { maxConnections: this.#options.server.maxConnections });

@@ -1,5 +1,5 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
-import { KeyspanError, hasDefaultMessage, type ErrorCode } from '../../core/errors.js';
+import { KeyspanError, hasDefaultMessage } from '../../core/errors.js';
 import { describeMissingAction, missingAction } from '../codecs/missing-action.js';
 import type { Encoding } from '../codecs/parser.js';
 import type { Codec, Received } from './codec.js';
@@ -80,15 +80,3 @@ export function rpcCodec(
     },
   };
 }
-
-const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
-  CloudHsmInternalFailureException: 500,
-  DependencyTimeoutException: 503,
-  KMSInternalException: 500,
-  KeyUnavailableException: 500,
-  InternalFailure: 500,
-  RequestEntityTooLargeException: 413,
-  ServiceUnavailableException: 503,
-};
-
-export const findStatus = (code: string): number => STATUSES[code as ErrorCode] ?? 400;

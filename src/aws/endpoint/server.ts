@@ -95,6 +95,10 @@ export class AwsServer implements AsyncDisposable {
     await this.#listener.move(ports);
   }
 
+  get ports(): number[] {
+    return this.#listener.ports;
+  }
+
   /** Serves a stream that another daemon forwards. It describes the client as a socket would. */
   accept(stream: Duplex & Pick<Socket, 'remoteAddress'>): void {
     this.#listener.adopt(stream as Socket);

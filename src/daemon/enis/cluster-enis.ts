@@ -76,6 +76,7 @@ export class ClusterEnis implements AsyncDisposable {
       broadcast: this.#broadcast,
       faults: cluster.faults,
       applicationFaults: served.faults,
+      awsPorts: served.awsPorts,
       isFromHook: served.isFromHook,
       idempotency: new Idempotency(monotonic, served.completions),
       region: cluster.record.region,

@@ -31,6 +31,8 @@ export interface ClientServices {
   readonly faults?: DaemonContext['faults'];
   /** present in the image that replaces LocalStack */
   readonly isFromHook?: typeof isFromHook;
+  /** the ports on which the AWS endpoint listens */
+  readonly awsPorts?: () => readonly number[];
 }
 
 /** The services of the daemon that makes the changes. Only it runs S3. */

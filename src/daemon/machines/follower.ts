@@ -102,7 +102,8 @@ export async function startFollower(
     forward: (request, response) => forwardHttp(machine, request, response),
   });
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, revocations, installation, faults: context.faults }, pkcs11.endpoint);
+  const forClients = { kms, callers, revocations, installation, faults: context.faults };
+  enis.admit({ ...forClients, awsPorts: () => aws.ports }, pkcs11.endpoint);
   const tags = new ResourceTags(context.store);
   const shown = { ...context, tags, kms, hsms, pkcs11, operator, status };
   context.endpoints.push(

@@ -59,6 +59,7 @@ export interface ClientResult {
   readonly result: Readonly<Record<string, unknown>>;
   /** the HSM that processed the request, if any */
   readonly hsm?: string;
+  readonly requestId?: string;
 }
 
 export interface ClientError {
@@ -70,6 +71,7 @@ export interface ClientError {
     /** present if a retry cannot help, although the code suggests one */
     readonly retryable?: false;
   };
+  readonly requestId?: string;
 }
 
 /** Sent after a `Subscribe` request with `{"Events": ["hsm", …]}`. */
@@ -87,6 +89,11 @@ export const ENDPOINTS_EVENT = 'endpoints';
 export const FOLLOW_HEADER = 'keyspan-follow';
 /** Marks the connections of commands such as `keyspan encrypt`, which no verdict is about. */
 export const SET_UP_HEADER = 'keyspan-set-up';
+
+/** Asks for the `requestId` of the audit log in each response. */
+export const REQUEST_IDS_HEADER = 'keyspan-request-ids';
+/** In the response to the upgrade: the ports of the daemon's AWS endpoint, separated by commas. */
+export const AWS_PORTS_HEADER = 'keyspan-aws-ports';
 
 export type ServerMessage = ClientResult | ClientError | ClientEvent;
 

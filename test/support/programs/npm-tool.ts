@@ -7,15 +7,14 @@ import { outputIn } from './installed-project.js';
 const INSTALL = ['npm', 'install', '--prefer-offline', '--ignore-scripts', '--no-audit'];
 
 /**
- * The path of a program from npm that only one test needs. It stays in `node_modules/.cache` for
- * the next run.
+ * Returns a project that has a package which only one test needs. It stays in `node_modules/.cache`
+ * for the next run.
  * @param spec the package and its version
  * @throws Error with what npm said, if it could not install it
  */
-export async function installTool(spec: string, command: string): Promise<string> {
+export async function installPackage(spec: string): Promise<string> {
   const place = packageFile(`node_modules/.cache/keyspan/${spec.replaceAll(/[@/]/g, '-')}`);
-  const program = join(place, 'node_modules', '.bin', command);
-  if (existsSync(program)) return program;
+  if (existsSync(place)) return place;
   mkdirSync(dirname(place), { recursive: true });
   const unfinished = mkdtempSync(`${place}-`);
   try {
@@ -26,5 +25,9 @@ export async function installTool(spec: string, command: string): Promise<string
   } finally {
     rmSync(unfinished, { recursive: true, force: true });
   }
-  return program;
+  return place;
 }
+
+/** Like `installPackage`, but returns the path of one of the package's programs. */
+export const installTool = async (spec: string, command: string): Promise<string> =>
+  join(await installPackage(spec), 'node_modules', '.bin', command);

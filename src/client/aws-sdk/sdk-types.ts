@@ -1,0 +1,27 @@
+// The parts of the SDK's interfaces that we use. Keyspan does not depend on the SDK's own types.
+
+export interface SdkRequest {
+  readonly protocol: string;
+  readonly hostname: string;
+  readonly port?: number | undefined;
+  readonly headers: Record<string, string | undefined>;
+  readonly body?: string | Uint8Array;
+}
+
+export interface SdkResponse {
+  readonly statusCode: number;
+  readonly headers: Record<string, string>;
+  readonly body: Uint8Array;
+}
+
+/** The signal of the SDK's own AbortController, which is older than the standard one. */
+export interface LegacySignal {
+  readonly aborted: boolean;
+  onabort: (() => void) | null;
+}
+
+export interface SdkSendOptions {
+  readonly abortSignal?: AbortSignal | LegacySignal | undefined;
+  /** in milliseconds; 0 sets no limit */
+  readonly requestTimeout?: number | undefined;
+}

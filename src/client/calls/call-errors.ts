@@ -1,0 +1,24 @@
+import { KeyspanError } from '../../core/errors.js';
+import { attachDetail } from '../../core/errors/detail.js';
+import { ServiceError } from '../service-error.js';
+
+/**
+ * Creates a call's error again, so that its stack leads to the code that awaits the call, and its
+ * text shows the code. Call it from a handler of the call's promise, where V8 knows that code. The
+ * original stays as it is, because several calls may share it.
+ */
+export function toCallerError(error: unknown): unknown {
+  if (!(error instanceof ServiceError || error instanceof KeyspanError)) return error;
+  const { name, code, message, cause } = error;
+  const copy =
+    error instanceof ServiceError
+      ? new ServiceError(code, message, error.requestId)
+      : new KeyspanError(error.code, message, cause === undefined ? {} : { cause });
+  attachDetail(copy, error.detail);
+
+  const label = `${name} [${code}]`;
+  const toString = (): string => (copy.message === '' ? label : `${label}: ${copy.message}`);
+  Object.defineProperty(copy, 'toString', { value: toString, configurable: true, writable: true });
+  if (typeof copy.stack === 'string') copy.stack = copy.stack.replace(/^\w*Error/, () => label);
+  return copy;
+}
