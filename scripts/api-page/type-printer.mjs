@@ -3,7 +3,8 @@
 import { SignatureKind, SymbolFlags } from 'typescript/sync';
 
 const WELL_KNOWN =
-  'AbortSignal AsyncDisposable AsyncGenerator Date Pick Promise Readonly Record Uint8Array';
+  'AbortSignal AsyncDisposable AsyncGenerator Date Error Name Pick Promise Readonly Record ' +
+  'Uint8Array';
 const DEPTH_MAX = 3;
 
 const declare = (name, type, { optional }) =>

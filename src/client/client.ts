@@ -196,8 +196,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   }
 
   /**
-   * Closes the client, so that new requests fail. Pending requests fail too, unless you set `drain`.
-   * The client then waits until each of them is answered or has timed out.
+   * Closes the client, so that new requests fail. Pending requests fail too, unless you set
+   * `drain`. The client then waits until each is answered or has timed out.
    */
   async close(options?: { readonly drain?: boolean }): Promise<void> {
     if (options?.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());

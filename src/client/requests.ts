@@ -215,7 +215,7 @@ export function timeoutError(request: Request<unknown>, isConnected: boolean): E
   }
   const message = isConnected
     ? "the deadline passed while the request waited in this client's queue, so it was not sent. " +
-      `At most ${LIMITS.client_inflight_max} are in flight: send fewer at once, or raise the timeout.`
+      `At most ${LIMITS.client_inflight_max} are in flight: send fewer, or raise the timeout.`
     : 'no ENI could be reached before the deadline';
   return new KeyspanError('KeyspanConnection', message);
 }

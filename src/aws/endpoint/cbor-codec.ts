@@ -6,7 +6,7 @@ import type { Received } from './codec.js';
 import { hasValidQuery, readTarget, type RequestHead } from './request-head.js';
 import { toAnswer, type AwsAnswer, type Failure } from './response.js';
 import type { Operation, RpcProtocol } from './rpc-codec.js';
-import { findStatus } from '../../protocol/aws/json-responses.js';
+import { findStatus } from '../../protocol/aws-json-responses.js';
 
 const PROTOCOL_HEADER = 'smithy-protocol';
 const PROTOCOL = 'rpc-v2-cbor';

@@ -6,7 +6,7 @@ import {
   formatJsonError,
   formatJsonResult,
   JSON_CONTENT_TYPE,
-} from '../../protocol/aws/json-responses.js';
+} from '../../protocol/aws-json-responses.js';
 import type { Received } from './codec.js';
 import { hasValidQuery, readTarget } from './request-head.js';
 import { toAnswer, type AwsAnswer, type Failure } from './response.js';

@@ -7,7 +7,7 @@ import {
   formatJsonError,
   formatJsonResult,
   JSON_CONTENT_TYPE,
-} from '../../protocol/aws/json-responses.js';
+} from '../../protocol/aws-json-responses.js';
 import { isMutating } from '../../protocol/aws/kms.js';
 import type { CallOptions, SdkAnswer } from '../requests.js';
 import { ServiceError } from '../service-error.js';

@@ -37,7 +37,8 @@ test.each([
   ['bundle.mjs', ['--format=esm', `--banner:js=${BANNER}`]],
 ])('%s runs without node_modules, and outlives two HSMs', async (bundle, flags) => {
   const cwd = writeService(`
-    const { CiphertextBlob } = await kms.encrypt({ KeyId: 'alias/app', Plaintext: Buffer.from('hi') });
+    const Plaintext = Buffer.from('hi');
+    const { CiphertextBlob } = await kms.encrypt({ KeyId: 'alias/app', Plaintext });
     for (const hsm of ['a', 'b']) {
       execSync('keyspan hsm kill ' + hsm);
       process.stdout.write((await kms.decrypt({ CiphertextBlob })).Plaintext);

@@ -1,7 +1,7 @@
 // The responses of AWS JSON 1.1, which the AWS endpoint and the client's `awsConfig` both write.
-import { formatBase64 } from '../../core/bytes.js';
-import type { ErrorCode } from '../../core/errors.js';
-import { toJson } from '../keyspan/client-frames.js';
+import { formatBase64 } from '../core/bytes.js';
+import type { ErrorCode } from '../core/errors.js';
+import { toJson } from './keyspan/client-frames.js';
 
 export const JSON_CONTENT_TYPE = 'application/x-amz-json-1.1';
 
