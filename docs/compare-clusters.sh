@@ -15,6 +15,8 @@
 # Any state that the script does not know to be sound means no. Name what is intended in ACCEPT, separated by spaces: KMS keys' ids or
 # ARNs, users' names, keys' references and HSMs' ids. Accepting a KMS key waives its trial, but never missing material. Accepting a
 # user does not accept that user's keys. A name that matches nothing is an error.
+#
+# With --before-move, GIVE_UP_KEYS names the KMS keys that may move without their material. They stop working.
 # shellcheck disable=SC2016 # the variables in single quotes are jq's
 set -Eeuo pipefail
 export AWS_PAGER=
@@ -23,6 +25,7 @@ unset CLOUDHSM_ROLE CLOUDHSM_PIN
 CALL_TIMEOUT=${CALL_TIMEOUT:-300}
 PAGE_SIZE=${PAGE_SIZE:-100}
 ACCEPT=${ACCEPT:-}
+GIVE_UP_KEYS=${GIVE_UP_KEYS:-}
 
 stop() {
   printf '%s\n' "$@" 'Stopped without an answer.' >&2
@@ -91,6 +94,19 @@ check_accepted() {
   done
   [[ $QUESTION == go ]] || seen+='. It sees the old cluster, and the keys of applications, only when it compares two clusters'
   ((${#unmatched[@]} == 0)) || stop "Correct or remove these names in ACCEPT: ${unmatched[*]}" "They match $seen."
+}
+
+# Reads GIVE_UP_KEYS into GIVEN_UP, whose indexes are ARNs. Call list_kms_keys first.
+declare -A GIVEN_UP=()
+read_given_up() {
+  local names name arn
+  read -ra names <<< "${GIVE_UP_KEYS//[$'\r\n']/ }"
+  for name in "${names[@]}"; do
+    arn=$(awk -F '[/ ]' -v name="${name,,}" '$2 == name || $1 "/" $2 == name { print $1 "/" $2 }' "$WORK/kms-keys")
+    [[ -n $arn ]] || stop "GIVE_UP_KEYS has $(printf %q "$name"), which is not the id or ARN of a KMS key in $STORE."
+    GIVEN_UP[$arn]=yes
+    lacks_material "$arn" || echo "Note: giving up $name has changed nothing."
+  done
 }
 
 # Calling AWS's tools
@@ -356,25 +372,35 @@ find_store() {
   [[ -z $named || $STORE == "$named" ]] || stop "The key store $named was not found."
   [[ $STORE != unknown ]] || stop 'describe-custom-key-stores shows a key store without an id.'
 }
-# Writes $WORK/kms-keys, with lines of "ARN STATE". A key that could be in the store has the reason for the doubt as its state.
+# describe_kms_key ARN: prints "ARN STATE". The state is Elsewhere for a key outside the store, or the reason for a doubt about that.
+describe_kms_key() {
+  if attempt_aws kms describe-key --key-id "$1"; then
+    read_output '.KeyMetadata
+      | if .CustomKeyStoreId == $store then "\($arn) \(.KeyState | word)"
+        elif (.CustomKeyStoreId | word | startswith("cks-")) or .Origin == "AWS_KMS" or .Origin == "EXTERNAL" then "\($arn) Elsewhere"
+        else "\($arn) UnknownKeyStore" end' --arg store "$STORE" --arg arn "$1"
+  elif [[ $(aws_error_code) == AccessDeniedException ]]; then
+    echo "$1 AccessDeniedException"
+  else
+    stop_after_call "aws kms describe-key has failed for $1."
+  fi
+}
+# Writes $WORK/kms-keys, with a line of "ARN STATE" for each key that is or could be in the store.
+# A key never changes its store, so the two checks of one move share their descriptions in the file DESCRIBED_KEYS.
 list_kms_keys() {
-  local arn
+  local arn state described=$WORK/described-keys
+  local -A states=()
+  if [[ $QUESTION == move ]]; then described=${DESCRIBED_KEYS:-$described}; fi
+  touch "$described"
+  while read -r arn state; do states[$arn]=$state; done < "$described"
   call_aws kms list-keys
   read_output 'if .Truncated or .NextToken then error("incomplete list of KMS keys") else .Keys[].KeyArn end
     | if test("\\Aarn:[A-Za-z0-9:/-]+\\z") then . else error("unexpected ARN") end' > "$WORK/arns"
   while read -r arn; do
     note_name "$arn"
-    if attempt_aws kms describe-key --key-id "$arn"; then
-      read_output '.KeyMetadata
-        | if .CustomKeyStoreId == $store then "\($arn) \(.KeyState | word)"
-          elif (.CustomKeyStoreId | word | startswith("cks-")) or .Origin == "AWS_KMS" or .Origin == "EXTERNAL" then empty
-          else "\($arn) UnknownKeyStore" end' --arg store "$STORE" --arg arn "$arn"
-    elif [[ $(aws_error_code) == AccessDeniedException ]]; then
-      echo "$arn AccessDeniedException"
-    else
-      stop_after_call "aws kms describe-key has failed for $arn."
-    fi
-  done < "$WORK/arns" > "$WORK/kms-keys"
+    if [[ -n ${states[$arn]:-} ]]; then echo "$arn ${states[$arn]}"; else describe_kms_key "$arn"; fi
+  done < "$WORK/arns" > "$described"
+  sed '/ Elsewhere$/d' "$described" > "$WORK/kms-keys"
 }
 # is_in_doubt STATE: whether it is unknown if the key is in the store
 is_in_doubt() { [[ $1 == AccessDeniedException || $1 == UnknownKeyStore ]]; }
@@ -399,7 +425,13 @@ lacks_material() {
 }
 report_missing_material() {
   local reference
+  if [[ -n ${GIVEN_UP[$1]:-} ]]; then
+    echo "Given up: $1, which will not work on $NEW."
+    LOSS=', without the keys that you have given up'
+    return
+  fi
   object "Missing: the material of $1."
+  if [[ $QUESTION == move ]]; then COULD_GIVE_UP=yes; fi
   for reference in $(find_material "$OLD" "$1"); do
     advise_copy admin "$OLD_ADMIN" "$NEW_ADMIN" key replicate --filter "key-reference=$reference"
   done
@@ -506,6 +538,7 @@ check_store() {
   if [[ $QUESTION != try ]]; then check_kms_user; fi
   if [[ $QUESTION == move ]]; then
     check_store_state
+    read_given_up
     check_material
     check_enforcement
   elif [[ $STORE_CLUSTER == "$NEW" && $STORE_STATE == CONNECTED ]]; then
@@ -526,11 +559,13 @@ print_commands() {
 print_answer() {
   echo
   [[ -z $COULD_ACCEPT ]] || echo 'If you know that a KMS key, user, key or HSM above is no loss, name it in the variable ACCEPT.'
+  [[ -z $COULD_GIVE_UP ]] || echo "If no HSM or backup has a KMS key's material, name the key in GIVE_UP_KEYS. Its ciphertexts stay unreadable."
+  [[ $QUESTION == move || -z $GIVE_UP_KEYS ]] || echo 'Note: GIVE_UP_KEYS applies only to a move, and has changed nothing here.'
   [[ $QUESTION != go ]] || echo "AWS's CLI cannot list stored certificates. If you use certificate storage, compare those with PKCS #11."
   case $QUESTION-$ANSWER in
     go-yes) echo "Yes: $OLD may go, because $NEW lacks nothing that was compared$EXCEPTION. Keep its last backup." ;;
     go-no) echo "No: keep $OLD." ;;
-    move-yes) echo "Yes: $STORE may move to $NEW$EXCEPTION." ;;
+    move-yes) echo "Yes: $STORE may move to $NEW$LOSS$EXCEPTION." ;;
     move-no) echo "No: do not move $STORE to $NEW." ;;
     try-yes) echo "Yes: every KMS key of $STORE works on $NEW$EXCEPTION." ;;
     try-no) echo "No: not every KMS key of $STORE was seen working on $NEW." ;;
@@ -564,6 +599,8 @@ trap 'rm -rf "$WORK"' EXIT
 ANSWER=yes
 EXCEPTION=''
 COULD_ACCEPT=''
+LOSS=''
+COULD_GIVE_UP=''
 # A review must not take the result of an earlier run for that of this one.
 [[ $QUESTION == move ]] || rm -f key-trials.json
 

@@ -14,6 +14,7 @@ store    STORE_NAME                             creates kmsuser and the key stor
 keys     KEYS                                   creates a KMS key and an alias for each name
 restore  CLUSTER [BACKUP] [SUBNETS]             creates a new cluster from a backup
 move     CLUSTER STORE [NEW_CLUSTER] [ACCEPT]   copies what the new cluster lacks, and moves the key store to it
+         [GIVE_UP_KEYS]
 gate     CLUSTER [NEW_CLUSTER] [ACCEPT]         says whether the old cluster may go
 retire   CLUSTER [NEW_CLUSTER] [ACCEPT]         DELETES the old cluster, if the gate says yes
 recover  CLUSTER BACKUP [STORE] [REFERENCES]    copies lost key material from a backup into the cluster
@@ -22,6 +23,7 @@ Run all stages in one folder, where they keep keys, certificates and ids. After 
 The script asks for the passwords that it needs, unless you export PASSWORD_OF_NAME, with the name in capitals.
 The exit code is 0 for success, 1 if a comparison says no, and 2 after an error.'
 STAGES=' ca cluster admins store keys restore move gate retire recover '
+SIGNALS=(INT TERM HUP QUIT PIPE)
 
 stop() {
   printf '%s\n' "$@" >&2
@@ -68,6 +70,8 @@ check_variables() {
   check_format KEYS '[A-Za-z0-9_-]+( +[A-Za-z0-9_-]+)*' 'names of letters, digits, - and _, separated by spaces'
   check_format REFERENCES '0x[0-9a-f]+( +0x[0-9a-f]+)*' "keys' references, separated by spaces"
   check_format VERIFY_HSM 'yes|no' 'yes or no'
+  check_format ALLOW_SHORT_CERTIFICATE 'yes|no' 'yes or no'
+  check_format ALLOW_LONG_CHAIN 'yes|no' 'yes or no'
 }
 # remember FILE TEXT: an interruption leaves either the whole text or none
 remember() {
@@ -117,6 +121,10 @@ password() {
   variable=$(name_password "$1")
   printf '%s\n' "${!variable}"
 }
+# password_option PASSWORD: for a line of an interactive session, where the list of processes does not show it
+password_option() {
+  if [[ $1 =~ ^[A-Za-z0-9][A-Za-z0-9_-]*$ ]]; then echo "--password $1"; else echo "--password='${1//\'/\'\\\'\'}'"; fi
+}
 
 # Clusters. As in runbook.sh, the functions work on $CLUSTER.
 
@@ -143,9 +151,33 @@ await_hsms() {
   await "the HSMs of $CLUSTER" 0 cluster "length(Hsms[?ends_with(State, 'IN_PROGRESS')])"
   read_cluster
 }
+# Prints an active HSM without which the cluster still has active HSMs in two zones, or nothing.
+find_spare_hsm() {
+  field '[.Hsms[]? | select(.State == "ACTIVE")] | select(length > 2) | group_by(.AvailabilityZone) | max_by(length)[-1].HsmId'
+}
+explain_quota() {
+  local id
+  read_cluster
+  echo 'If you have reached your quota of HSMs, ask AWS to raise it, or make room. Then repeat the stage.'
+  id=$(find_spare_hsm)
+  if [[ -n $id ]]; then
+    echo "$CLUSTER keeps working without this HSM:"
+  else
+    id=$(field 'first(.Hsms[]? | select(.State == "DEGRADED")).HsmId')
+    if [[ -z $id ]]; then echo "$CLUSTER has no HSM to spare. Run delete-hsm for another cluster." && return; fi
+    echo 'This HSM is degraded. If you delete it, any key that is on no other HSM and in no backup is lost for good:'
+  fi
+  echo "  aws cloudhsmv2 delete-hsm --region $AWS_REGION --cluster-id $CLUSTER --hsm-id $id"
+}
 add_hsm_in() {
+  local id
   echo "Adding an HSM to $CLUSTER in $1. Each HSM is billed by the hour."
-  add_hsm "${1#"$AWS_REGION"}"
+  if ! id=$(query Hsm.HsmId cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone "$1"); then
+    # AWS does not document its error for the quota.
+    if [[ $STAGE == restore ]]; then on "$OLD_CLUSTER" explain_quota >&2; fi
+    fail "Could not add an HSM to $CLUSTER. Remove the cause, and repeat the stage."
+  fi
+  await "$id" ACTIVE cluster "Hsms[?HsmId=='$id'].State"
   read_cluster
 }
 # ensure_zones COUNT: adds HSMs until that many zones have an active one
@@ -221,7 +253,8 @@ reach() {
 # The CLI lists and copies keys only if they are on two HSMs, unless that check is off.
 reach_keys() {
   reach
-  (($(count_active_hsms) > 1)) || configure_cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --disable-key-availability-check
+  (($(count_active_hsms) > 1)) || configure_cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --disable-key-availability-check ||
+    fail "Could not turn off the key availability check. Add a second HSM to $CLUSTER instead, and repeat the stage."
 }
 
 # Users and approvals
@@ -260,12 +293,15 @@ need_admin() {
   [[ -n $ADMIN ]] ||
     fail "The stage $STAGE needs PASSWORD_OF_NAME, such as PASSWORD_OF_ADMIN, for an unlocked admin of $CLUSTER who has no second factor."
 }
-log_in_to_cluster() {
+open_cluster_session() {
   # An interrupted run can have left these pipes.
   if [[ -p questions ]]; then rm questions; fi
   if [[ -p answers ]]; then rm answers; fi
   open_session --cluster-id "$CLUSTER"
-  ask "login --username $1 --role admin" "$(password "$1")"
+}
+log_in_to_cluster() {
+  open_cluster_session
+  ask "login --username $1 --role admin $(password_option "$(password "$1")")"
 }
 # sign_token KEY TOKEN: the token is already a SHA-256 digest
 sign_token() { openssl base64 -d -A <<< "$2" | openssl pkeyutl -sign -inkey "$1" -pkeyopt digest:sha256 | openssl base64 -A; }
@@ -318,7 +354,7 @@ discard_tokens() (
   abort_session() { exit 0; }
   ask 'quorum token-sign delete --scope user'
 )
-# administer SERVICE COMMAND [PASSWORD…]: runs the command as ADMIN, with approvals if its service needs them
+# administer SERVICE COMMAND [PASSWORD]: runs the command as ADMIN, with approvals if its service needs them
 administer() {
   local needed approvers option=''
   needed=$(quorum_value "$1")
@@ -332,7 +368,7 @@ administer() {
     collect_approvals "$needed" $approvers
     option=' --approval approval.json'
   fi
-  ask "$2$option" "${@:3}"
+  ask "$2$option${3:+ $(password_option "$3")}"
   log_out
 }
 
@@ -383,7 +419,7 @@ copy_missing() {
   while read -r reference _; do copy_key "$reference" || true; done < "$WORK/missing"
 }
 # compare ARGUMENT…: ends the script unless the answer is yes
-compare() { bash "$SCRIPTS/compare-clusters.sh" "$@" || exit; }
+compare() { bash "$SCRIPTS/compare-clusters.sh" "$@" || exit "$(($? == 1 ? 1 : 2))"; }
 
 # The key store
 
@@ -400,9 +436,14 @@ await_store() {
   await "$STORE" True query "!ends_with(CustomKeyStores[0].ConnectionState, 'ING')" kms describe-custom-key-stores --custom-key-store-id "$STORE"
   read_store
 }
+# change_store ACTION [OPTION…]: a signal waits for the answer, or the request could take effect after the script's last look at the store
+change_store() (
+  trap '' "${SIGNALS[@]}"
+  aws kms "$1-custom-key-store" --custom-key-store-id "$STORE" "${@:2}" > /dev/null
+)
 disconnect_store() {
   [[ $(store_state) != DISCONNECTED ]] || return 0
-  aws kms disconnect-custom-key-store --custom-key-store-id "$STORE" > /dev/null
+  change_store disconnect
   await_store
 }
 # KMS replaces this password when it connects, so nobody needs to know it. A file keeps it out of the list of processes.
@@ -411,10 +452,10 @@ renew_kms_user() {
   secret=$(openssl rand -hex 16)
   printf %s "$secret" > "$WORK/kmsuser"
   if has_user kmsuser crypto-user; then action=change-password; fi
-  administer user "user $action --username kmsuser --role crypto-user" "$secret" "$secret"
+  administer user "user $action --username kmsuser --role crypto-user" "$secret"
   require_consistency
 }
-update_store() { aws kms update-custom-key-store --custom-key-store-id "$STORE" --key-store-password "file://$WORK/kmsuser" "$@" > /dev/null; }
+update_store() { change_store update --key-store-password "file://$WORK/kmsuser" "$@"; }
 # Connects the store, whose cluster is CLUSTER.
 connect_store() {
   local error
@@ -430,7 +471,7 @@ connect_store() {
       update_store
     fi
     echo "Connecting $STORE. On AWS, this can take 20 minutes."
-    aws kms connect-custom-key-store --custom-key-store-id "$STORE" > /dev/null
+    change_store connect
     await_store
   fi
   [[ $(store_state) == CONNECTED ]] ||
@@ -496,9 +537,33 @@ verify_hsm() {
   has_requested_key "$WORK/hsm.crt" || fail "The CSR does not have the HSM's key. Ask AWS's support."
   echo "The HSM's certificate leads to both roots, and has the key of the CSR."
 }
+print_signing_command() {
+  echo "  openssl x509 -req -days 3652 -in $CLUSTER.csr -CA issuing-ca.crt -CAkey issuing-ca.key -CAcreateserial -out $CLUSTER.crt"
+}
+# OpenSSL's default is 30 days. The hour allows for the time since the certificate was signed.
+check_lifetime() {
+  local later=$(($(date +%s) + 90 * 86400 - 3600))
+  [[ ${ALLOW_SHORT_CERTIFICATE:-} != yes ]] || return 0
+  openssl verify -attime "$later" -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null 2>&1 ||
+    fail "$CLUSTER.crt or one of its CAs expires within 90 days, and a cluster's certificate cannot be renewed." \
+      'Sign the CSR again with a CA that lasts, and repeat the stage:' "$(print_signing_command)" \
+      'To initialize the cluster anyway, set ALLOW_SHORT_CERTIFICATE=yes.'
+}
+check_chain_length() {
+  local length problem
+  length=$(tr -d '\r' < "$CLUSTER_CA" | wc -c)
+  ((length > 5000)) || return 0
+  problem="$CLUSTER_CA has $length characters, but KMS accepts at most 5,000 as a key store's trust anchor."
+  if [[ ${ALLOW_LONG_CHAIN:-} != yes && (-n ${STORE_NAME:-} || $CHOSEN_STAGES == *' store '*) ]]; then
+    fail "$problem" "A cluster's trust anchor cannot be changed, so use a shorter chain, and repeat the stage." \
+      'To initialize the cluster anyway, set ALLOW_LONG_CHAIN=yes.'
+  fi
+  echo "Warning: $problem" >&2
+}
 sign_cluster() {
   if [[ ! -f $CLUSTER.crt ]]; then
-    [[ -f issuing-ca.key ]] || fail "Have your CA sign $CLUSTER.csr, save the certificate as $CLUSTER.crt, and repeat the stage."
+    [[ -f issuing-ca.key ]] || fail "Have your CA sign $CLUSTER.csr, save the certificate as $CLUSTER.crt, and repeat the stage." \
+      "On the CA's machine, run:" "$(print_signing_command)"
     need_secret CA_PASSPHRASE
     new_certificate "$CLUSTER.crt" 3652 basicConstraints=CA:FALSE -CA issuing-ca.crt -CAkey issuing-ca.key < "$CLUSTER.csr"
   fi
@@ -507,6 +572,7 @@ sign_cluster() {
   fi
 }
 initialize() {
+  check_chain_length
   ensure_zones 1
   await "the CSR of $CLUSTER" True cluster 'Certificates | ClusterCsr != null'
   read_cluster
@@ -514,13 +580,16 @@ initialize() {
   # Initialization cannot be undone, so everything is verified first.
   verify_hsm
   sign_cluster
+  check_lifetime
   aws cloudhsmv2 initialize-cluster --cluster-id "$CLUSTER" --signed-cert "file://$CLUSTER.crt" --trust-anchor "file://$CLUSTER_CA" > /dev/null
 }
 activate() {
   await "$CLUSTER" True cluster "State != 'UNINITIALIZED' && Clusters[0].State != 'INITIALIZE_IN_PROGRESS'"
   reach
   if has_user admin unactivated-admin; then
-    printf '%s\n' "$(password admin)"{,} | try_hsm cluster activate || fail "$(cat "$WORK/answer")" "Could not activate $CLUSTER."
+    open_cluster_session
+    ask "cluster activate $(password_option "$(password admin)")"
+    log_out
   fi
   await "$CLUSTER" ACTIVE cluster State
 }
@@ -566,7 +635,7 @@ stage_admins() {
   require_consistency
   ADMIN='admin'
   for name in $ADMINS; do
-    has_user "$name" admin || administer user "user create --username $name --role admin" "$(password "$name")" "$(password "$name")"
+    has_user "$name" admin || administer user "user create --username $name --role admin" "$(password "$name")"
   done
   # Before there is a quorum, registering again proves that each admin can log in, and that the registered key is the one here.
   value=$(quorum_value quorum)
@@ -633,10 +702,24 @@ stage_keys() {
   need STORE "the key store's id, unless the stage store has run in this folder"
   for name in $KEYS; do ensure_kms_key "$name"; done
 }
+# Prints the command that adds an HSM to the store's cluster. It fails if you may not describe them.
+print_backup_command() {
+  read_store
+  CLUSTER=$(store_field .CloudHsmClusterId)
+  read_cluster || return
+  echo "aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $(field '.SubnetMapping | keys[0]')"
+}
+advise_backup() {
+  local command
+  command=$(print_backup_command 2> /dev/null) || command='aws cloudhsmv2 create-hsm --cluster-id CLUSTER --availability-zone ZONE'
+  echo 'No backup has a new kmsuser or new keys yet. AWS takes one every 24 hours, and whenever an HSM is added.'
+  echo 'To get one before you rely on the keys, add an HSM, which is billed by the hour:'
+  echo "  $command"
+}
 
 # restore
 
-# AWS has no command for a backup, but takes one when an HSM is added. The HSM stays, because only retire deletes anything.
+# AWS has no command for a backup, but takes one when an HSM is added or deleted. The HSM stays, because only retire deletes anything.
 take_backup() {
   local older count
   if [[ ! -f backing-up-$CLUSTER ]]; then
@@ -644,7 +727,7 @@ take_backup() {
     remember "backing-up-$CLUSTER" "$older $(count_hsms)"
   fi
   read -r older count < "backing-up-$CLUSTER"
-  (($(count_hsms) > count)) || add_hsm_in "$(list_active_zones | sed -n 1p)"
+  (($(count_hsms) != count)) || add_hsm_in "$(list_active_zones | sed -n 1p)"
   await_backup_after "$older"
 }
 choose_backup() {
@@ -694,13 +777,33 @@ start_restored() {
   await "$RESTORED" ACTIVE on "$RESTORED" cluster State
   on "$RESTORED" ensure_zones "$1"
 }
+# The quota may have been raised, so this refuses nothing.
+announce_hsms() {
+  local used needed='2 HSMs for the new cluster'
+  used=$(aws cloudhsmv2 describe-clusters --output json | jq '[.Clusters[].Hsms[]?] | length')
+  if [[ -z ${BACKUP:-} ]] && (($(count_active_hsms) > 0)); then
+    needed="3 HSMs: one that causes a backup of $CLUSTER, and two for the new cluster"
+  fi
+  echo "In all, this stage needs $needed. You now have $used in $AWS_REGION, where the default quota is 6."
+}
+compare_sizes() {
+  local old new
+  old=$(< "size-of-$CLUSTER")
+  new=$(on "$RESTORED" count_hsms)
+  ((new >= old)) || echo "$RESTORED has fewer HSMs than $CLUSTER had: $new instead of $old. Add the others with create-hsm when you have room."
+}
 stage_restore() {
   need CLUSTER "the old cluster's id"
+  OLD_CLUSTER=$CLUSTER
+  read_cluster
+  [[ -f size-of-$CLUSTER ]] || remember "size-of-$CLUSTER" "$(count_hsms)"
+  announce_hsms
   restore_like_cluster "replaces $CLUSTER"
   start_restored 2
   [[ ${NEW_CLUSTER:-$RESTORED} == "$RESTORED" ]] || fail "The restored cluster is $RESTORED. Unset NEW_CLUSTER, and repeat the stage."
   remember "replacement-of-$CLUSTER" "$RESTORED"
   echo "$RESTORED is active, with HSMs in two zones. Add this machine to its security group, $(on "$RESTORED" field .SecurityGroup)."
+  compare_sizes
 }
 
 # move
@@ -732,50 +835,145 @@ prepare_copying() {
   on "$TARGET" need_admin
   TARGET_ADMIN=$ADMIN
 }
-# Ends the outage after a move that has stopped half way, even if an earlier run has begun it.
-reconnect_after_failure() {
-  [[ -f disconnected-$STORE ]] || return 0
-  echo "The move has stopped, so the script reconnects $STORE. If that fails, repeat the stage."
-  await_store
-  on "$(store_field .CloudHsmClusterId)" connect_store
-  rm "disconnected-$STORE"
+# describe_network KIND FILTER: writes the list to $WORK/network, and fails with a note if EC2 refuses or lists nothing
+describe_network() {
+  if aws ec2 "describe-$1" --filters "$2" --output json | jq -e '.Subnets // .SecurityGroups | select(length > 0)' > "$WORK/network"; then return; fi
+  echo "Not checked: the ${1/-/ } of $CLUSTER, which EC2 does not show you."
+  return 1
 }
+check_subnets() {
+  local id free
+  describe_network subnets "Name=subnet-id,Values=$(field '[.SubnetMapping[]] | join(",")')" || return 0
+  for id in $(field '.SubnetMapping[]'); do
+    free=$(jq --arg id "$id" '.[] | select(.SubnetId == $id).AvailableIpAddressCount' "$WORK/network")
+    [[ -n $free ]] || fail "KMS could not connect to $CLUSTER, because $id is deleted. Run the stage restore with other SUBNETS."
+    [[ $free != 0 ]] || fail "KMS could not connect to $CLUSTER, because $id has no free address. Free one, and repeat the stage."
+  done
+}
+# require_own_rule GROUP FIELD DIRECTION
+require_own_rule() {
+  jq -e --arg group "$1" --arg field "$2" '[.[0][$field][]? | select(any(.UserIdGroupPairs[]?; .GroupId == $group))] as $rules
+    | all(2223, 2224, 2225; . as $port
+      | any($rules[]; .IpProtocol == "-1" or (.IpProtocol | IN("tcp", "6")) and .FromPort <= $port and $port <= .ToPort))' "$WORK/network" > /dev/null ||
+    fail "KMS could not connect to $CLUSTER, because $1 lacks its own $3 rule. Add the rule, and repeat the stage:" \
+      "  aws ec2 authorize-security-group-$3 --region $AWS_REGION --group-id $1 \\" \
+      "    --ip-permissions 'IpProtocol=tcp,FromPort=2223,ToPort=2225,UserIdGroupPairs=[{GroupId=$1}]'"
+}
+check_security_group() {
+  local group
+  group=$(field .SecurityGroup)
+  describe_network security-groups "Name=group-id,Values=$group" || return 0
+  require_own_rule "$group" IpPermissions ingress
+  require_own_rule "$group" IpPermissionsEgress egress
+}
+# The second check runs during the outage, so it describes only the KMS keys that the first has not seen.
+check_move() { DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE"; }
 switch_store() {
   if jq -e --arg cluster "$NEW_CLUSTER" 'any(.CustomKeyStores[]; .CloudHsmClusterId == $cluster)' "$WORK/stores" > /dev/null; then
     fail "$NEW_CLUSTER already backs another key store."
   fi
   require_clone "$NEW_CLUSTER"
   (($(on "$NEW_CLUSTER" list_active_zones | wc -l) > 1)) || fail "KMS needs active HSMs in two zones of $NEW_CLUSTER."
+  on "$NEW_CLUSTER" check_subnets
+  on "$NEW_CLUSTER" check_security_group
   prepare_copying
   copy_missing
   # KMS changes the password whenever it connects, so the backup can have an older one.
   on "$NEW_CLUSTER" renew_kms_user
-  compare --before-move "$NEW_CLUSTER" "$STORE"
+  check_move
   if [[ $(store_state) == CONNECTED ]]; then touch "disconnected-$STORE"; fi
+  OUTAGE=begun
   echo "Disconnecting $STORE. None of its keys works until it is connected again."
   disconnect_store
   # Until now, anyone could create a KMS key on the old cluster.
   copy_missing
-  compare --before-move "$NEW_CLUSTER" "$STORE"
+  check_move
   update_store --cloud-hsm-cluster-id "$NEW_CLUSTER"
 }
 stage_move() {
   recall STORE store-id
   need STORE "the key store's id"
   read_store
-  IS_MOVING=yes
+  OLD_CLUSTER=${CLUSTER:-}
+  if [[ -f disconnected-$STORE ]]; then OUTAGE=inherited; fi
   need_both_clusters
   await_store
   [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until this stage has connected it."
   case $(store_field .CloudHsmClusterId) in
-    "$NEW_CLUSTER") ;;
+    "$NEW_CLUSTER") OUTAGE=inherited ;;
     "$CLUSTER") switch_store ;;
     *) fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER." ;;
   esac
-  IS_MOVING=''
-  rm -f "disconnected-$STORE"
   on "$NEW_CLUSTER" connect_store
+  OUTAGE=''
+  rm -f "disconnected-$STORE"
   echo "Point your other clients to $NEW_CLUSTER, and then run the stage gate."
+}
+
+# Ending the outage of a move that has stopped
+
+# isolate COMMAND…: its first error ends the command, but not the script. After "||", bash would ignore the command's errors.
+isolate() {
+  trap - ERR
+  set +e
+  (
+    set -e
+    "$@"
+  )
+  set -e
+}
+return_to_old_cluster() {
+  local CLUSTER=$OLD_CLUSTER
+  # Since an earlier run, the store may have been connected, and may have got keys that the old cluster lacks.
+  [[ $OUTAGE == begun ]] || fail "The store does not return to $CLUSTER by itself, because it may have been in use on $NEW_CLUSTER."
+  await_hsms
+  (($(list_active_zones | wc -l) > 1)) || fail "The store cannot return to $CLUSTER, because KMS needs active HSMs in two zones."
+  echo "Returning $STORE to $CLUSTER."
+  reach
+  need_admin
+  # KMS has replaced its password for this cluster with that for the new one.
+  renew_kms_user
+  disconnect_store
+  update_store --cloud-hsm-cluster-id "$CLUSTER"
+  connect_store
+}
+reconnect_store() {
+  await_store
+  if [[ $(store_field .CloudHsmClusterId) != "${NEW_CLUSTER:-}" ]]; then
+    # A store that was not connected before the move stays so.
+    if [[ -f disconnected-$STORE ]]; then on "$(store_field .CloudHsmClusterId)" connect_store; fi
+    return 0
+  fi
+  if [[ $(store_state) != FAILED ]]; then isolate on "$NEW_CLUSTER" connect_store; fi
+  await_store
+  if [[ $(store_state) != CONNECTED ]]; then
+    echo "$STORE could not connect to $NEW_CLUSTER$(store_field '.ConnectionErrorCode // empty | ": " + .')."
+    return_to_old_cluster
+  fi
+}
+# print_move_command FROM TO
+print_move_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 STORE=$STORE bash $(printf %q "$0") move"; }
+end_outage() {
+  isolate reconnect_store
+  if (read_store) && [[ $(store_state) == CONNECTED ]]; then
+    rm -f "disconnected-$STORE"
+    echo 'Repeat the stage to finish the move.'
+    return 0
+  fi
+  echo "$STORE was not seen connected, so assume that none of its keys works. Remove the cause, and run:"
+  print_move_command "$OLD_CLUSTER" "${NEW_CLUSTER:-}"
+  echo "To use $OLD_CLUSTER instead, which needs active HSMs and the password of one of its admins, run:"
+  print_move_command "${NEW_CLUSTER:-}" "$OLD_CLUSTER"
+}
+# The terminal or the reader of a pipe may be gone. tee then goes on writing to the log, so that no command fails for its output.
+end_outage_with_log() {
+  local log=move-$STORE.log
+  local notice="The move has stopped, so the script reconnects $STORE. It ignores Ctrl-C until then, and writes to $log too."
+  if ! (echo "$notice") 2> /dev/null; then
+    if (: > /dev/tty) 2> /dev/null; then exec > /dev/tty; else exec >&2; fi
+    (echo "$notice") 2> /dev/null
+  fi
+  end_outage 2>&1 | tee -a "$log" /dev/null 2> /dev/null
 }
 
 # gate and retire
@@ -818,6 +1016,7 @@ stage_retire() {
   [[ $(field .State) != null || -f retiring-$CLUSTER ]] || fail "There is no cluster $CLUSTER in $AWS_REGION."
   if ! is_gone && [[ $(field .State) != DELETE_IN_PROGRESS ]]; then delete_cluster; fi
   await "the deletion of $CLUSTER" True cluster "State == 'DELETED' || Clusters[0] == \`null\`"
+  if grep -qsxF "$CLUSTER" cluster-id; then remember cluster-id "$NEW_CLUSTER"; fi
   # The CLI must not keep the addresses of HSMs that are gone.
   if grep -qsF "$CLUSTER" "$CLI_CONFIG"; then configure_cli remove-cluster --cluster-id "$CLUSTER"; fi
   echo "$CLUSTER is deleted. Its backups expire with its retention policy. To keep the last one, run:"
@@ -874,15 +1073,19 @@ stage_recover() {
 
 finish() {
   local status=$?
-  # A signal can arrive while a function's output is redirected.
-  exec 1>&"$OWN_OUTPUT" 2>&"$OWN_ERRORS"
+  trap '' "${SIGNALS[@]}"
+  trap - ERR
+  set +e
+  # A signal can arrive while a function's output is redirected, or during a login.
+  exec 1>&"$OWN_OUTPUT" 2>&"$OWN_ERRORS" 3>&- 4<&-
+  unset CLOUDHSM_ROLE CLOUDHSM_PIN
   rm -f "$WORK/kmsuser"
-  if [[ -n $IS_MOVING ]]; then reconnect_after_failure; fi
+  if [[ -n $OUTAGE ]]; then end_outage_with_log; fi
   rm -rf "$WORK"
   exit "$status"
 }
 report_error() {
-  ((BASH_SUBSHELL > 0)) || echo "The stage $STAGE has stopped at line $2 of ${1##*/}. Remove the cause, and repeat the stage." >&2
+  ((BASH_SUBSHELL > 0)) || echo "The stage $STAGE has stopped at line $2 of ${1##*/}. Remove the cause, and repeat the stage." >&2 || true
   exit 2
 }
 
@@ -890,12 +1093,15 @@ check_variables
 # The stage ca can run on a machine that has nothing but openssl.
 if [[ $* == ca ]]; then require_programs openssl; else require_programs aws cloudhsm-cli configure-cli jq openssl; fi
 WORK=$(mktemp -d)
-IS_MOVING=''
+CHOSEN_STAGES=" $* "
+# While a move may leave the store down: "begun" if this run has disconnected it from the old cluster, and otherwise "inherited".
+OUTAGE=''
 exec {OWN_OUTPUT}>&1 {OWN_ERRORS}>&2
 trap finish EXIT
-trap 'exit 2' INT TERM HUP
+trap 'trap "" "${SIGNALS[@]}"; exit 2' "${SIGNALS[@]}"
 trap 'report_error "${BASH_SOURCE[0]}" "$LINENO"' ERR
 for STAGE; do
   say "$STAGE"
   "stage_$STAGE"
 done
+if [[ $STAGE == store || $STAGE == keys ]]; then advise_backup; fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A production runbook for AWS CloudHSM. docs/tutorials/a-production-runbook.md explains it. To rehearse it:
+# A production runbook for AWS CloudHSM. docs/guides/clusters-without-a-key-store.md explains it. To rehearse it:
 #
 #     POLL=0.2 keyspan check --hsms 1 --cloudhsm --require-waits -- bash runbook.sh
 #
@@ -112,22 +112,22 @@ abort_session() {
   kill "$SESSION" 2> /dev/null || true
   fail "$@"
 }
-# ask COMMAND [PASSWORD…]
+# ask COMMAND [PASSWORD…]: its messages omit the option --password
 ask() {
-  local line='' answer=''
+  local line='' answer='' command=${1%% --password*}
   local deadline=$((SECONDS + SESSION_TIMEOUT))
   # If the session has ended, the broken pipe kills only this subshell, and the loop reports it.
   (printf '%s\n' "$@" >&3) 2> /dev/null || true
   while [ "$line" != '}' ]; do
     local remaining=$((deadline - SECONDS))
-    ((remaining > 0)) || abort_session "cloudhsm-cli did not answer \"$1\" within $SESSION_TIMEOUT seconds.$answer"
+    ((remaining > 0)) || abort_session "cloudhsm-cli did not answer \"$command\" within $SESSION_TIMEOUT seconds.$answer"
     if IFS= read -r -t "$remaining" line <&4; then
       answer+=$'\n'$line
     elif ((SECONDS < deadline)); then
-      abort_session "cloudhsm-cli exited without answering \"$1\".$answer"
+      abort_session "cloudhsm-cli exited without answering \"$command\".$answer"
     fi
   done
-  grep -q '"error_code": 0' <<< "$answer" || abort_session "cloudhsm-cli refused \"$1\".$answer"
+  grep -q '"error_code": 0' <<< "$answer" || abort_session "cloudhsm-cli refused \"$command\".$answer"
 }
 # open_session [OPTION…]
 # shellcheck disable=SC2120 # key-store-runbook.sh passes options

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The second day of the cluster that runbook.sh has built. docs/tutorials/the-second-day.md explains it. To rehearse both:
+# The second day of the cluster that runbook.sh has built. docs/guides/clusters-without-a-key-store.md explains it. To rehearse both:
 #
 #     POLL=0.2 keyspan check --hsms 1 --cloudhsm --require-waits -- sh -c 'bash runbook.sh && bash second-day.sh'
 #

@@ -139,6 +139,7 @@ export interface Gap {
     | 'unlisted-notes'
     | 'unlisted-callers'
     | 'unscaled-wait'
+    | 'early-fields'
     | 'unreviewed-cluster';
   /** a home, an action, a service, a library, options or a machine; empty for calls */
   readonly subject: string;

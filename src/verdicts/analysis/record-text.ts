@@ -69,6 +69,8 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       return 'There were more roles and users than a record tells apart, so omit --as.';
     case 'unscaled-wait':
       return line`Add --require-waits to see whether it waits for AWS's slow steps: ${subject}.`;
+    case 'early-fields':
+      return line`Whether it reads ${subject}, which AWS may omit. Use DescribeClusters instead.`;
     case 'unreviewed-cluster':
       return 'Whether the cluster that it has initialized is sound. Run keyspan cluster review.';
   }

@@ -212,17 +212,32 @@ export class Recording {
       { kind: 'unlisted-notes', subject: '', count: notes },
       ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
-      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, getTimeScale(config)) : []),
+      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, config) : []),
     ];
   }
 }
 
+/** AWS's guide shows these fields, but recordings of its responses lack them. */
+const EARLY_FIELDS = {
+  'cloudhsm:CreateCluster': "CreateCluster's SecurityGroup",
+  'cloudhsm:CreateHsm': "CreateHsm's EniIp or EniId",
+};
+
 /** Keyspan does not guess whether a script has waited: only steps that take time show that. */
-function listRunbookGaps(steps: ReadonlyMap<string, number>, timeScale: number): Gap[] {
-  const waits = timeScale > 0 ? [] : [...steps];
+function listRunbookGaps(
+  steps: ReadonlyMap<string, number>,
+  config: RecordingParts['config'],
+): Gap[] {
+  const waits = getTimeScale(config) > 0 ? [] : [...steps];
+  const fields = config.requireWaits ? Object.entries(EARLY_FIELDS) : [];
   const count = steps.get('cloudhsm:InitializeCluster') ?? 0;
   return [
     ...waits.map(([subject, times]): Gap => ({ kind: 'unscaled-wait', subject, count: times })),
+    ...fields.map(([action, subject]): Gap => ({
+      kind: 'early-fields',
+      subject,
+      count: steps.get(action) ?? 0,
+    })),
     { kind: 'unreviewed-cluster', subject: '', count },
   ];
 }

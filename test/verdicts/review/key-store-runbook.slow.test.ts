@@ -32,9 +32,12 @@ async function rehearse(commands: string, before = ''): Promise<string> {
 test('the tutorial passes the check, as printed', async () => {
   expect(readFileSync(packageFile(TUTORIAL), 'utf8')).toContain(`    ${OPEN_SHELL}\n`);
   await expectTutorial([TUTORIAL], async (script) => {
+    const namesNewCluster = '[[ $(< cluster-id) == $(< "replacement-of-$CLUSTER") ]]';
     const [useEverydayHome, ...commands] = script.split('\n');
-    const printed = await rehearse(commands.join('\n'), useEverydayHome);
+    const printed = await rehearse([...commands, namesNewCluster].join('\n'), useEverydayHome);
     expect(printed).toContain('AWS check: no findings');
+    expect(printed).toContain("Whether it reads CreateCluster's SecurityGroup");
+    expect(printed).toContain("Whether it reads CreateHsm's EniIp or EniId");
     return printed;
   });
 }, 800_000);

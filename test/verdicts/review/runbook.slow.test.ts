@@ -7,7 +7,6 @@ import { awsCli } from '../../support/aws/aws-cli.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
-import { expectTutorial } from '../../support/manual/tutorial.js';
 import {
   expectWalkthrough,
   normalize,
@@ -17,18 +16,14 @@ import {
 import { outputIn } from '../../support/programs/installed-project.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const FIRST_DAY = 'docs/tutorials/a-production-runbook.md';
-const SECOND_DAY = 'docs/tutorials/the-second-day.md';
+const [FIRST_DAY, SECOND_DAY] = readSteps('docs/guides/clusters-without-a-key-store.md');
 
-/** The second tutorial runs the runbook too, so its output can vouch for the first. */
+/** The second day's command runs the runbook too, so its output can vouch for the first. */
 function expectFirstDay(bothDays: string): void {
-  const steps = readSteps(FIRST_DAY);
   const bothScripts = "sh -c 'bash runbook.sh && bash second-day.sh'";
-  expect(steps.map(({ commands }) => commands.replace('bash runbook.sh', bothScripts))).toEqual(
-    readSteps(SECOND_DAY).map(({ commands }) => commands),
-  );
+  expect(FIRST_DAY.commands.replace('bash runbook.sh', bothScripts)).toBe(SECOND_DAY.commands);
   const withoutSecondDay = bothDays.replace(/\n# 14\. [^]*\n(?=.*AWS check: )/, '');
-  expect(normalize(withoutSecondDay)).toMatch(outputPattern(steps[0]?.output ?? ''));
+  expect(normalize(withoutSecondDay)).toMatch(outputPattern(FIRST_DAY.output));
 }
 
 test('the runbook and its second day pass the check and the review, as printed', async () => {
@@ -36,11 +31,8 @@ test('the runbook and its second day pass the check and the review, as printed',
   for (const name of ['runbook.sh', 'second-day.sh'])
     copyFileSync(packageFile(`docs/${name}`), join(folder, name));
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
-  let printed = '';
-  await expectTutorial([SECOND_DAY], async (script) => {
-    printed = await outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], env);
-    return printed;
-  });
+  const printed = await outputIn(folder, ['bash', '-ec', `exec 2>&1\n${SECOND_DAY.commands}`], env);
+  expect(normalize(printed)).toMatch(outputPattern(SECOND_DAY.output));
   expectFirstDay(printed);
   const inTenYears = new Date(Date.now() + 3_600 * 86_400_000).toISOString();
   const { stdout } = await quickKeyspan([

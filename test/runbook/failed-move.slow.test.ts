@@ -1,0 +1,101 @@
+// @module-tag aws-cli
+// @module-tag jq
+import { expect, test } from 'vitest';
+import { RunbookRehearsal, saying } from '../support/manual/runbook-rehearsal.js';
+import { MANY_STEPS, step } from '../support/step.js';
+
+const DISCONNECT = 'disconnect-custom-key-store';
+
+test('a move checks the network, and returns after a failure', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  const ec2 = (words: string) => rehearsal.shell(`aws ec2 ${words} --output text`);
+  const vpc = await ec2('create-vpc --cidr-block 10.42.0.0/16 --query Vpc.VpcId');
+  const subnets = await Promise.all(
+    ['a', 'b', 'c'].map((zone, at) =>
+      ec2(
+        `create-subnet --vpc-id ${vpc} --availability-zone us-east-1${zone} ` +
+          `--cidr-block 10.42.${at}.0/24 --query Subnet.SubnetId`,
+      ),
+    ),
+  );
+  const { old, restored } = await rehearsal.prepareMove(`--subnet ${subnets.join(' --subnet ')}`);
+  const group = await rehearsal.shell(
+    `aws cloudhsmv2 describe-clusters --filters clusterIds=${restored} ` +
+      "--query 'Clusters[0].SecurityGroup' --output text",
+  );
+
+  await step('a missing rule stops it before the outage, and its advice works', async () => {
+    await ec2(
+      `revoke-security-group-ingress --group-id ${group} ` +
+        `--protocol tcp --port 2223-2225 --source-group ${group}`,
+    );
+    const refused = await rehearsal.runStages('move');
+    expect(refused).toMatchObject(saying(2, 'lacks its own ingress rule'));
+    expect(refused.requests).not.toContain(DISCONNECT);
+    await rehearsal.shell(/^ {2}aws ec2 .*\n.*/m.exec(refused.output)?.[0] ?? 'false');
+  });
+
+  await step('so does a deleted subnet', async () => {
+    await ec2(`delete-subnet --subnet-id ${subnets[2]}`);
+    const refused = await rehearsal.runStages('move');
+    expect(refused).toMatchObject(saying(2, `${subnets[2]} is deleted`));
+    expect(refused.requests).not.toContain(DISCONNECT);
+  });
+
+  await step('without permission to look, it fails to connect, and returns', async () => {
+    const denial = { action: 'ec2:DescribeSubnets', error: 'UnauthorizedOperation', times: 9 };
+    await rehearsal.keyspan.fault(denial);
+    const { code, output } = await rehearsal.runStages('move');
+    expect(output).toMatch(/Not checked: the subnets[^]*SUBNET_NOT_FOUND[^]*Returning/);
+    expect([code, await rehearsal.findWorkingCluster()]).toEqual([2, old]);
+  });
+
+  await step("without the old cluster's password, it prints the way back", async () => {
+    const passwords = {
+      PASSWORD_OF_ADMIN: '',
+      NEW_PASSWORD_OF_ADMIN: rehearsal.env['PASSWORD_OF_ADMIN'],
+    };
+    const stuck = await rehearsal.runStages('move', passwords);
+    expect(stuck).toMatchObject(saying(2, `CLUSTER=${restored} NEW_CLUSTER=${old}`));
+  });
+
+  await step('a later run does not return by itself, but its advice does', async () => {
+    const { output, requests } = await rehearsal.runStages('move');
+    expect(output).toContain('may have been in use');
+    expect(requests).not.toContain('update-custom-key-store');
+    await rehearsal.shell(output.trim().split('\n').at(-1) ?? 'false');
+    expect(await rehearsal.findWorkingCluster()).toBe(old);
+  });
+});
+
+test('during the outage, a move describes only the keys that are new', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  await rehearsal.prepareMove();
+  await rehearsal.run('key create');
+  const { code, requests } = await rehearsal.runStages('move', {}, async (sent) => {
+    if (sent.at(-1) === DISCONNECT) await rehearsal.run('key create --key-store shop --alias late');
+  });
+  const shown = requests.filter((action) => [DISCONNECT, 'describe-key'].includes(action));
+  expect([code, ...shown]).toEqual([0, 'describe-key', 'describe-key', DISCONNECT, 'describe-key']);
+  await rehearsal.run('call GenerateDataKey {"KeyId":"alias/late","KeySpec":"AES_256"}');
+});
+
+test('after a disaster, only GIVE_UP_KEYS lets the other keys move', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  const { old, restored } = await rehearsal.prepareMove();
+  const first = await rehearsal.run('key create --key-store shop');
+  const second = await rehearsal.run('key create --key-store shop');
+  for (const zone of ['a', 'b']) await rehearsal.run(`hsm kill ${zone} --cluster ${old}`);
+
+  const half = await rehearsal.runStages('move', { GIVE_UP_KEYS: first, ACCEPT: second });
+  expect(half).toMatchObject(saying(1, 'name the key in GIVE_UP_KEYS'));
+  const GIVE_UP_KEYS = `${first} arn:aws:kms:us-east-1:123456789012:key/${second}`;
+  const mistyped = await rehearsal.runStages('move', { GIVE_UP_KEYS: `${GIVE_UP_KEYS} none` });
+  expect(mistyped).toMatchObject(saying(2, 'GIVE_UP_KEYS has none'));
+  expect(await rehearsal.runStages('move', { GIVE_UP_KEYS })).toMatchObject(saying(0, 'Given up'));
+  expect(await rehearsal.findWorkingCluster()).toBe(restored);
+
+  for (const zone of ['a', 'b']) await rehearsal.run(`hsm start ${zone} --cluster ${old}`);
+  const retired = await rehearsal.runStages('retire', { GIVE_UP_KEYS, ACCEPT: GIVE_UP_KEYS });
+  expect(retired).toMatchObject(saying(1, 'Missing: the material'));
+});

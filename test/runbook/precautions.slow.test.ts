@@ -1,0 +1,76 @@
+// @module-tag aws-cli
+// @module-tag jq
+import { expect, test } from 'vitest';
+import { RunbookRehearsal, saying } from '../support/manual/runbook-rehearsal.js';
+import { MANY_STEPS, step } from '../support/step.js';
+
+const findCommand = (output: string, program: string): string =>
+  output.split('\n').find((line) => line.startsWith(`  ${program} `)) ?? expect.unreachable(output);
+
+test('a cluster is not initialized with unfit certificates by accident', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  const SUBNETS = 'subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb';
+  Object.assign(rehearsal.env, { SUBNETS, VERIFY_HSM: 'no', CA_PASSPHRASE: 'ca-rehearses' });
+  await rehearsal.runStages('ca');
+  await rehearsal.shell('mv issuing-ca.key offline.key');
+
+  await step('a long chain stops it only if a key store is to follow', async () => {
+    await rehearsal.shell('cat customerCA.crt customerCA.crt > long.crt');
+    for (const [stages, variables, text] of [
+      ['cluster store', {}, 'set ALLOW_LONG_CHAIN=yes'],
+      ['cluster', { STORE_NAME: 'shop' }, 'set ALLOW_LONG_CHAIN=yes'],
+      ['cluster', {}, 'Warning: '],
+      ['cluster store', { ALLOW_LONG_CHAIN: 'yes' }, 'Have your CA sign'],
+    ] as const) {
+      const outcome = await rehearsal.runStages(stages, { CLUSTER_CA: 'long.crt', ...variables });
+      expect(outcome).toMatchObject(saying(2, text));
+    }
+  });
+
+  const signing = findCommand((await rehearsal.runStages('cluster')).output, 'openssl').replace(
+    'issuing-ca.key',
+    'offline.key -passin env:CA_PASSPHRASE',
+  );
+  await step('a certificate must last for 90 days', async () => {
+    const error = 'CloudHsmInvalidRequestException';
+    await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 2 });
+    for (const [days, ALLOW_SHORT_CERTIFICATE, text] of [
+      ['89', 'no', 'set ALLOW_SHORT_CERTIFICATE=yes'],
+      ['89', 'yes', error],
+      ['90', 'no', error],
+    ] as const) {
+      await rehearsal.shell(signing.replace('3652', days));
+      const outcome = await rehearsal.runStages('cluster', { ALLOW_SHORT_CERTIFICATE });
+      expect(outcome).toMatchObject(saying(2, text));
+    }
+  });
+
+  await step('the printed commands sign the CSR, and cause a backup', async () => {
+    await rehearsal.shell(signing);
+    const built = await rehearsal.runStages('cluster store keys', {
+      STORE_NAME: 'shop',
+      KEYS: 'orders',
+    });
+    expect(built).toMatchObject(saying(0, 'No backup has'));
+    const listBackups = async () =>
+      (await rehearsal.run('backup list'))
+        .split('\n')
+        .filter((line) => line.includes(rehearsal.read('cluster-id')));
+    const before = await listBackups();
+    await rehearsal.shell(findCommand(built.output, 'aws'));
+    await expect.poll(listBackups).toHaveLength(before.length + 1);
+  });
+});
+
+test('restore says how to make room at the quota, and deletes nothing', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  const CLUSTER = await rehearsal.run('cluster create --initialize --hsms 4');
+  const stopped = await rehearsal.runStages('restore', { CLUSTER });
+  expect(stopped).toMatchObject(saying(2, '# restore\nIn all, this stage needs 3 HSMs'));
+  expect(stopped.requests).not.toContain('delete-hsm');
+
+  await rehearsal.shell(findCommand(stopped.output, 'aws'));
+  expect(await rehearsal.runStages('restore', { CLUSTER })).toMatchObject(
+    saying(0, '2 instead of 4'),
+  );
+});
