@@ -1,8 +1,7 @@
 // Lets AWS's SDK for JavaScript send its KMS requests through a client (../DESIGN.md).
-import { KeyspanError } from '../../core/errors.js';
-import { PLACEHOLDER_ENDPOINT, PLACEHOLDER_KEY, describeSigning } from './request-checks.js';
+import { PLACEHOLDER_ENDPOINT, PLACEHOLDER_KEY } from './request-checks.js';
 import { createRequestHandler, type SdkTransport } from './request-handler.js';
-import type { SdkRequest } from './sdk-types.js';
+import { createSigningOptions } from './signers.js';
 
 /** Options for the constructor of AWS's `KMSClient`. Always pass the whole object. */
 export interface AwsConfig {
@@ -10,32 +9,18 @@ export interface AwsConfig {
   readonly region: string;
 }
 
-interface IdentityProviders {
-  getIdentityProvider(schemeId: string): unknown;
-}
-
-interface SigningProperties {
-  readonly region: string;
-  readonly config: { readonly requestHandler: unknown };
-}
-
-const SIGV4 = 'aws.auth#sigv4';
-
 export function createAwsConfig(transport: SdkTransport): AwsConfig {
   const requestHandler = createRequestHandler(transport);
   const config = {
     region: transport.region,
     endpoint: PLACEHOLDER_ENDPOINT,
+    // the SDK refuses these beside any endpoint, and variables can switch them on
+    useFipsEndpoint: false,
+    useDualstackEndpoint: false,
     requestHandler,
     // `credentials` would silently replace those that the application sets before these options
     credentialDefaultProvider: providePlaceholder,
-    httpAuthSchemes: [
-      {
-        schemeId: SIGV4,
-        identityProvider: (providers: IdentityProviders) => providers.getIdentityProvider(SIGV4),
-        signer: createSigner(requestHandler),
-      },
-    ],
+    ...createSigningOptions(requestHandler),
   };
   return config;
 }
@@ -46,19 +31,3 @@ function providePlaceholder({ profile }: { readonly profile?: string }): () => P
   const credentials = { accessKeyId, secretAccessKey: 'unused' };
   return () => Promise.resolve(credentials);
 }
-
-/** Computes no signature, because the connection is already authenticated. */
-const createSigner = (requestHandler: unknown) => ({
-  sign(
-    request: SdkRequest,
-    { accessKeyId }: { readonly accessKeyId: string },
-    { region, config }: SigningProperties,
-  ): Promise<SdkRequest> {
-    if (config.requestHandler !== requestHandler) {
-      const message = 'awsConfig needs its own requestHandler. Remove yours from the options.';
-      return Promise.reject(new KeyspanError('KeyspanUsage', message));
-    }
-    request.headers['authorization'] = describeSigning(accessKeyId, region);
-    return Promise.resolve(request);
-  },
-});

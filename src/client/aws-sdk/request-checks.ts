@@ -1,6 +1,8 @@
 // Refuses a request of the SDK that was meant for another caller, region, service or server.
 import { KeyspanError } from '../../core/errors.js';
 import { isLoopback } from '../../core/network/server.js';
+import { isKmsAction } from '../../protocol/aws/kms.js';
+import { toCallerError } from '../calls/call-errors.js';
 import type { SdkRequest } from './sdk-types.js';
 
 /** Where the connection leads. */
@@ -21,13 +23,17 @@ const SIGNING = /Credential=([^/]*)\/[^/]*\/([^/]*)\//;
 export const describeSigning = (accessKeyId: string, region: string): string =>
   `Unsigned Credential=${accessKeyId}//${region}/`;
 
-const usageError = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
+export const usageError = (message: string): unknown =>
+  toCallerError(new KeyspanError('KeyspanUsage', message));
 
 /** @throws KeyspanError KeyspanUsage for another service's request */
 export function readKmsAction({ headers }: SdkRequest): string {
   const target = headers['x-amz-target'] ?? headers['X-Amz-Target'];
-  if (target?.startsWith(KMS_TARGET)) return target.slice(KMS_TARGET.length);
-  throw usageError("awsConfig works only for KMS. Give other clients Keyspan's HTTP endpoint.");
+  const action = target?.startsWith(KMS_TARGET) ? target.slice(KMS_TARGET.length) : '';
+  if (isKmsAction(action)) return action;
+  throw usageError(
+    'awsConfig works only for KMS actions that Keyspan knows. Send others over HTTP.',
+  );
 }
 
 /** @throws KeyspanError KeyspanUsage */
@@ -42,7 +48,7 @@ export function requireDestination(request: SdkRequest, destination: Destination
   if (region !== destination.region) {
     throw usageError(
       `With awsConfig, the region is the connection's, ${destination.region}. For ${region}, ` +
-        `connect another KeyspanClient to endpoints that end in /v1/${region}.`,
+        `connect another KeyspanClient, with KEYSPAN_ENDPOINTS that end in /v1/${region}.`,
     );
   }
   if (request.hostname === PLACEHOLDER_HOST) return;

@@ -58,10 +58,13 @@ function toResponse(statusCode: number, json: string, requestId?: string): SdkRe
 
 /** @throws the error itself, unless it has one of AWS's codes */
 function toErrorResponse(error: unknown): SdkResponse {
-  const isFromService = error instanceof ServiceError;
-  if (!isFromService && (!isKeyspanError(error) || isInternal(error.code))) throw error;
-  const requestId = isFromService ? error.requestId : undefined;
-  return toResponse(findStatus(error.code), formatJsonError(error), requestId);
+  if (error instanceof ServiceError) {
+    return toResponse(findStatus(error.code), formatJsonError(error), error.requestId);
+  }
+  if (!isKeyspanError(error) || isInternal(error.code)) throw error;
+  // the client validates nothing but the size
+  const code = error.code === 'ValidationException' ? 'RequestEntityTooLargeException' : error.code;
+  return toResponse(findStatus(code), formatJsonError({ code, message: error.message }));
 }
 
 /** Applications and the SDK's retries recognize it by its name. */

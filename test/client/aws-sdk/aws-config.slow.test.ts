@@ -5,7 +5,7 @@ import {
   getClient,
   KmsKeyringNode,
 } from '@aws-crypto/client-node';
-import { CloudHSMV2 } from '@aws-sdk/client-cloudhsm-v2';
+import { CloudHSMV2, DescribeClustersCommand } from '@aws-sdk/client-cloudhsm-v2';
 import * as newest from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -30,7 +30,7 @@ afterAll(() => keyspan?.stop());
 
 const countKeys = async (): Promise<number> => (await client.kms.listKeys()).Keys.length;
 
-describe.each(['newest', '3.600.0'])('the SDK in version %s', (version) => {
+describe.each(['newest', '3.600.0', '3.496.0'])('the SDK in version %s', (version) => {
   let sdk = newest;
   const connect = (options = {}) => new sdk.KMS({ ...client.awsConfig, ...options });
   beforeAll(async () => {
@@ -144,6 +144,8 @@ describe.each(['newest', '3.600.0'])('the SDK in version %s', (version) => {
 
 test("another service's request is refused", async () => {
   const refusal = misuse('only for KMS');
+  const foreign = new newest.KMS(client.awsConfig).send(new DescribeClustersCommand({}));
+  await expect(foreign).rejects.toMatchObject(refusal);
   await expect(new S3(client.awsConfig).listBuckets({})).rejects.toMatchObject(refusal);
   await expect(new CloudHSMV2(client.awsConfig).describeClusters({})).rejects.toMatchObject(
     refusal,

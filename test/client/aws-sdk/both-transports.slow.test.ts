@@ -181,3 +181,12 @@ test.each(ACTIONS)('%s has the same errors', async (action) => {
   expect(overHttp?.[0]).toBeDefined();
   expect(overWebSocket).toEqual(overHttp);
 });
+
+test('an oversized request has the same error', async () => {
+  const params = { KeyId: 'alias/none', Plaintext: Buffer.alloc(300_000) };
+  for (const kms of transports) {
+    await expect(send(kms, 'Encrypt', params)).rejects.toMatchObject({
+      name: 'RequestEntityTooLargeException',
+    });
+  }
+});

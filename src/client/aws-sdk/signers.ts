@@ -1,0 +1,60 @@
+// The connection is already authenticated, so these signers compute no signature. They only tell
+// the request handler for whom a request was meant, and stop one that would take another way.
+import { describeSigning, usageError } from './request-checks.js';
+import type { SdkRequest } from './sdk-types.js';
+
+interface Identity {
+  readonly accessKeyId: string;
+}
+
+interface IdentityProviders {
+  getIdentityProvider(schemeId: string): unknown;
+}
+
+interface SigningProperties {
+  readonly region: string;
+  readonly config: { readonly requestHandler: unknown };
+}
+
+interface LegacySignerOptions {
+  readonly region: string;
+  readonly requestHandler: unknown;
+  credentials(): Promise<Identity>;
+}
+
+const SIGV4 = 'aws.auth#sigv4';
+
+export function createSigningOptions(requestHandler: unknown): object {
+  const sign = (
+    request: SdkRequest,
+    identity: Identity,
+    properties: SigningProperties,
+  ): SdkRequest => {
+    if (properties.config.requestHandler !== requestHandler) {
+      throw usageError('awsConfig needs its own requestHandler. Remove yours from the options.');
+    }
+    request.headers['authorization'] = describeSigning(identity.accessKeyId, properties.region);
+    return request;
+  };
+
+  /** For the SDKs of early 2024, which ignore `httpAuthSchemes`. */
+  class LegacySigner {
+    readonly #options: LegacySignerOptions;
+
+    constructor(options: LegacySignerOptions) {
+      this.#options = options;
+    }
+
+    async sign(request: SdkRequest): Promise<SdkRequest> {
+      const config = this.#options;
+      return sign(request, await config.credentials(), { region: config.region, config });
+    }
+  }
+
+  const identityProvider = (providers: IdentityProviders): unknown =>
+    providers.getIdentityProvider(SIGV4);
+  return {
+    httpAuthSchemes: [{ schemeId: SIGV4, identityProvider, signer: { sign } }],
+    signerConstructor: LegacySigner,
+  };
+}
