@@ -426,7 +426,7 @@ lacks_material() {
 report_missing_material() {
   local reference
   if [[ -n ${GIVEN_UP[$1]:-} ]]; then
-    echo "Given up: $1, which will not work on $NEW."
+    echo "Given up: $1, which will not work on $NEW. The script has not looked for its material elsewhere."
     LOSS=', without the keys that you have given up'
     return
   fi

@@ -458,7 +458,9 @@ renew_kms_user() {
 update_store() { change_store update --key-store-password "file://$WORK/kmsuser" "$@"; }
 # Connects the store, whose cluster is CLUSTER.
 connect_store() {
-  local error
+  local error advice=' Remove the cause, and repeat the stage.'
+  # A move goes on to end the outage, and then gives its own advice.
+  if [[ -n $OUTAGE ]]; then advice=''; fi
   await_store
   if [[ $(store_state) != CONNECTED ]]; then
     error=$(store_field .ConnectionErrorCode)
@@ -475,7 +477,7 @@ connect_store() {
     await_store
   fi
   [[ $(store_state) == CONNECTED ]] ||
-    fail "$STORE is $(store_state) with $(store_field .ConnectionErrorCode), so none of its keys works. Remove the cause, and repeat the stage."
+    fail "$STORE is $(store_state) with $(store_field .ConnectionErrorCode), so none of its keys works.$advice"
   echo "$STORE is connected to $CLUSTER."
 }
 # describe_kms_key ID: prints the key's metadata, or nothing if the key does not exist or you may not describe it
@@ -823,14 +825,19 @@ require_clone() {
   [[ $(field .Certificates.ClusterCertificate) == "$(on "$1" field .Certificates.ClusterCertificate)" ]] ||
     fail "$1 and $CLUSTER have different certificates, so they share no backup."
 }
+# HSMs that hang can still be listed as active. They must not keep a store down, but they are no reason to disconnect one.
+reach_source() {
+  (($(count_active_hsms) > 0)) || return 1
+  if (reach_keys); then return 0; fi
+  [[ $(store_state) != CONNECTED ]] || fail 'If its HSMs have failed, disconnect the store, and repeat the stage:' \
+    "  aws kms disconnect-custom-key-store --region $AWS_REGION --custom-key-store-id $STORE"
+  return 1
+}
 prepare_copying() {
   SOURCE=$CLUSTER TARGET=$NEW_CLUSTER ADMIN=''
-  if (($(count_active_hsms) > 0)); then
-    reach_keys
-    find_admin
-  fi
+  if reach_source; then find_admin; fi
   SOURCE_ADMIN=$ADMIN
-  [[ -n $ADMIN ]] || echo "Nothing is copied from $CLUSTER, because that needs an active HSM and the password of an unlocked admin."
+  [[ -n $ADMIN ]] || echo "Nothing is copied from $CLUSTER, because that needs an HSM that answers, and the password of an unlocked admin."
   on "$TARGET" reach_keys
   on "$TARGET" need_admin
   TARGET_ADMIN=$ADMIN
@@ -940,8 +947,8 @@ return_to_old_cluster() {
 reconnect_store() {
   await_store
   if [[ $(store_field .CloudHsmClusterId) != "${NEW_CLUSTER:-}" ]]; then
-    # A store that was not connected before the move stays so.
-    if [[ -f disconnected-$STORE ]]; then on "$(store_field .CloudHsmClusterId)" connect_store; fi
+    # A store that was not connected before the move stays so, and a connection that has failed would fail again.
+    if [[ -f disconnected-$STORE && $(store_state) != FAILED ]]; then on "$(store_field .CloudHsmClusterId)" connect_store; fi
     return 0
   fi
   if [[ $(store_state) != FAILED ]]; then isolate on "$NEW_CLUSTER" connect_store; fi
@@ -954,16 +961,21 @@ reconnect_store() {
 # print_move_command FROM TO
 print_move_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 STORE=$STORE bash $(printf %q "$0") move"; }
 end_outage() {
+  date -u '+It is %F %T UTC.'
+  # cloudhsm-cli handles Ctrl-C by itself, so it must leave the terminal's session.
+  # shellcheck disable=SC2317,SC2329 # the other functions call it
+  if type -P setsid > /dev/null; then cloudhsm-cli() { setsid cloudhsm-cli "$@"; }; fi
   isolate reconnect_store
   if (read_store) && [[ $(store_state) == CONNECTED ]]; then
     rm -f "disconnected-$STORE"
-    echo 'Repeat the stage to finish the move.'
+    echo 'If an error has stopped the move, remove its cause. Then repeat the stage.'
     return 0
   fi
   echo "$STORE was not seen connected, so assume that none of its keys works. Remove the cause, and run:"
   print_move_command "$OLD_CLUSTER" "${NEW_CLUSTER:-}"
   echo "To use $OLD_CLUSTER instead, which needs active HSMs and the password of one of its admins, run:"
   print_move_command "${NEW_CLUSTER:-}" "$OLD_CLUSTER"
+  [[ -z ${!NEW_PASSWORD_OF_*} ]] || echo 'For that command, swap the value of each NEW_PASSWORD_OF_NAME with that of PASSWORD_OF_NAME.'
 }
 # The terminal or the reader of a pipe may be gone. tee then goes on writing to the log, so that no command fails for its output.
 end_outage_with_log() {

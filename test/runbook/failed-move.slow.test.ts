@@ -1,6 +1,7 @@
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';
+import { signalUnlessGone } from '../../src/core/processes/process-identity.js';
 import { RunbookRehearsal, saying } from '../support/manual/runbook-rehearsal.js';
 import { MANY_STEPS, step } from '../support/step.js';
 
@@ -45,7 +46,13 @@ test('a move checks the network, and returns after a failure', MANY_STEPS, async
   await step('without permission to look, it fails to connect, and returns', async () => {
     const denial = { action: 'ec2:DescribeSubnets', error: 'UnauthorizedOperation', times: 9 };
     await rehearsal.keyspan.fault(denial);
-    const { code, output } = await rehearsal.runStages('move');
+    let pressing: NodeJS.Timeout | undefined;
+    const { code, output } = await rehearsal.runStages('move', {}, (requests, { pid }) => {
+      // the operator presses Ctrl-C throughout the return
+      if (!/update-custom.* describe-clusters/.test(requests.join(' '))) return;
+      pressing ??= setInterval(() => signalUnlessGone(-Number(pid), 'SIGINT'), 100);
+    });
+    clearInterval(pressing);
     expect(output).toMatch(/Not checked: the subnets[^]*SUBNET_NOT_FOUND[^]*Returning/);
     expect([code, await rehearsal.findWorkingCluster()]).toEqual([2, old]);
   });
@@ -63,6 +70,9 @@ test('a move checks the network, and returns after a failure', MANY_STEPS, async
     const { output, requests } = await rehearsal.runStages('move');
     expect(output).toContain('may have been in use');
     expect(requests).not.toContain('update-custom-key-store');
+    // the new cluster's HSMs are listed as active, but do not answer the CLI
+    const fault = `fault add --cluster ${restored} --operation user-list --error CKR_DEVICE_ERROR`;
+    for (const zone of ['a', 'b']) await rehearsal.run(`${fault} --times 100 --hsm ${zone}`);
     await rehearsal.shell(output.trim().split('\n').at(-1) ?? 'false');
     expect(await rehearsal.findWorkingCluster()).toBe(old);
   });

@@ -9,7 +9,7 @@ import { minimalParams } from '../../support/aws/minimal-params.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { MANY_STEPS } from '../../support/step.js';
 
-type Call = (action: KmsAction, params?: object) => Promise<Record<string, any>>;
+type Call = (action: KmsAction, params?: object) => ReturnType<typeof send>;
 
 const ACTIONS = Object.keys(KMS_ACTIONS) as KmsAction[];
 const Message = Buffer.from('hello');
@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => keyspan?.stop());
 
 const send = (kms: sdk.KMSClient, action: KmsAction, params: object) =>
-  kms.send(new sdk[`${action}Command`](params));
+  kms.send(new (Reflect.get(sdk, `${action}Command`))(params));
 
 /** Replaces what differs from one request to the next: ids, tokens, times and random bytes. */
 function normalize(value: unknown): unknown {
