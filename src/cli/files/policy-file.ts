@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { parseInputJson } from '../../core/text/input-json.js';
-import { normalizeLineEnds } from '../../core/text/input-text.js';
+import { normalizeLineEnds, positionIn } from '../../core/text/input-text.js';
 
 /**
  * Reports a JSON error with its line and column. The service, like AWS, does not say where it is.
@@ -24,4 +24,12 @@ export function readPolicyFile(path: string): string {
   const policy = readInputFile(path, LIMITS.settings_file_max_bytes);
   checkPolicySyntax(policy, path);
   return policy;
+}
+
+/** Says where a key policy has a character that KMS refuses. KMS only quotes its pattern. */
+export function locateRefusedCharacter(policy: string): string | undefined {
+  const text = normalizeLineEnds(policy);
+  const at = text.search(/[^\t\n\r -\xff]/);
+  const code = text.codePointAt(at)?.toString(16).toUpperCase().padStart(4, '0');
+  return code && `Replace the character U+${code} at ${positionIn(text, at)} of the policy.`;
 }

@@ -54,7 +54,10 @@ export const describeReading = (format: MaterialFormat, { length }: Uint8Array):
 export function readSecret(file: Uint8Array, spec: SecretKeySpec, given?: MaterialFormat): Reading {
   const format = given ?? detectFormat(file, spec);
   const bytes = requireFormat(file, format);
-  const warning = format === 'raw' ? warnOfNewline(bytes, spec) : warnOfSeveral(file, format, spec);
+  const warning =
+    format === 'raw'
+      ? warnOfNewline(bytes, spec)
+      : (warnOfSeveral(file, format, spec) ?? warnOfSpaces(file, format));
   if (hasSecretLength(bytes, spec)) {
     return { bytes, summary: describeReading(format, bytes), warning: given ? undefined : warning };
   }
@@ -120,4 +123,22 @@ function warnOfSeveral(
     decodeAs(Buffer.from(line), format)?.length === secretLengths(spec).min;
   if (lines.length < 2 || !lines.every(isWhole)) return undefined;
   return `the file may hold ${lines.length} secrets, but they count as one`;
+}
+
+/** Any word is valid base64, so a label becomes part of the secret. */
+function warnOfSpaces(file: Uint8Array, format: MaterialFormat): string | undefined {
+  if (format !== 'base64') return undefined;
+  const index = decodeLeniently(file).split('\n').findIndex(hasIrregularSpaces);
+  if (index < 0) return undefined;
+  return `line ${index + 1} has irregular spaces, and any label in it counts as part of the secret`;
+}
+
+/** Regular groups have one length, except that the last of three or more may be shorter. */
+function hasIrregularSpaces(line: string): boolean {
+  const [first = 0, ...others] = line
+    .trim()
+    .split(/\s+/)
+    .map(({ length }) => length);
+  const mayBeShorter = (at: number): boolean => at > 0 && at === others.length - 1;
+  return others.some((length, at) => (mayBeShorter(at) ? length > first : length !== first));
 }

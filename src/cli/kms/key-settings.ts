@@ -3,9 +3,10 @@ import { isAccount, rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import { readPolicyFile } from '../files/policy-file.js';
+import { locateRefusedCharacter, readPolicyFile } from '../files/policy-file.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { EXIT, note, printJson, printResult } from '../../terminal/output.js';
+import { withHint } from '../../terminal/error-text.js';
 import { nameKey } from './key-text.js';
 import { changeKey, findKey, type KeyOptions, type PlaceOptions } from './key-verbs.js';
 import { changeMembers, type Membership } from './usual-policy.js';
@@ -60,9 +61,13 @@ export async function editPolicy(
   const listed = changes.flatMap(([what, arns]) =>
     arns?.length ? `${what}: ${arns.join(', ')}` : [],
   );
-  return await changeKey(options, ['PutKeyPolicy', { PolicyName: 'default', Policy }], () =>
-    ['has a new policy', ...listed].join('; '),
-  );
+  try {
+    return await changeKey(options, ['PutKeyPolicy', { PolicyName: 'default', Policy }], () =>
+      ['has a new policy', ...listed].join('; '),
+    );
+  } catch (error) {
+    throw withHint(error, locateRefusedCharacter(base));
+  }
 }
 
 export async function tagKey(

@@ -210,8 +210,9 @@ describe('the backups of a caller', () => {
     expect(shown).toMatchObject({ State: 'ACTIVE', Certificates, Hsms: [] });
     await account.createHsm(made.ClusterId);
     await account.active(made.ClusterId, 1);
-    await account.create({ SourceBackupId, HsmType: 'hsm1.medium' }).catch((error: Error) => {
-      expect(error).toMatchObject({ ...INVALID, message: 'Provided HsmType is not supported.' });
+    await expect(account.create({ SourceBackupId, HsmType: 'hsm1.medium' })).rejects.toMatchObject({
+      ...INVALID,
+      message: 'Provided HsmType is not supported.',
     });
     await expect(account.create({ SourceBackupId: newBackupId() })).rejects.toMatchObject(
       NOT_FOUND,

@@ -1,6 +1,8 @@
 // The rows of the KMS guide's "Monitor external key stores" and "Troubleshooting external key
 // stores".
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { toException } from '../../../src/aws/external-stores/exceptions.js';
+import { XksFailure } from '../../../src/protocol/xks/failure.js';
 import { XKS_ERRORS, type XksErrorName } from '../../../src/protocol/xks/errors.js';
 import { ExternalKeyScene } from '../../support/xks/external-key-scene.js';
 import { sendJson, XksProxy, type Fault } from '../../support/xks/xks-proxy.js';
@@ -98,5 +100,14 @@ describe('directly after a success', () => {
   ])('%s cannot be retried', async (_name, fault) => {
     scene.proxy.fault = fault;
     expect(await failEncrypt()).toMatch(/^KMSInvalidStateException/);
+  });
+});
+
+test("only the audit log's reason for a timeout names the setting", () => {
+  expect(
+    toException(new XksFailure('TimedOut', 'the proxy was late'), 'cryptography'),
+  ).toMatchObject({
+    reason: expect.stringMatching(/^the proxy was late .*keyStoreTimeoutMs/),
+    message: expect.not.stringContaining('keyStoreTimeoutMs'),
   });
 });

@@ -333,3 +333,11 @@ describe("a key's settings", () => {
     expect(await may('signer', 'Sign')).toBe(true);
   });
 });
+
+test('key policy names the line of a character that KMS refuses', async () => {
+  const path = join(home, 'dash.json');
+  writeFileSync(path, `\r\n\r\n${policy('kms:*', { Principal: '*', Sid: 'für – alle' })}`);
+  expect((await run(`key policy ${await text('key create')} ${path}`)).stderr).toMatch(
+    /ValidationException[^]*U\+2013 at line 3, column/,
+  );
+});
