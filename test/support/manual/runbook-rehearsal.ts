@@ -11,6 +11,7 @@ import { packageFile } from '../../../src/core/package-file.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { awsCli } from '../aws/aws-cli.js';
 import { quickKeyspan } from '../daemon/quick-command.js';
+import { currentJq } from '../programs/current-jq.js';
 import { outputIn } from '../programs/installed-project.js';
 import { temporaryDirectory } from '../temporary-directory.js';
 import { withoutNpm } from './manual-examples.js';
@@ -31,7 +32,8 @@ export class RunbookRehearsal {
 
   private constructor(keyspan: Keyspan, awsFolder: string) {
     this.keyspan = keyspan;
-    const PATH = `${awsFolder}:${keyspan.env['KEYSPAN_CLOUDHSM_PREFIX']}/bin:${withoutNpm().PATH}`;
+    const client = `${keyspan.env['KEYSPAN_CLOUDHSM_PREFIX']}/bin`;
+    const PATH = [awsFolder, client, currentJq(), withoutNpm().PATH].join(':');
     const settings = { POLL: '0.1', AWS_EC2_METADATA_DISABLED: 'true' };
     this.env = { ...keyspan.env, ...settings, PATH, PASSWORD_OF_ADMIN: ADMIN_PASSWORD };
     writeFileSync(join(this.folder, 'password'), ADMIN_PASSWORD);

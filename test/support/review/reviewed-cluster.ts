@@ -10,6 +10,7 @@ import { eventually } from '../daemon/daemon-fixture.js';
 import { quickKeyspan } from '../daemon/quick-command.js';
 import { TokenSigner } from '../hsm/token-signer.js';
 import { withoutNpm } from '../manual/manual-examples.js';
+import { currentJq } from '../programs/current-jq.js';
 import { outputIn } from '../programs/installed-project.js';
 import { temporaryDirectory } from '../temporary-directory.js';
 import { PASSWORD, toScript } from './remedy-script.js';
@@ -93,7 +94,7 @@ export class ReviewedCluster {
     const prefix = join(this.folder, 'cloudhsm');
     await this.keyspan('cloudhsm-client', 'install', '--prefix', prefix);
     Object.assign(this.variables, {
-      PATH: `${prefix}/bin:${await awsCli()}:${withoutNpm().PATH}`,
+      PATH: `${prefix}/bin:${await awsCli()}:${currentJq()}:${withoutNpm().PATH}`,
       KEYSPAN_HOME: this.account.daemon.home.root,
       AWS_ENDPOINT_URL: this.account.url,
       AWS_ACCESS_KEY_ID: 'test',

@@ -8,6 +8,7 @@ import { awsCli } from '../../support/aws/aws-cli.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';
 import { expectTutorial } from '../../support/manual/tutorial.js';
 import { readSteps } from '../../support/manual/walkthrough.js';
+import { currentJq } from '../../support/programs/current-jq.js';
 import { outputIn } from '../../support/programs/installed-project.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -44,7 +45,10 @@ test('the tutorial passes the check, as printed', async () => {
 
 test('after mistakes and interruptions, nothing is created twice or lost', async () => {
   const [preparation] = readSteps(TUTORIAL);
-  const printed = await rehearse(`${preparation?.commands}\nbash '${MISHAPS}'`);
+  const printed = await rehearse(
+    `${preparation?.commands}\nbash '${MISHAPS}'`,
+    `PATH='${currentJq()}':$PATH`,
+  );
   const observed = [...printed.matchAll(/^=> (.*)$/gm)].map(([, line = '']) => line.trim());
   expect(observed, printed).toEqual([
     'ca: 0',
