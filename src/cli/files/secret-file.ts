@@ -133,12 +133,13 @@ function warnOfSpaces(file: Uint8Array, format: MaterialFormat): string | undefi
   return `line ${index + 1} has irregular spaces, and any label in it counts as part of the secret`;
 }
 
-/** Regular groups have one length, except that the last of three or more may be shorter. */
+/** Regular groups have one length. The last may be shorter if it has padding, or follows two. */
 function hasIrregularSpaces(line: string): boolean {
   const [first = 0, ...others] = line
     .trim()
     .split(/\s+/)
     .map(({ length }) => length);
-  const mayBeShorter = (at: number): boolean => at > 0 && at === others.length - 1;
+  const mayEndEarly = others.length > 1 || line.trimEnd().endsWith('=');
+  const mayBeShorter = (at: number): boolean => mayEndEarly && at === others.length - 1;
   return others.some((length, at) => (mayBeShorter(at) ? length > first : length !== first));
 }
