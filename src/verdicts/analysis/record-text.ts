@@ -98,10 +98,19 @@ export function joinWaits(gaps: readonly Gap[]): Gap[] {
 }
 
 /** Lists what a reader must know, although it changes no exit code. */
-export const listRemarks = ({ denials, gaps }: Pick<RunRecord, 'denials' | 'gaps'>): Remark[] =>
+export const listRemarks = ({
+  denials,
+  gaps,
+  reminders = [],
+}: Pick<RunRecord, 'denials' | 'gaps'> & { readonly reminders?: readonly Gap[] }): Remark[] =>
   [
     { title: 'Denied by a policy', lines: denials.map(describeDenial) },
-    { title: 'Not judged', lines: joinWaits(gaps.filter((gap) => !isFatal(gap))).map(describeGap) },
+    {
+      title: 'Not judged',
+      lines: joinWaits(gaps.filter((gap) => !isFatal(gap)))
+        .concat(reminders)
+        .map(describeGap),
+    },
   ].filter(({ lines }) => lines.length > 0);
 
 export const formatRemark = ({ title, lines }: Remark): string[] => [
