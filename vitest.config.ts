@@ -27,9 +27,10 @@ const hasTag = (test: string, tag: string): boolean => readTags(test).includes(t
 /** Whether a file runs in a mode, which scripts/test passes. Plain vitest runs both tiers. */
 function isChosen(mode: string, test: string): boolean {
   const tier = findTier(test);
+  const isForRelease = (): boolean => hasTag(test, 'packaging') || hasTag(test, 'long');
   if (mode === 'archive') return hasTag(test, 'archive');
-  if (mode === 'release') return hasTag(test, 'packaging');
-  if (mode === 'slow') return tier === 'slow' && !hasTag(test, 'packaging');
+  if (mode === 'release') return isForRelease();
+  if (mode === 'slow') return tier === 'slow' && !isForRelease();
   if (mode === 'follower') return tier === 'slow' && FOLLOWER_TESTS.test(test);
   return ['default', 'containers'].includes(mode) ? tier === mode : tier !== 'containers';
 }
@@ -61,6 +62,7 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     'follower-sample',
     'guard',
     'packaging',
+    'long',
   ];
   const tags = new Map<string, object>(names.map((name) => [name, { name }]));
   for (const [name, isMet, description] of needs) {

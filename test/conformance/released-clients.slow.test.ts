@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag faketime
 import { KMS } from '@aws-sdk/client-kms';
 import { createHmac } from 'node:crypto';

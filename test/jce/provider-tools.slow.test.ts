@@ -1,3 +1,4 @@
+// @module-tag long
 // The provider with the JDK's tools, the newest JDK, other clients, and failing HSMs.
 // @module-tag jdk
 import { verify } from 'node:crypto';

@@ -28,6 +28,7 @@ describe('--slow and --release', () => {
     expect(slow).toContain('[main] test/examples/examples.slow.test.ts');
     expect(slow).toContain('[main] test/scripts/readme.slow.test.ts');
     expect(release).toContain('[main] test/scripts/archive.slow.test.ts');
+    expect(release).toContain('[main] test/kits/projects.slow.test.ts');
     const listProjects = (files: string[]) => new Set(files.map((file) => file.split(' ')[0]));
     expect(listProjects(slow)).not.toContain('[with-archive]');
     expect(listProjects(slow)).not.toContain('[through-follower]');

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag release
 import { mkdirSync, symlinkSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // Brings a cluster into a random set of bad states, and does all that its reviews say or permit.

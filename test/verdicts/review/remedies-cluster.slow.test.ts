@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for a cluster's certificates, HSMs, backups and mutual TLS.

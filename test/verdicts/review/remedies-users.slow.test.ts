@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for users, quorums and keys.

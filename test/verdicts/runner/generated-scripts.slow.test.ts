@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag jq
 import { spawnSync } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
