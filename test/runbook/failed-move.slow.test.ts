@@ -106,6 +106,7 @@ test('after a disaster, only GIVE_UP_KEYS lets the other keys move', MANY_STEPS,
   expect(await rehearsal.findWorkingCluster()).toBe(restored);
 
   for (const zone of ['a', 'b']) await rehearsal.run(`hsm start ${zone} --cluster ${old}`);
+  await expect.poll(() => rehearsal.run(`hsm list --cluster ${old}`)).toMatch(/ACTIVE[^]*ACTIVE/);
   const retired = await rehearsal.runStages('retire', { GIVE_UP_KEYS, ACCEPT: GIVE_UP_KEYS });
   expect(retired).toMatchObject(saying(1, 'Missing: the material'));
 });
