@@ -6,9 +6,6 @@ import { LIMITS } from '../../core/limits.js';
 import { tornReason } from './keys/object-file.js';
 import { isObjectFile, readTokenFile, TOKEN_FILES, tokenFolders, toLockFile } from './softhsm.js';
 
-/** the coarsest resolution of a file system's times */
-const FILE_TIME_STEP_MS = 2_000;
-
 /**
  * Finds damage to the files of an open token. SoftHSM answers from memory, so PKCS #11 would show
  * it only after the next start. Objects are never modified, so any change of a file is damage.
@@ -20,8 +17,6 @@ export class TokenFiles {
   readonly #damage = new Set<string>();
   /** writes in other threads, whose files may be incomplete */
   #writing = 0;
-  /** the folder's change time when `findDamage` last listed it */
-  #listedTime: number | undefined;
   #nextScanAt = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -79,11 +74,6 @@ export class TokenFiles {
    * @param suspects the result of `findSuspects`, if only those files need to be compared again
    */
   findDamage(objects: number, suspects?: ReadonlySet<string>): string[] {
-    const folder = this.#readSettledTime();
-    const isUnchanged = suspects?.size === 0 && folder !== undefined && folder === this.#listedTime;
-    if (isUnchanged) return [...this.#damage];
-    this.#listedTime = folder;
-
     const names = this.#list();
     const present = new Set(names);
     for (const [name, signature] of this.#known) {
@@ -112,12 +102,6 @@ export class TokenFiles {
       const bytes = tryOr(() => readFileSync(`${this.#folder}/${name}`), undefined);
       if (!bytes || tornReason(bytes) !== undefined) this.#damage.add(`file ${name} is torn`);
     }
-  }
-
-  /** The folder's change time. Undefined while another change could get the same time. */
-  #readSettledTime(): number | undefined {
-    const changed = tryOr(() => statSync(this.#folder).ctimeMs, Infinity);
-    return this.#writing === 0 && changed < Date.now() - FILE_TIME_STEP_MS ? changed : undefined;
   }
 
   #list(): string[] {

@@ -1,7 +1,6 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { createData, destroyObject } from '../../../src/hsm/token/objects.js';
 import type { Handle } from '../../../src/hsm/token/token.js';
@@ -57,25 +56,6 @@ test('other work goes on during a scan, and is not taken for damage', async () =
   const suspects = await files.findSuspects();
   expect(objectFiles(fixture.directory)).toEqual([damaged]);
   expect(files.findDamage(1, suspects)).toEqual([`file ${basename(damaged)} was changed`]);
-});
-
-test.each([
-  ['a truncated file', (path: string) => truncate(path, 0.9), 'was changed'],
-  ['a deleted file', (path: string) => rmSync(path), 'is missing'],
-  ['a stray file', (path: string) => writeFileSync(`${path}.object`, 'stray'), 'is torn'],
-])('a scan finds %s in a token that was idle', async (_, damage, description) => {
-  using fixture = TokenFixture.ready();
-  write(fixture);
-  const files = new TokenFiles(fixture.directory);
-  const scan = async () => files.findDamage(1, await files.findSuspects());
-  using _clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 60_000);
-  expect([await scan(), await scan()]).toEqual([[], []]);
-
-  // the kernel's clock for files moves in steps of up to 10 ms
-  await setTimeout(20);
-  damage(objectFiles(fixture.directory)[0] ?? '');
-  const found = [expect.stringContaining(description)];
-  expect([await scan(), await scan()]).toEqual([found, found]);
 });
 
 test('an object that is lost together with its lock file is found by counting', () => {
