@@ -8,7 +8,7 @@ import type { RunningCluster } from '../running-cluster.js';
 
 const SHOWN_USERS = [USERS.admin, USERS.cryptoUser];
 
-/** Lists the users of `keyspan credentials` whose stored password no answering HSM has. */
+/** Lists the users of `keyspan credentials` whose password every answering HSM has replaced. */
 export async function listOutdatedPasswords(cluster: RunningCluster): Promise<string[]> {
   if (!cluster.isStoreBehind) return [];
   const active = cluster.members.filter(({ channel }) => channel);
@@ -23,6 +23,8 @@ async function listUnchanged({ users }: RunningCluster, member: Member): Promise
   const earlier = (await users.expectedOn(member.id))?.sealed;
   if (!earlier) return SHOWN_USERS;
   const deadline = deadlineIn(LIMITS.request_timeout_ms);
-  const { kept } = await member.ask('users-compare', { earlier }, deadline);
-  return kept.filter(({ password }) => password !== 'changed').map(({ username }) => username);
+  const { kept, deleted } = await member.ask('users-compare', { earlier }, deadline);
+  const same = kept.filter(({ password }) => password !== 'changed');
+  // a damaged token may have lost a user whom a repair brings back
+  return [...same.map(({ username }) => username), ...deleted];
 }
