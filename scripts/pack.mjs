@@ -7,6 +7,7 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
+import { ALGORITHM_BUNDLES, ALGORITHM_FOLDER } from '../dist/core/packaging/algorithm-packages.js';
 import { JAVA_TABLES_FOLDER, MODULE_FOLDER, WATCH_FOLDER } from '../dist/native-files/artifacts.js';
 import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
 import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
@@ -122,17 +123,24 @@ const programs = await Promise.all(
     pack({ dir, input: { [name]: `${dir}/${file}` }, chunks: name, ...options }, isNative),
   ),
 );
+// each has all that it needs, so that a damaged file fails to load, and does not fail later
+const algorithms = await Promise.all(
+  Object.entries(ALGORITHM_BUNDLES).map(([name, { module }]) =>
+    pack({ dir: ALGORITHM_FOLDER, input: { [name]: module }, chunks: name }),
+  ),
+);
 const library = await pack(LIBRARY, isDependency);
 writeLibraryEntries();
+const bundles = [...programs, ...algorithms, library];
 const bundled = listPackages([
-  ...[...programs, library].flatMap(({ read }) => read),
+  ...bundles.flatMap(({ read }) => read),
   ...(await packingConsole),
   ...[AWS_DATA, ...BINDING_SOURCES].map((path) => resolve(path)),
 ]);
 writeFileSync('dist/LICENSES.txt', bundled.map(formatLicence).join(`\n${'-'.repeat(72)}\n\n`));
 await writeSbom('.', bundled.map(describeNpmPackage));
 
-const written = [...programs, library].flatMap((bundle) => bundle.written);
+const written = bundles.flatMap((bundle) => bundle.written);
 for (const dir of new Set(written.map(dirname))) {
   const files = readdirSync(dir).map((file) => join(dir, file));
   // remove chunks left over from earlier builds

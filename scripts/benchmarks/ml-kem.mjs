@@ -1,6 +1,6 @@
 // Measures one application's ML-KEM-768 through Keyspan's module, against the library that the HSMs
 // use, called directly with an expanded key. The application destroys each secret that it gets.
-import { ml_kem768 as library } from '@noble/post-quantum/ml-kem';
+import { ml_kem768 as library } from '@noble/post-quantum/ml-kem.js';
 import koffi from 'koffi';
 import { CKA, CKF, CKK, CKM, CKU, ckrName } from '../../dist/core/pkcs11.js';
 import { middle } from './figures.mjs';

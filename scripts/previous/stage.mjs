@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { installOwnPackages } from './own-packages.mjs';
 import { Refusal } from './refusal.mjs';
 
 /** The stage's folder with the whole release. */
@@ -132,5 +133,6 @@ export async function assembleStage(run) {
   for (const path of ADAPTERS) cpSync(join(root, path), join(stage, path));
   raiseVersion(run);
   addNewScripts(run);
+  installOwnPackages({ stage, released: join(stage, RELEASED) });
   await compileRelease(run);
 }

@@ -10,9 +10,9 @@ import {
   type KMSClient,
   type SigningAlgorithmSpec,
 } from '@aws-sdk/client-kms';
-import { p256 } from '@noble/curves/nist';
-import { secp256k1 } from '@noble/curves/secp256k1';
-import { keccak_256 } from '@noble/hashes/sha3';
+import { p256 } from '@noble/curves/nist.js';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { keccak_256 } from '@noble/hashes/sha3.js';
 import * as cms from '@peculiar/asn1-cms';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import { AlgorithmIdentifier, Certificate } from '@peculiar/asn1-x509';
@@ -96,7 +96,7 @@ describe('aws kms sign | openssl dgst -verify', { tags: 'aws-cli' }, () => {
 describe('a JSON web token', () => {
   const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');
   const compact = (der: Buffer): Buffer =>
-    Buffer.from(p256.Signature.fromDER(der).toCompactRawBytes());
+    Buffer.from(p256.Signature.fromBytes(der, 'der').toBytes('compact'));
 
   test.each([
     ['RS256', 'RSA_2048', 'RSASSA_PKCS1_V1_5_SHA_256'],
@@ -129,9 +129,11 @@ test("the signer's address can be recovered from a signed Ethereum message", asy
     const digest = keccak_256(Buffer.from(prefixed));
     const der = await signDigest('ECC_SECG_P256K1', 'ECDSA_SHA_256', digest);
     // blockchains accept only the lower of the two possible values of s
-    const signature = secp256k1.Signature.fromDER(der).normalizeS();
+    const given = secp256k1.Signature.fromBytes(der, 'der');
+    const lowS = given.hasHighS() ? secp256k1.Point.Fn.neg(given.s) : given.s;
+    const signature = new secp256k1.Signature(given.r, lowS);
     const recovered = [0, 1].map((bit) =>
-      computeAddress(signature.addRecoveryBit(bit).recoverPublicKey(digest).toRawBytes(false)),
+      computeAddress(signature.addRecoveryBit(bit).recoverPublicKey(digest).toBytes(false)),
     );
     expect(recovered).toContain(address);
     expect(recovered[0]).not.toBe(recovered[1]);

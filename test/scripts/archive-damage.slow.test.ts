@@ -47,7 +47,7 @@ async function expectDiagnosis(text: string): Promise<void> {
 test('doctor fails without any one of the packages, and names it', MANY_STEPS, async () => {
   const paths = readdirSync(join(root, 'node_modules'), { recursive: true, encoding: 'utf8' });
   const packages = paths.filter((path) => /^(?:@[^/]+\/)?[^@/]+$/.test(path));
-  expect(packages).toContain('@noble/hashes');
+  expect(packages).toContain('commander');
   for (const name of packages) {
     using _ = damage(`node_modules/${name}`);
     await expectDiagnosis(`the package ${name} is missing`);
@@ -55,7 +55,8 @@ test('doctor fails without any one of the packages, and names it', MANY_STEPS, a
 });
 
 test.each([
-  ['node_modules/@noble/curves/ed25519.js', 'the package @noble/curves'],
+  ['node_modules/ws/index.js', 'the package ws'],
+  ['dist/algorithms/ed25519.cjs', 'dist/algorithms/ed25519.cjs'],
   ['dist/native/any/cloudhsm-jce.jar', 'cloudhsm-jce.jar'],
   ['SHA256SUMS', 'SHA256SUMS'],
 ])('doctor notices that %s is empty', async (path, name) => {
@@ -63,20 +64,21 @@ test.each([
   await expectDiagnosis(`${name} is damaged`);
 });
 
-test("the feature tests fail without a package, and do not use the checkout's", async () => {
-  using _ = damage('node_modules/@noble/post-quantum');
+test("the feature tests fail without an algorithm, and do not use the checkout's", async () => {
+  using _ = damage('dist/algorithms/ml-kem.cjs');
   const words = ['node_modules/.bin/vitest', 'run', 'scripts/features', '-t', 'doctor|ML_KEM_512'];
   await expect(outputIn(packageFile('.'), words)).rejects.toThrow(/Tests +2 failed \|/);
 });
 
-const DAMAGED_PACKAGES = [
-  ['@noble/hashes', undefined, '@noble/hashes'],
-  ['@noble/post-quantum/ml-dsa.js', '', '@noble/post-quantum/ml-dsa'],
+const DAMAGES = [
+  ['missing', undefined],
+  ['empty', ''],
 ];
 
-test.each(sample(DAMAGED_PACKAGES, 1))(
-  'a call that needs %s names it, and the HSMs stay in service',
-  async (part, content, name) => {
+test.each(sample(DAMAGES, 1))(
+  'a call names the bundle that is %s, and the HSMs stay in service',
+  async (_state, content) => {
+    const name = 'dist/algorithms/ml-dsa.cjs';
     await using daemon = await DaemonFixture.start({ hsms: 2 });
     const call = (action: string, params: object = {}) =>
       keyspan(['call', action, JSON.stringify(params)], { home: daemon.home.root });
@@ -85,7 +87,7 @@ test.each(sample(DAMAGED_PACKAGES, 1))(
     const signing = { KeyId, Message: 'AA==', SigningAlgorithm: 'ML_DSA_SHAKE_256' };
     await daemon.down();
     {
-      using _ = damage(`node_modules/${part}`, content);
+      using _ = damage(name, content);
       await daemon.up({ hsms: 2 });
       const before = (await daemon.allActive()).map(({ pid }) => ({ pid, state: 'ACTIVE' }));
       expect((await call('CreateKey', spec)).stderr).toContain(name);

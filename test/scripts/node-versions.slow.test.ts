@@ -24,6 +24,16 @@ try {
     '--module', keyspan.env.KEYSPAN_PKCS11_MODULE, '--login', '--pin', '1234', ...args,
   ], { env: { ...process.env, ...keyspan.env }, input: 'message', stdio: 'pipe' });
   tool('--keypairgen', '--key-type', 'EC:prime256v1');
+  // these load the bundles of Ed25519ph and ML-DSA
+  for (const [KeySpec, SigningAlgorithm] of [
+    ['ECC_NIST_EDWARDS25519', 'ED25519_PH_SHA_512'],
+    ['ML_DSA_44', 'ML_DSA_SHAKE_256'],
+  ]) {
+    const { KeyId } = await kms.createKey({ KeySpec, KeyUsage: 'SIGN_VERIFY' });
+    const MessageType = KeySpec === 'ML_DSA_44' ? 'RAW' : 'DIGEST';
+    const signed = { KeyId, SigningAlgorithm, MessageType, Message: Buffer.alloc(64) };
+    await kms.verify({ ...signed, Signature: (await kms.sign(signed)).Signature });
+  }
   await keyspan.hsm('a').kill();
   tool('--sign', '--mechanism', 'ECDSA');
   const { Plaintext } = await kms.decrypt({ CiphertextBlob });

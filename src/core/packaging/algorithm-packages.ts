@@ -1,28 +1,32 @@
-// The packages that implement what SoftHSM lacks. They are not bundled, so an installation can
-// lack them.
+// The packages that implement what SoftHSM lacks. They are ES modules, which Node.js 21 and 22.0 to
+// 22.11 cannot require, so the build turns each module into a CommonJS bundle.
 import { createRequire } from 'node:module';
 import { KeyspanError } from '../errors.js';
+import { packageFile } from '../package-file.js';
 
-/** Each module with one of its exports, because an empty file loads without an error. */
-const EXPORTS = {
-  '@noble/curves/abstract/edwards': 'eddsa',
-  '@noble/curves/ed25519': 'ed25519',
-  '@noble/post-quantum/_crystals': 'genCrystals',
-  '@noble/post-quantum/ml-dsa': 'ml_dsa87',
-  '@noble/post-quantum/ml-kem': 'ml_kem1024',
+export const ALGORITHM_FOLDER = 'dist/algorithms';
+
+/** Each bundle's module, and one of its exports, because an empty file loads without an error. */
+export const ALGORITHM_BUNDLES = {
+  crystals: { module: '@noble/post-quantum/_crystals.js', exported: 'genCrystals' },
+  ed25519: { module: '@noble/curves/ed25519.js', exported: 'ed25519' },
+  edwards: { module: '@noble/curves/abstract/edwards.js', exported: 'eddsa' },
+  'ml-dsa': { module: '@noble/post-quantum/ml-dsa.js', exported: 'ml_dsa87' },
+  'ml-kem': { module: '@noble/post-quantum/ml-kem.js', exported: 'ml_kem1024' },
 };
-type ModuleName = keyof typeof EXPORTS;
+type BundleName = keyof typeof ALGORITHM_BUNDLES;
 
 const load = createRequire(import.meta.url);
 
-/** @throws KeyspanError HsmPartMissing if the module is missing or damaged */
-export function loadAlgorithm(name: ModuleName): unknown {
+/** @throws KeyspanError HsmPartMissing if the bundle is missing or damaged */
+export function loadAlgorithm(name: BundleName): unknown {
+  const path = `${ALGORITHM_FOLDER}/${name}.cjs`;
   try {
-    const exports = load(name) as Record<string, unknown>;
-    if (exports[EXPORTS[name]] === undefined) throw new Error('it is incomplete');
+    const exports = load(packageFile(path)) as Record<string, unknown>;
+    if (!(ALGORITHM_BUNDLES[name].exported in exports)) throw new Error('it is incomplete');
     return exports;
   } catch (cause) {
-    throw partMissing(name, cause);
+    throw partMissing(path, cause);
   }
 }
 
@@ -35,5 +39,5 @@ export function partMissing(name: string, cause: unknown): KeyspanError {
 
 /** @throws KeyspanError HsmPartMissing */
 export function loadAllAlgorithms(): void {
-  for (const name of Object.keys(EXPORTS)) loadAlgorithm(name as ModuleName);
+  for (const name of Object.keys(ALGORITHM_BUNDLES)) loadAlgorithm(name as BundleName);
 }

@@ -1,5 +1,5 @@
 // Tests every kind of key on a real HSM. OpenSSL checks the results independently.
-import { ed25519ph } from '@noble/curves/ed25519';
+import { ed25519ph } from '@noble/curves/ed25519.js';
 import {
   constants,
   createHash,

@@ -1,5 +1,5 @@
-import { ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quantum/ml-dsa';
-import { ml_kem1024, ml_kem512, ml_kem768 } from '@noble/post-quantum/ml-kem';
+import { ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quantum/ml-dsa.js';
+import { ml_kem1024, ml_kem512, ml_kem768 } from '@noble/post-quantum/ml-kem.js';
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
@@ -53,7 +53,7 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
     const variants = [{ Message: message }, { Message: mu, MessageType: 'EXTERNAL_MU' }];
     for (const variant of variants) {
       const { Signature } = await at.call('Sign', { ...request, ...variant });
-      expect(dsa.verify(publicKey, message, Signature)).toBe(true);
+      expect(dsa.verify(Signature, message, publicKey)).toBe(true);
       for (const other of variants) {
         const verified = await at.call('Verify', { ...request, ...other, Signature });
         expect(verified).toMatchObject({ SignatureValid: true });

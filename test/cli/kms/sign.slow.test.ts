@@ -1,4 +1,4 @@
-import { ed25519ph } from '@noble/curves/ed25519';
+import { ed25519ph } from '@noble/curves/ed25519.js';
 import { createHash, createPublicKey, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-import { ml_dsa44 } from '@noble/post-quantum/ml-dsa';
+import * as sha2 from '@noble/hashes/sha2.js';
+import * as sha3 from '@noble/hashes/sha3.js';
+import { ml_dsa44 } from '@noble/post-quantum/ml-dsa.js';
+import { getMessagePrehash } from '@noble/post-quantum/utils.js';
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -124,17 +127,17 @@ test.each(SETS)(
 );
 
 test.each([
-  ['SHA2-224', 0x23, CKM.SHA224],
-  ['SHA2-256', 0x24, CKM.SHA256],
-  ['SHA2-384', 0x25, CKM.SHA384],
-  ['SHA2-512', 0x26, CKM.SHA512],
-  ['SHA3-224', 0x27, CKM.SHA3_224],
-  ['SHA3-256', 0x28, CKM.SHA3_256],
-  ['SHA3-384', 0x29, CKM.SHA3_384],
-  ['SHA3-512', 0x2a, CKM.SHA3_512],
-  ['SHAKE-128', 0x2b, undefined],
-  ['SHAKE-256', 0x2c, undefined],
-])("HashML-DSA with %s agrees with noble's own encoding", async (name, type, hash) => {
+  ['SHA2-224', 0x23, CKM.SHA224, sha2.sha224],
+  ['SHA2-256', 0x24, CKM.SHA256, sha2.sha256],
+  ['SHA2-384', 0x25, CKM.SHA384, sha2.sha384],
+  ['SHA2-512', 0x26, CKM.SHA512, sha2.sha512],
+  ['SHA3-224', 0x27, CKM.SHA3_224, sha3.sha3_224],
+  ['SHA3-256', 0x28, CKM.SHA3_256, sha3.sha3_256],
+  ['SHA3-384', 0x29, CKM.SHA3_384, sha3.sha3_384],
+  ['SHA3-512', 0x2a, CKM.SHA3_512, sha3.sha3_512],
+  ['SHAKE-128', 0x2b, undefined, sha3.shake128_32],
+  ['SHAKE-256', 0x2c, undefined, sha3.shake256_64],
+])("HashML-DSA with %s agrees with noble's own encoding", async (name, type, hash, nobleHash) => {
   const { client, session } = opened;
   const { publicKey, privateKey } = await generate({ [CKA.PARAMETER_SET]: 1 });
   const mechanism = withContext('orders', { type });
@@ -142,7 +145,9 @@ test.each([
   await client.verify(session, mechanism, publicKey, { data: MESSAGE, signature });
   const value = await client.readValue(session, publicKey);
   const context = Buffer.from('orders');
-  expect(ml_dsa44.prehash(name).verify(value, MESSAGE, signature, context)).toBe(true);
+  // noble's `prehash` refuses the hashes of 224 bits, which PKCS #11 offers
+  const encoded = getMessagePrehash(nobleHash, MESSAGE, context);
+  expect(ml_dsa44.internal.verify(signature, encoded, value)).toBe(true);
   if (hash === undefined) return;
   const digest = createHash(name).update(MESSAGE).digest();
   const forDigest = withContext('orders', { type: CKM.HASH_ML_DSA, hash });

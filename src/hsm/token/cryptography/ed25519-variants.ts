@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { EdDSA } from '@noble/curves/abstract/edwards';
+import type { EdDSA } from '@noble/curves/abstract/edwards.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ed25519Curve, edwardsCurves } from './noble-curves.js';
 
@@ -22,7 +22,8 @@ const DOMAIN = Buffer.from('SigEd25519 no Ed25519 collisions');
 const SIGNATURE_BYTES = 64;
 const DIGEST_BYTES = 64;
 
-const sha512 = (data: Uint8Array | string): Buffer => createHash('sha512').update(data).digest();
+const sha512 = (data: Uint8Array): Buffer<ArrayBuffer> =>
+  createHash('sha512').update(data).digest();
 
 const curves = new Map<boolean, EdDSA>();
 
@@ -42,7 +43,8 @@ function curveFor({ signs }: Ed25519Variant): EdDSA {
 }
 
 /** RFC 8032, section 5.1.5, step 2. */
-function clamp(bytes: Uint8Array): Uint8Array {
+function clamp(scalar: Uint8Array): Uint8Array<ArrayBuffer> {
+  const bytes = Uint8Array.from(scalar);
   bytes[0] = (bytes[0] ?? 0) & 0b1111_1000;
   bytes[31] = ((bytes[31] ?? 0) & 0b0111_1111) | 0b0100_0000;
   return bytes;

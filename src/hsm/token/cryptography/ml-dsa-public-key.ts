@@ -1,5 +1,5 @@
-// Computes the public key of an expanded ML-DSA private key, which holds only its hash. The library
-// signs with such a key, but computes public keys only from seeds.
+// Computes the public key of an expanded ML-DSA private key, which holds only its hash. The library's
+// `getPublicKey` does not check t0, and a key with a wrong t0 makes invalid signatures.
 import { equalConstantTime } from '../../../core/bytes.js';
 import { hashPublicKey, type MlDsaSet } from '../../../core/cryptography/post-quantum.js';
 import { crystalsModule } from './noble-post-quantum.js';

@@ -1,8 +1,10 @@
+import type { DSAInternal } from '@noble/post-quantum/ml-dsa.js';
 import { asBuffer, wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import {
   hashPublicKey,
   muHashFromTr,
+  signatureBytes,
   type MlDsaSet,
 } from '../../../core/cryptography/post-quantum.js';
 import { extractTr } from './ml-dsa-public-key.js';
@@ -16,20 +18,10 @@ export interface MlDsaInput {
   readonly digested: boolean;
 }
 
-/**
- * ML-DSA.Sign_internal and Verify_internal with a precomputed μ (FIPS 204). The package's type
- * declarations lack them.
- */
-interface MuSigner {
-  keygen(seed: Uint8Array): { readonly publicKey: Uint8Array; readonly secretKey: Uint8Array };
-  /** Wipes μ. */
-  sign(secretKey: Uint8Array, mu: Uint8Array, random: Uint8Array, isMu: true): Uint8Array;
-  verify(publicKey: Uint8Array, mu: Uint8Array, signature: Uint8Array, isMu: true): boolean;
-}
-
 const SIGNERS = { ML_DSA_44: 'ml_dsa44', ML_DSA_65: 'ml_dsa65', ML_DSA_87: 'ml_dsa87' } as const;
 
-const getSigner = (set: MlDsaSet): MuSigner => mlDsaModule()[SIGNERS[set]].internal;
+/** ML-DSA.Sign_internal and Verify_internal (FIPS 204), which accept a precomputed μ. */
+const getSigner = (set: MlDsaSet): DSAInternal => mlDsaModule()[SIGNERS[set]].internal;
 
 /** @throws KeyspanError HsmDataInvalid */
 function computeMu(tr: Uint8Array, { data, digested }: MlDsaInput): Buffer {
@@ -62,7 +54,7 @@ export function signMlDsa(
   random: Uint8Array,
 ): Buffer {
   const mu = computeMu(extractTr(expanded), input);
-  return asBuffer(getSigner(set).sign(expanded, mu, random, true));
+  return asBuffer(getSigner(set).sign(mu, expanded, { extraEntropy: random, externalMu: true }));
 }
 
 /** @throws KeyspanError HsmDataInvalid for a μ that is not 64 bytes long */
@@ -71,5 +63,7 @@ export function verifyMlDsa(
   input: MlDsaInput & { readonly signature: Uint8Array },
 ): boolean {
   const mu = computeMu(hashPublicKey(publicKey), input);
-  return getSigner(set).verify(publicKey, mu, input.signature, true);
+  // the library throws for a signature of another length
+  if (input.signature.length !== signatureBytes(set)) return false;
+  return getSigner(set).verify(input.signature, mu, publicKey, { externalMu: true });
 }

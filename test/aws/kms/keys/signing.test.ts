@@ -1,4 +1,4 @@
-import { ed25519ph } from '@noble/curves/ed25519';
+import { ed25519ph } from '@noble/curves/ed25519.js';
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { VaultDirectory } from '../../../../src/core/vault.js';
