@@ -2,8 +2,8 @@ import { accessSync, constants, existsSync, readFileSync, statfsSync } from 'nod
 import { dirname, resolve } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { Plugin } from 'vitest/node';
-import { findAwsCli, findChrome, isDebianAwsCli } from './scripts/programs.mjs';
-import { findTier, listTests, read, readTags, TOOL_LINES } from './scripts/test-files.mjs';
+import { findAwsCli, findChrome, isDebianAwsCli } from './scripts/testing/programs.mjs';
+import { findTier, listTests, read, readTags, TOOL_LINES } from './scripts/testing/test-files.mjs';
 import { tryOr } from './src/core/fallback.js';
 import { hasBuiltInSqlite } from './src/core/packaging/built-in-sqlite.js';
 import { resetEnvironment } from './test/support/runner/environment.js';

@@ -324,7 +324,7 @@ install_modules() {
   # with NODE_ENV=production, npm would leave out the development packages
   local -a options=(--include=dev --ignore-scripts --prefer-offline --no-audit --no-fund)
   local -a install=(npm ci)
-  [[ ${1:-} != --build-only ]] || install=(node scripts/install-build-packages.mjs)
+  [[ ${1:-} != --build-only ]] || install=(node scripts/build/install-build-packages.mjs)
   if [[ ! -f $stamp || package-lock.json -nt $stamp ]]; then
     quietly "installing packages" "${install[@]}" "${options[@]}"
     touch "$stamp"
@@ -343,7 +343,7 @@ BUILT=node_modules/.cache/keyspan/built
 # Succeeds if there is no build, or if a source file is newer than the build.
 build_is_stale() {
   [[ -x dist/cli/keyspan.cjs && -f $BUILT ]] || return 0
-  local sources=(src package.json tsconfig.json scripts/pack*.mjs)
+  local sources=(src package.json tsconfig.json scripts/build/pack*.mjs)
   [[ -n $(find "${sources[@]}" -newer "$BUILT" -print | head -n 1) ]]
 }
 

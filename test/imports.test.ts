@@ -5,8 +5,8 @@
 import 'reflect-metadata';
 import { parseSync } from 'rolldown/utils';
 import { expect, test } from 'vitest';
-import { resolveImport } from '../scripts/imports.mjs';
-import { read } from '../scripts/test-files.mjs';
+import { resolveImport } from '../scripts/testing/imports.mjs';
+import { read } from '../scripts/testing/test-files.mjs';
 import { packageFile } from '../src/core/package-file.js';
 import { readFiles, type SourceFile } from './support/tidy.js';
 

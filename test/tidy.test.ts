@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { listImports, withoutComments } from '../scripts/imports.mjs';
+import { listImports, withoutComments } from '../scripts/testing/imports.mjs';
 import { packageFile } from '../src/core/package-file.js';
 import { ERRORS } from '../src/core/errors.js';
 import { PROCESSES, rule } from './support/import-rules.js';
@@ -361,7 +361,7 @@ describe('the checks', () => {
       file('src/a/one.ts', `${exported}\nvoid inner; // idle`),
       file('src/a/two.ts', "import { imported } from './one.js';"),
       file('src/a/face.ts', 'export function idle() {}'),
-      file('scripts/pack.mjs', "import { packed } from '../dist/a/one.js';"),
+      file('scripts/build/pack.mjs', "import { packed } from '../dist/a/one.js';"),
     ];
     expect(unusedExports(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts: idle']);
   });

@@ -1,7 +1,7 @@
 // Lists the other projects that the archive contains: for people, for the kits and for scanners.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describeNpmPackage, readSbom, writeSbom } from '../pack-sbom.mjs';
+import { describeNpmPackage, readSbom, writeSbom } from '../build/pack-sbom.mjs';
 import { findSystemPackage } from './system-packages.mjs';
 
 /**
@@ -9,7 +9,7 @@ import { findSystemPackage } from './system-packages.mjs';
  * @property {string} name
  * @property {string} license
  * @property {string} source where to get its source code
- * @property {import('../pack-sbom.mjs').Part[]} parts its entries in the bill of materials
+ * @property {import('../build/pack-sbom.mjs').Part[]} parts its entries in the bill of materials
  */
 
 /** The wheel and the POM take their declarations from this file of the archive. */

@@ -1,6 +1,6 @@
 // Measures what an open web console costs the daemon's clients, and how the page bears 10,000 keys
 // and as many requests as the daemon can serve. Chromium runs on the same machine.
-import { launchChromium } from '../chromium.mjs';
+import { launchChromium } from '../testing/chromium.mjs';
 import { median, middle } from './figures.mjs';
 import { aliasName, startHomeWithKeys } from './kms.mjs';
 

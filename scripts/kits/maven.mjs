@@ -6,7 +6,7 @@ import { ARTIFACTS, JAVA_TABLES_FOLDER } from '../../dist/native-files/artifacts
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';
-import { SBOM_FILE } from '../pack-sbom.mjs';
+import { SBOM_FILE } from '../build/pack-sbom.mjs';
 import { formatPom, GROUP, KIT_POM } from './pom.mjs';
 
 const VERSION = readVersion();
@@ -41,7 +41,7 @@ function compileExtension(folder) {
     '17',
     '-g',
     '-parameters',
-    `@${packageFile('scripts/java-warnings.txt')}`,
+    `@${packageFile('scripts/build/java-warnings.txt')}`,
   ];
   const classPath = ['-cp', `${junit}/*`];
   run('javac', [...options, ...classPath, '-d', classes, ...listJavaFiles(SOURCES)]);

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';
-import { SBOM_FILE } from '../pack-sbom.mjs';
+import { SBOM_FILE } from '../build/pack-sbom.mjs';
 import { groupByLicence, REPOSITORY } from './project.mjs';
 
 /** Python writes 1.0.0-rc.1 as 1.0.0rc1. */

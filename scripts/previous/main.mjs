@@ -6,14 +6,14 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { read } from '../test-files.mjs';
+import { read } from '../testing/test-files.mjs';
 import { LIST, readChanges } from './change-list.mjs';
 import { judge } from './judgement.mjs';
 import { Refusal } from './refusal.mjs';
 import { findRelease } from './release.mjs';
 import { isChosen, listUnusedNames } from './selection.mjs';
 import { readStableLines } from './stable-lines.mjs';
-import { assembleStage, extractRelease, RELEASED } from './stage.mjs';
+import { assembleStage, extractRelease, locateScript, RELEASED } from './stage.mjs';
 import { listManualStarts } from './wording.mjs';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -34,7 +34,7 @@ async function choose(stage, revision, ...filters) {
   const release = findRelease(root, revision);
   const changes = readChanges(read(LIST), release);
   extractRelease({ root, stage, release });
-  const files = await import(join(stage, RELEASED, 'scripts/test-files.mjs'));
+  const files = await import(locateScript(join(stage, RELEASED), 'testing/test-files.mjs'));
   const chosen = files.listTests().filter(isChosen);
   const unused = release.isLast ? listUnusedNames(chosen) : [];
   if (unused.length > 0) {

@@ -1,5 +1,5 @@
 // The lines that scripts may rely on (docs/upgrading.md, "What scripts may rely on").
-import { read } from '../test-files.mjs';
+import { read } from '../testing/test-files.mjs';
 
 const ROW = /^\| `([^`]+)` \| (`[^|]+`) \|/gm;
 

@@ -11,12 +11,13 @@ export const RELEASED = 'released';
 
 const FROM_RELEASE = ['test', 'README.md', 'docs', 'examples'];
 
-/** These helpers use a command's code in the test's own process, so today's take their place. */
+/** These helpers load a command's code or run a build step, so today's take their place. */
 export const ADAPTERS = [
   'test/support/cluster/cloudhsm-lines.ts',
   'test/support/cluster/recorded-requests.ts',
   'test/support/daemon/quick-command.ts',
   'test/support/pkcs11/client-layout.ts',
+  'test/support/programs/release-files.ts',
 ];
 
 /** Tests find every program and file through this module. */
@@ -30,6 +31,12 @@ const listFiles = (folder) =>
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name));
 
+/** Up to 0.12.0, the scripts that are now in folders were at the top of `scripts`. */
+export function locateScript(released, path) {
+  const current = join(released, 'scripts', path);
+  return existsSync(current) ? current : join(released, 'scripts', basename(path));
+}
+
 /** @throws Refusal if the release's tests are too old to run on a stage */
 export function extractRelease({ root, stage, release }) {
   const folder = join(stage, RELEASED);
@@ -37,9 +44,14 @@ export function extractRelease({ root, stage, release }) {
   mkdirSync(folder);
   execFileSync('git', ['archive', '--output', archive, release.commit], { cwd: root });
   execFileSync('tar', ['-xf', archive, '-C', folder]);
-  const needed = ['scripts/test-files.mjs', 'scripts/pack-library.mjs', 'test/support/runner'];
-  const missing = needed.find((path) => !existsSync(join(folder, path)));
-  if (missing) throw new Refusal(`${release.version} is too old for this: it lacks ${missing}.`);
+  const needed = [
+    locateScript(folder, 'testing/test-files.mjs'),
+    locateScript(folder, 'build/pack-library.mjs'),
+    join(folder, 'test/support/runner'),
+  ];
+  const missing = needed.find((path) => !existsSync(path));
+  if (!missing) return;
+  throw new Refusal(`${release.version} is too old for this: it lacks ${basename(missing)}.`);
 }
 
 function copyToday({ root, stage }) {
@@ -88,7 +100,7 @@ const declares = (text, name) =>
 /** A test may import a public name from the library's entry, or from its own module. */
 async function redirectLibrary({ stage }) {
   const released = join(stage, RELEASED);
-  const { LIBRARY } = await import(join(released, 'scripts/pack-library.mjs'));
+  const { LIBRARY } = await import(locateScript(released, 'build/pack-library.mjs'));
   const redirections = [];
   for (const [name, path] of Object.entries(LIBRARY.input)) {
     const entry = join(released, path);

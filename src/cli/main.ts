@@ -16,5 +16,5 @@ async function main(args: readonly string[]): Promise<number> {
   return await runProgram(args);
 }
 
-// not awaited, because scripts/pack.mjs builds CommonJS
+// not awaited, because scripts/build/pack.mjs builds CommonJS
 void runEntryPoint(main);

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 /**
  * Resolves a path relative to the package root. Child processes and worker threads always run the
  * code in `dist`, even when the caller runs from `src`, as tests do. This module and the bundles
- * that contain it (scripts/pack.mjs) must be two folders below the root.
+ * that contain it (scripts/build/pack.mjs) must be two folders below the root.
  */
 export function packageFile(path: string): string {
   return fileURLToPath(new URL(`../../${path}`, import.meta.url));

@@ -136,5 +136,5 @@ async function main(): Promise<number> {
   }
 }
 
-// no top-level await, because scripts/pack.mjs builds CommonJS
+// no top-level await, because scripts/build/pack.mjs builds CommonJS
 void main().then((code) => process.exit(code));

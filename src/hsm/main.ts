@@ -319,5 +319,5 @@ async function main(): Promise<void> {
   }
 }
 
-// no top-level await, because scripts/pack.mjs builds CommonJS
+// no top-level await, because scripts/build/pack.mjs builds CommonJS
 void main();

@@ -122,7 +122,7 @@ function copyToStablePath({ file }: Artifact, path: string): string {
 
 /**
  * Loads the native part of pkcs11js. The bundles call this in place of the package's own loader
- * (scripts/pack.mjs). Commands compile it before they start a process that needs it.
+ * (scripts/build/pack.mjs). Commands compile it before they start a process that needs it.
  * @throws KeyspanError KeyspanConfig if there is no usable file
  */
 export function loadBinding(): unknown {

@@ -2,7 +2,7 @@
 // offers the harmless way first, and then names what goes. losses.slow.test.ts follows those ways.
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { withoutComments } from '../../scripts/imports.mjs';
+import { withoutComments } from '../../scripts/testing/imports.mjs';
 import { listPath } from '../../src/cli/help/guesses.js';
 import { LOSSES } from '../../src/cli/help/losses.js';
 import { loadProgram } from '../../src/cli/program.js';

@@ -1,7 +1,7 @@
 // Checks the `keyspan` commands in messages and in the console against the real commands.
 import type { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
-import { withoutComments } from '../../scripts/imports.mjs';
+import { withoutComments } from '../../scripts/testing/imports.mjs';
 import { findCommand, listPath } from '../../src/cli/help/guesses.js';
 import { loadProgram } from '../../src/cli/program.js';
 import { packageFile } from '../../src/core/package-file.js';

@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { listTests, read } from '../../scripts/test-files.mjs';
+import { listTests, read } from '../../scripts/testing/test-files.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

@@ -7,7 +7,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { writeSbom } from '../../scripts/pack-sbom.mjs';
+import { writeSbom } from '../../scripts/build/pack-sbom.mjs';
 import { ARTIFACTS, type ArtifactName } from '../../src/native-files/artifacts.js';
 import { existsForPlatform } from '../../src/native-files/lookup.js';
 import { currentPlatform } from '../../src/native-files/platform.js';

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { listOnPath } from '../../scripts/programs.mjs';
+import { listOnPath } from '../../scripts/testing/programs.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { quoteWord } from '../../src/core/text/shell-words.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

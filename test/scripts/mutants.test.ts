@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { GROUPS } from '../../scripts/mutants/groups.mjs';
 import { formatReport } from '../../scripts/mutants/report.mjs';
-import { findTier } from '../../scripts/test-files.mjs';
+import { findTier } from '../../scripts/testing/test-files.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 
 test.each(GROUPS)('the group $name has its files, and tests in the default tier', (group) => {

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { listTests, readTags } from '../../scripts/test-files.mjs';
+import { listTests, readTags } from '../../scripts/testing/test-files.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { otherNode } from '../support/programs/other-node.js';

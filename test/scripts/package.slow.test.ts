@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
-import { launchChromium } from '../../scripts/chromium.mjs';
+import { launchChromium } from '../../scripts/testing/chromium.mjs';
 import { ARTIFACTS } from '../../src/native-files/artifacts.js';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile } from '../../src/core/package-file.js';

@@ -84,7 +84,7 @@ test('a test runs each tutorial beside an installation whose key must survive', 
 
 test('the reference of the JavaScript API is current', () => {
   const generated = join(temporaryDirectory(), 'api.md');
-  execFileSync(process.execPath, [packageFile('scripts/api-page.mjs'), generated]);
-  const advice = 'run node scripts/api-page.mjs';
+  execFileSync(process.execPath, [packageFile('scripts/manual/api-page.mjs'), generated]);
+  const advice = 'run node scripts/manual/api-page.mjs';
   expect(read('docs/reference/javascript-api.md'), advice).toBe(readFileSync(generated, 'utf8'));
 });

@@ -17,7 +17,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 function builds(checkout: string, command = 'install'): boolean {
   const env = { ...process.env, npm_command: command };
   const options = { cwd: checkout, env, stdio: 'pipe' } as const;
-  execFileSync(process.execPath, [packageFile('scripts/prepare.mjs')], options);
+  execFileSync(process.execPath, [packageFile('scripts/build/prepare.mjs')], options);
   return existsSync(join(checkout, 'built'));
 }
 
@@ -26,14 +26,18 @@ test('npm compiles a checkout, including one that it cloned from a git URL', () 
     scripts: Record<string, string>;
   };
   // this is the only script that npm runs for a git URL
-  expect(scripts['prepare']).toBe('node scripts/prepare.mjs');
+  expect(scripts['prepare']).toBe('node scripts/build/prepare.mjs');
   const checkout = temporaryDirectory();
   writeFileSync(join(checkout, 'package.json'), '{"scripts":{"build":"echo built > built"}}');
   cpSync(packageFile('scripts/lib.sh'), join(checkout, 'scripts/lib.sh'));
   // without the development dependencies there is no compiler
   expect(builds(checkout)).toBe(false);
   mkdirSync(join(checkout, 'node_modules', 'typescript'), { recursive: true });
-  writeFileSync(join(checkout, 'scripts/native.mjs'), "(await import('node:fs')).mkdirSync('so');");
+  mkdirSync(join(checkout, 'scripts/build'));
+  writeFileSync(
+    join(checkout, 'scripts/build/native.mjs'),
+    "(await import('node:fs')).mkdirSync('so');",
+  );
   expect(builds(checkout)).toBe(true);
   expect(existsSync(join(checkout, 'so'))).toBe(true);
 });

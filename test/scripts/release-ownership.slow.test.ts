@@ -63,8 +63,11 @@ const FILES = {
   'checkout/package.json': '{ "version": "1.2.3" }',
   'checkout/tsconfig.json': '',
   'checkout/src/main.ts': '',
-  'checkout/scripts/pack.mjs': '',
-  'checkout/scripts/native.mjs': scriptThatWrites('dist/native/a-b/module', 'dist/stable/module'),
+  'checkout/scripts/build/pack.mjs': '',
+  'checkout/scripts/build/native.mjs': scriptThatWrites(
+    'dist/native/a-b/module',
+    'dist/stable/module',
+  ),
   'checkout/scripts/archive/main.mjs': scriptThatWrites('/out/archive'),
   'checkout/scripts/archive/check-symbols.mjs': '',
   'checkout/scripts/try-package': PROGRAM,

@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { describeNpmPackage, readSbom, writeSbom } from '../../scripts/pack-sbom.mjs';
+import { describeNpmPackage, readSbom, writeSbom } from '../../scripts/build/pack-sbom.mjs';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { readValidSbom, SBOM } from '../support/programs/sbom.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

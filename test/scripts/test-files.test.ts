@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { withoutComments } from '../../scripts/imports.mjs';
+import { withoutComments } from '../../scripts/testing/imports.mjs';
 import {
   findTier,
   listTests,
@@ -11,7 +11,7 @@ import {
   selectForChanges,
   selectTests,
   TOOL_LINES,
-} from '../../scripts/test-files.mjs';
+} from '../../scripts/testing/test-files.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { resetEnvironment } from '../support/runner/environment.js';
@@ -46,7 +46,7 @@ test.each([
   ['test/jce/provider-tools.slow.test.ts', ['jdk']],
   ['test/console/pages/keys.slow.test.ts test/clients/https.slow.test.ts', ['aws', 'chromium']],
 ])('for %s, the large tools to install are %j', (paths, expected) => {
-  const args = [packageFile('scripts/test-files.mjs'), 'tools', ...paths.split(' ')];
+  const args = [packageFile('scripts/testing/test-files.mjs'), 'tools', ...paths.split(' ')];
   const tools = spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout.split('\n');
   const large = ['aws', 'chromium', 'jdk', 'nginx'];
   expect(large.filter((tool) => tools.includes(tool))).toEqual(expected);
@@ -66,7 +66,7 @@ test('no test reaches an undeclared program by its absolute path', () => {
     const allowed = lines.flatMap(({ programs }) => programs);
     return names.filter((name) => !allowed.includes(name)).map((name) => `${path}: ${name}`);
   });
-  expect(undeclared, 'give these a tag of scripts/test-tools.txt').toEqual([]);
+  expect(undeclared, 'give these a tag of scripts/testing/test-tools.txt').toEqual([]);
 });
 
 test("the user's variables do not reach the tests, except those for package registries", () => {
@@ -87,7 +87,7 @@ describe('--changed', () => {
     ['src/console/pages/keys/list.tsx', 'console/pages/keys.slow'],
     ['native-config/redirect/audit.c', 'tour/verdicts'],
     ['docs/guides/cloudhsm-api.md', 'aws/ec2/resources.slow'],
-    ['scripts/test-files.mjs', 'scripts/test-files'],
+    ['scripts/testing/test-files.mjs', 'scripts/test-files'],
     ['test/support/faults/kill-moments.ts', 'faults/ceremony.slow'],
     ['test/core/arn.test.ts', 'core/arn'],
   ])('after a change to %s, runs %s', (path, name) => {

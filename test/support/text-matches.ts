@@ -1,5 +1,5 @@
 // Finds code that reads the words of a message, for test/tidy.test.ts.
-import { withoutComments } from '../../scripts/imports.mjs';
+import { withoutComments } from '../../scripts/testing/imports.mjs';
 import { type SourceFile } from './tidy.js';
 
 const TEXT = String.raw`\b\w*(?:[mM]essage|[rR]eason|[aA]dvice|[hH]int|[wW]arning|description)\b`;

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
-import { listImports, resolveImport, withoutComments } from '../../scripts/imports.mjs';
+import { listImports, resolveImport, withoutComments } from '../../scripts/testing/imports.mjs';
 
 /** A file by its path from the project's root, with forward slashes. */
 export interface SourceFile {

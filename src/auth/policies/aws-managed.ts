@@ -1,5 +1,5 @@
-// AWS's managed policies, and what they say about services. scripts/pack-aws-data.mjs writes both
-// files, and they are read only when something needs them.
+// AWS's managed policies, and what they say about services. scripts/build/pack-aws-data.mjs writes
+// both files, and they are read only when something needs them.
 import { readFileSync } from 'node:fs';
 import { formatArn, localizeArn } from '../../core/arn.js';
 import { once } from '../../core/memo.js';

@@ -30,7 +30,7 @@ const FORWARDED = [
 
 function start(): ChildProcess {
   const env = Object.fromEntries(FORWARDED.map((name) => [name, process.env[name]]));
-  // the bundle of program.ts, from scripts/pack.mjs
+  // the bundle of program.ts, from scripts/build/pack.mjs
   const program = packageFile('dist/hsm/program.cjs');
   return spawn(ownNode(), [...HSM_FLAGS, program], {
     // stdin carries the launch line, and descriptor 3 the heartbeats

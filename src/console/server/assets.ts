@@ -7,7 +7,7 @@ export interface Asset {
   readonly content: Buffer;
 }
 
-/** The kinds of files that scripts/pack-console.mjs writes. */
+/** The kinds of files that scripts/build/pack-console.mjs writes. */
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',

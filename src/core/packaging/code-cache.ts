@@ -7,8 +7,9 @@ import { replaceAtomically } from '../files/atomic-file.js';
 import { packageFile } from '../package-file.js';
 
 /**
- * Caches V8's compiled code for the bundles (scripts/pack.mjs) in `dist/cache`, which saves a third
- * of the startup CPU time. Node has this built in (`module.enableCompileCache`) only from 22.1.
+ * Caches V8's compiled code for the bundles (scripts/build/pack.mjs) in `dist/cache`, which saves
+ * a third of the startup CPU time. Node has this built in (`module.enableCompileCache`) only from
+ * 22.1.
  */
 const CHECKSUM_BYTES = 8;
 /**

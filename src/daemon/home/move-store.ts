@@ -24,7 +24,7 @@ async function main([root, to = '']: readonly string[]): Promise<object> {
   }
 }
 
-// no top-level await, because scripts/pack.mjs builds CommonJS
+// no top-level await, because scripts/build/pack.mjs builds CommonJS
 void main(process.argv.slice(2)).then((result) =>
   process.stdout.write(JSON.stringify(result), () => process.exit(0)),
 );

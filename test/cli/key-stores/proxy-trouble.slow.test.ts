@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import type { KeySummary } from '../../../src/protocol/keyspan/key-actions.js';
 import { S3Scene, withKms } from '../../support/aws/s3-scene.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';

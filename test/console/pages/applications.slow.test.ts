@@ -4,7 +4,7 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Locator, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { CKA, CKM } from '../../../src/core/pkcs11.js';

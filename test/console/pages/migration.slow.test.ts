@@ -1,7 +1,7 @@
 // @module-tag chrome
 import { ModifyClusterCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';

@@ -1,7 +1,7 @@
 // @module-tag chrome
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { customerKey, S3Scene, withKms } from '../../support/aws/s3-scene.js';
 

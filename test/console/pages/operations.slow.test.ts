@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Browser, Locator, Route } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { QuorumClient } from '../../support/cluster/quorum-client.js';

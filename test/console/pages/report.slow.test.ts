@@ -1,6 +1,6 @@
 // @module-tag chrome
 import { expect, onTestFinished, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { S3Scene } from '../../support/aws/s3-scene.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
 import type { Browser, Locator } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { AWS_RULES } from '../../../src/protocol/rules/aws-rules.js';

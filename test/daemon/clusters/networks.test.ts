@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ImportGraph } from '../../../scripts/imports.mjs';
+import { ImportGraph } from '../../../scripts/testing/imports.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
 import { readFiles } from '../../support/tidy.js';
 

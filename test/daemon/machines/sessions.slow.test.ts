@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { launchChromium } from '../../../scripts/chromium.mjs';
+import { launchChromium } from '../../../scripts/testing/chromium.mjs';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/home/find-home.js';

@@ -3,7 +3,7 @@ import { LIST, readChanges } from '../../../scripts/previous/change-list.mjs';
 import { judge } from '../../../scripts/previous/judgement.mjs';
 import { readStableLines } from '../../../scripts/previous/stable-lines.mjs';
 import { listManualStarts } from '../../../scripts/previous/wording.mjs';
-import { read } from '../../../scripts/test-files.mjs';
+import { read } from '../../../scripts/testing/test-files.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
 import { outputPattern } from '../../support/manual/walkthrough.js';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { isChosen, listUnusedNames } from '../../../scripts/previous/selection.mjs';
-import { findTier, listTests, read } from '../../../scripts/test-files.mjs';
+import { findTier, listTests, read } from '../../../scripts/testing/test-files.mjs';
 
 const RUNS_EXAMPLES =
   /^import \{[^}]*\b(?:blocks|expectTutorial|expectWalkthrough|readSteps)\b[^}]*\} from/m;

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inject } from 'vitest';
-import { DEBIAN_AWS, isDebianAwsCli, listOnPath } from '../../../scripts/programs.mjs';
+import { DEBIAN_AWS, isDebianAwsCli, listOnPath } from '../../../scripts/testing/programs.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
 
 /** The path of the AWS CLI itself, for tests that have the tag `aws-cli`. */

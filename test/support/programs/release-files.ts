@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { TOOL_LINES } from '../../../scripts/test-files.mjs';
+import { TOOL_LINES } from '../../../scripts/testing/test-files.mjs';
 import { currentPlatform } from '../../../src/native-files/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
@@ -43,7 +43,7 @@ const PACK = `
   shift 2
   [ ! -d "$cache/$key" ] || exit 0
   rm -rf "$cache"/*
-  node scripts/native.mjs
+  node scripts/build/native.mjs
   mkdir "$cache/context"
   # other tests may be writing files, which they rename when they are done
   tar -c --exclude dist/cache --exclude '*.[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]??' \\

@@ -6,7 +6,7 @@ import { join, relative } from 'node:path';
 import { takeCoverage } from 'node:v8';
 import * as fc from 'fast-check';
 import { afterAll, beforeEach, expect, inject, TestRunner } from 'vitest';
-import { findTier, listToolLines, readTags } from '../../../scripts/test-files.mjs';
+import { findTier, listToolLines, readTags } from '../../../scripts/testing/test-files.mjs';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { fuzzSeed } from '../faults/mutation.js';

@@ -1,14 +1,18 @@
 // Builds the native files for this machine into dist/native, after a build, and prints their paths.
 // Files that are up to date stay, and so do those of other platforms.
 //
-//   node scripts/native.mjs [--strict] [NAME…]
+//   node scripts/build/native.mjs [--strict] [NAME…]
 //
 // The names are those in src/native-files/artifacts.ts; the default is all.
 // --strict also fails if an optional file cannot be built.
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { ARTIFACTS } from '../dist/native-files/artifacts.js';
-import { existsForPlatform, packagedRoot, provideArtifact } from '../dist/native-files/lookup.js';
+import { ARTIFACTS } from '../../dist/native-files/artifacts.js';
+import {
+  existsForPlatform,
+  packagedRoot,
+  provideArtifact,
+} from '../../dist/native-files/lookup.js';
 
 const { values, positionals } = parseArgs({
   options: { strict: { type: 'boolean' } },

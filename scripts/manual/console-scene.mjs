@@ -3,7 +3,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const CLI = new URL('../dist/cli/keyspan.cjs', import.meta.url).pathname;
+const CLI = new URL('../../dist/cli/keyspan.cjs', import.meta.url).pathname;
 const ACCOUNT = 'arn:aws:iam::123456789012';
 
 const policy = (...Statement) => ({ Version: '2012-10-17', Statement });

@@ -1,13 +1,13 @@
-// Writes docs/reference/javascript-api.md from the types and doc comments of the package's exports:
-// node scripts/api-page.mjs [FILE], after a build. It uses the compiler's own API, because TypeDoc
-// does not support TypeScript 7.
+// Usage: api-page.mjs FILE, after a build. scripts/generate-pages runs it.
+// Writes the page of the JavaScript API from the types and doc comments of the package's exports.
+// It uses the compiler's own API, because TypeDoc does not support TypeScript 7.
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { API, SymbolFlags } from 'typescript/sync';
 import { formatPage } from './api-page/markdown.mjs';
 import { ExportReader } from './api-page/read-exports.mjs';
 
-const locate = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
+const locate = (path) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 
 const MODULES = [
   { name: 'keyspan/testing', source: 'src/testing/testing.ts' },
@@ -59,7 +59,7 @@ following cases, it can encrypt incomplete data without reporting an error:
   the source open.
 - An iterable returns the same iterator twice. Return a new iterator each time.
 
-<!-- generated from the types and doc comments: node scripts/api-page.mjs -->
+<!-- generated from the types and doc comments: node scripts/manual/api-page.mjs -->
 `;
 
 /** Leaves out the functions and constants that `export type *` names, but nobody can import. */
@@ -75,7 +75,7 @@ async function findExports({ program, checker }, { name, source }) {
 
 const api = new API({ cwd: locate('') });
 try {
-  const openProjects = [locate('scripts/tsconfig.library.json')];
+  const openProjects = [locate('scripts/build/tsconfig.library.json')];
   const [project] = api.createSnapshot({ openProjects }).getProjects();
   const found = await Promise.all(MODULES.map((module) => findExports(project, module)));
   const reader = new ExportReader(project.checker, found.flat());

@@ -1,8 +1,8 @@
-// Writes docs/reference/errors.md from the table of errors: node scripts/errors-page.mjs, after a
-// build.
+// Usage: errors-page.mjs FILE, after a build. scripts/generate-pages runs it.
+// Writes the page of errors from their table.
 import { writeFileSync } from 'node:fs';
-import { EC2_ERRORS } from '../dist/core/errors/ec2.js';
-import { ERRORS } from '../dist/core/errors.js';
+import { EC2_ERRORS } from '../../dist/core/errors/ec2.js';
+import { ERRORS } from '../../dist/core/errors.js';
 
 /** IAM and STS error codes that do not end in "Exception". */
 const QUERY = [
@@ -108,9 +108,9 @@ Keyspan returns the same error messages as AWS, and some of them do not explain 
   the profiles \`pkcs11\` and \`cloudhsm\`
 - enforcing mutual TLS on a cluster while a key store is connected to it
 
-<!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->
+<!-- generated from src/core/errors.ts: node scripts/manual/errors-page.mjs -->
 `;
 writeFileSync(
-  new URL('../docs/reference/errors.md', import.meta.url),
+  new URL('../../docs/reference/errors.md', import.meta.url),
   [head, ...families].join('\n'),
 );

@@ -16,7 +16,7 @@ function listUsed() {
     readdirSync(folder, { recursive: true })
       .filter((file) => pattern.test(file))
       .map((file) => join(folder, file));
-  const files = [...list('src', /\.tsx?$/), ...list('scripts', /^pack.*\.mjs$/)];
+  const files = [...list('src', /\.tsx?$/), ...list('scripts/build', /^pack.*\.mjs$/)];
   const code = files.map((file) => readFileSync(file, 'utf8')).join('\n');
   return [...code.matchAll(USE)].map(([, name]) => name);
 }

@@ -2,10 +2,10 @@
 // pkcs11js's JavaScript in its bundles, the compiled binding, and the sources to compile another.
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { ARTIFACTS, BINDING_FOLDER } from '../dist/native-files/artifacts.js';
-import { replaceFile, writeDigest } from '../dist/native-files/build.js';
-import { findArtifact, packagedRoot, provideArtifact } from '../dist/native-files/lookup.js';
-import { currentPlatform } from '../dist/native-files/platform.js';
+import { ARTIFACTS, BINDING_FOLDER } from '../../dist/native-files/artifacts.js';
+import { replaceFile, writeDigest } from '../../dist/native-files/build.js';
+import { findArtifact, packagedRoot, provideArtifact } from '../../dist/native-files/lookup.js';
+import { currentPlatform } from '../../dist/native-files/platform.js';
 
 const SOURCES = {
   'pkcs11js/src': 'src',

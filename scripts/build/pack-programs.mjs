@@ -1,4 +1,4 @@
-import { PROLOGUE } from '../dist/core/processes/node-flags.js';
+import { PROLOGUE } from '../../dist/core/processes/node-flags.js';
 
 /** The daemon starts work between its stages; see src/daemon/main.ts. */
 const DAEMON_STAGES = ['config.js', 'open-home.js', 'daemon.js'];

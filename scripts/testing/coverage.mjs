@@ -1,7 +1,7 @@
 // The steps of `scripts/test --coverage` before and after the tests.
 //
-//   node scripts/coverage.mjs prepare  makes the programs in dist run the compiled modules
-//   node scripts/coverage.mjs report   prints what ran, and writes it to coverage/index.html
+//   coverage.mjs prepare  makes the programs in dist run the compiled modules
+//   coverage.mjs report   prints what ran, and writes it to coverage/index.html
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -11,7 +11,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { PROGRAMS } from './pack-programs.mjs';
+import { PROGRAMS } from '../build/pack-programs.mjs';
 
 const run = (program, ...args) =>
   execFileSync(`node_modules/.bin/${program}`, args, { stdio: 'inherit' });

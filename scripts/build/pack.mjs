@@ -7,10 +7,17 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
-import { ALGORITHM_BUNDLES, ALGORITHM_FOLDER } from '../dist/core/packaging/algorithm-packages.js';
-import { JAVA_TABLES_FOLDER, MODULE_FOLDER, WATCH_FOLDER } from '../dist/native-files/artifacts.js';
-import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
-import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
+import {
+  ALGORITHM_BUNDLES,
+  ALGORITHM_FOLDER,
+} from '../../dist/core/packaging/algorithm-packages.js';
+import {
+  JAVA_TABLES_FOLDER,
+  MODULE_FOLDER,
+  WATCH_FOLDER,
+} from '../../dist/native-files/artifacts.js';
+import { writeJavaTables } from '../../dist/pkcs11/module/java-tables.js';
+import { writeSources, writeWatchSources } from '../../dist/pkcs11/module/sources.js';
 import { packAwsData, SOURCE as AWS_DATA } from './pack-aws-data.mjs';
 import { BINDING_SOURCES, bindingLoader, packBinding } from './pack-binding.mjs';
 import { packConsole } from './pack-console.mjs';

@@ -28,7 +28,7 @@ const EMITTED = 'node_modules/.cache/keyspan/declarations';
 /** Copies the declarations of `modules`, and all that they import, into a CommonJS folder. */
 function copyDeclarations(modules) {
   rmSync(TYPES, { recursive: true, force: true });
-  const options = ['-p', 'scripts/tsconfig.library.json', '--outDir', EMITTED];
+  const options = ['-p', 'scripts/build/tsconfig.library.json', '--outDir', EMITTED];
   execFileSync('node_modules/.bin/tsc', options, { stdio: 'inherit' });
   const reached = new Set(modules.map((module) => join(EMITTED, relative('dist', module))));
   for (const module of reached) {

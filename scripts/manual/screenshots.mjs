@@ -1,7 +1,7 @@
 // Takes the screenshots of docs/guides/console.md. Build first, with `npm run build`.
 //
-//   node scripts/screenshots.mjs               writes them to docs/images
-//   node scripts/screenshots.mjs --all FOLDER  writes every view in both themes and at phone width
+//   node scripts/manual/screenshots.mjs               writes them to docs/images
+//   node scripts/manual/screenshots.mjs --all FOLDER  writes each view in both themes, and narrow
 //
 // They look best with the fonts Inter and JetBrains Mono installed. If pngquant is installed, it
 // reduces the manual's pictures to a third of their size.
@@ -10,11 +10,11 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { launchChromium } from './chromium.mjs';
+import { launchChromium } from '../testing/chromium.mjs';
 import { addHistory, startScene, useToken } from './console-scene.mjs';
 
 const { all } = parseArgs({ options: { all: { type: 'string' } } }).values;
-const target = all ?? new URL('../docs/images', import.meta.url).pathname;
+const target = all ?? new URL('../../docs/images', import.meta.url).pathname;
 
 /** The views that the manual shows, with their themes. */
 const MANUAL = { cluster: 'light', key: 'dark', access: 'light' };

@@ -1,9 +1,9 @@
-// Usage: node scripts/check-native.mjs PLATFORM…
+// Usage: node scripts/build/check-native.mjs PLATFORM…
 // Fails unless dist/native has every file for these platforms, built from the current sources.
 import { join } from 'node:path';
-import { ARTIFACTS } from '../dist/native-files/artifacts.js';
-import { hasValidDigest } from '../dist/native-files/build.js';
-import { packagedRoot } from '../dist/native-files/lookup.js';
+import { ARTIFACTS } from '../../dist/native-files/artifacts.js';
+import { hasValidDigest } from '../../dist/native-files/build.js';
+import { packagedRoot } from '../../dist/native-files/lookup.js';
 
 for (const platform of process.argv.slice(2)) {
   for (const artifact of Object.values(ARTIFACTS)) {

@@ -18,7 +18,7 @@ if (existsSync('node_modules/typescript')) {
   // this skips a build that is up to date, so a running cluster does not lose its code
   run('build');
   // under npx, each native file is compiled when a command first needs it
-  if (command !== 'exec') run('node scripts/native.mjs');
+  if (command !== 'exec') run('node scripts/build/native.mjs');
 } else {
   process.stderr.write('keyspan: not compiled, since TypeScript is not installed\n');
 }

@@ -1,12 +1,12 @@
 // What scripts/test and vitest know about a test file without loading it.
 //
-//   test-files.mjs tools TEST…    prints the tools of scripts/test-tools.txt that these tests need
+//   test-files.mjs tools TEST…    prints the tools of test-tools.txt that these tests need
 //   test-files.mjs changed FILE…  prints the tests for these changed files
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { ImportGraph } from './imports.mjs';
 
-const ROOT = dirname(import.meta.dirname);
+const ROOT = join(import.meta.dirname, '../..');
 export const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 
 const listFiles = (folder) =>
@@ -22,7 +22,7 @@ export const findTier = (test) => /\.(slow|containers)\.test\.ts$/.exec(test)?.[
 export const readTags = (test) =>
   read(test).match(/(?<=^(?:\/\/|\/\*\*| \*) @module-tag |\btags: ')[\w-]+/gm) ?? [];
 
-export const TOOL_LINES = read('scripts/test-tools.txt')
+export const TOOL_LINES = read('scripts/testing/test-tools.txt')
   .match(/^\w.+/gm)
   .map((line) => {
     const [tag, names, ...programs] = line.split(/ +/);
