@@ -19,7 +19,7 @@ const FOLLOWER_TESTS = new RegExp(
   '^test/(?:aws/|cli/pkcs11|clients?/|cloudhsm-client/|console/pages/operations|' +
     'cluster/(?:control-plane|key-stores|partitions|recovery|trust|users/actions)/|' +
     'daemon/(?:aws|clusters|kms|xks)|' +
-    'native-files/home-module|pkcs11/|websocket/)',
+    'manual/clients/|native-files/home-module|pkcs11/|websocket/)',
 );
 
 const hasTag = (test: string, tag: string): boolean => readTags(test).includes(tag);

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { listImports, withoutComments } from '../scripts/testing/imports.mjs';
 import { packageFile } from '../src/core/package-file.js';
-import { ERRORS } from '../src/core/errors.js';
 import { PROCESSES, rule } from './support/import-rules.js';
 import { listTextMatches } from './support/text-matches.js';
 import {
@@ -17,7 +16,6 @@ import {
   readFiles,
   subfolderCycles,
   sizeViolations,
-  undocumented,
   unusedExports,
   importRuleViolations,
   wideLines,
@@ -170,11 +168,6 @@ describe('the project', () => {
     const entryPoints = ['client/kms-actions', 'testing/testing', 'testing/vitest/fixtures'];
     const paths = entryPoints.map((name) => `src/${name}.ts`);
     expect(unusedExports([...source, ...scripts], paths)).toEqual([]);
-  });
-
-  test('documents each error code', () => {
-    const page = everything.find(({ path }) => path === 'docs/reference/errors.md');
-    expect(undocumented(ERRORS, page?.text ?? '')).toEqual([]);
   });
 });
 
@@ -364,10 +357,5 @@ describe('the checks', () => {
       file('scripts/build/pack.mjs', "import { packed } from '../dist/a/one.js';"),
     ];
     expect(unusedExports(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts: idle']);
-  });
-
-  test('find an error that is undocumented or documented differently', () => {
-    const page = '| `A` | one |\n| `B` | other |\n| `Gone` | x |\n';
-    expect(undocumented({ A: 'one', B: 'two', C: 'three' }, page)).toEqual(['B', 'C', 'Gone']);
   });
 });

@@ -59,7 +59,7 @@ following cases, it can encrypt incomplete data without reporting an error:
   the source open.
 - An iterable returns the same iterator twice. Return a new iterator each time.
 
-<!-- generated from the types and doc comments: node scripts/manual/api-page.mjs -->
+<!-- generated from the types and doc comments by scripts/generate-pages -->
 `;
 
 /** Leaves out the functions and constants that `export type *` names, but nobody can import. */
@@ -83,10 +83,7 @@ try {
     name,
     entries: found[at].map((exported) => reader.read(exported)),
   }));
-  writeFileSync(
-    process.argv[2] ?? locate('docs/reference/javascript-api.md'),
-    formatPage(HEAD, modules),
-  );
+  writeFileSync(process.argv[2], formatPage(HEAD, modules));
 } finally {
   api.close();
 }

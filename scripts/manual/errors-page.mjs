@@ -108,9 +108,6 @@ Keyspan returns the same error messages as AWS, and some of them do not explain 
   the profiles \`pkcs11\` and \`cloudhsm\`
 - enforcing mutual TLS on a cluster while a key store is connected to it
 
-<!-- generated from src/core/errors.ts: node scripts/manual/errors-page.mjs -->
+<!-- generated from src/core/errors.ts by scripts/generate-pages -->
 `;
-writeFileSync(
-  new URL('../../docs/reference/errors.md', import.meta.url),
-  [head, ...families].join('\n'),
-);
+writeFileSync(process.argv[2], [head, ...families].join('\n'));

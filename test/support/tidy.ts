@@ -324,19 +324,3 @@ export function unusedExports(files: readonly SourceFile[], faces: readonly stri
         .map((name) => `${path}: ${name}`),
     );
 }
-
-/**
- * Finds error codes that the page omits or describes differently from the table, and rows for codes
- * that no longer exist. A code in a list below the tables needs no description.
- */
-export function undocumented(codes: Readonly<Record<string, string>>, page: string): string[] {
-  const rows = [...page.matchAll(/^\| `([\w.]+)` \| (.+) \|$/gm)];
-  const written = new Map(rows.map(([, code = '', message = '']) => [code, message]));
-  const lists = page.match(/^\*\*.+:\*\* `[^]*?`\.$/gm) ?? [];
-  const listed: string[] = lists.join('').match(/(?<=`)\w[\w.]*(?=`)/g) ?? [];
-  const wrong = Object.entries(codes).filter(
-    ([code, text]) => written.get(code) !== text && !listed.includes(code),
-  );
-  const gone = [...written.keys(), ...listed].filter((code) => !Object.hasOwn(codes, code));
-  return [...wrong.map(([code]) => code), ...gone];
-}

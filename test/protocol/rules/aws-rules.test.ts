@@ -1,32 +1,6 @@
 import { expect, test } from 'vitest';
-import type { AwsRule } from '../../../src/protocol/rules/aws-rule.js';
 import { AWS_RULES } from '../../../src/protocol/rules/aws-rules.js';
 import { RULES } from '../../../src/protocol/rules/cloudhsm-rules.js';
-import {
-  capitalize,
-  expectCurrentPage,
-  fillSections,
-  formatRuleItem,
-  quoteNames,
-} from '../../support/manual/generated-page.js';
-
-const PAGE = 'docs/reference/aws-differences.md';
-
-function formatRule([id, rule]: [string, AwsRule]): string {
-  const codes = rule.error?.replaceAll(/[A-Z]\w+/g, '`$&`');
-  const result = codes ? `Refused with ${codes}` : capitalize(quoteNames(rule.reason));
-  return formatRuleItem(id, rule, result);
-}
-
-test('the manual is generated from the rules', async () => {
-  const page = fillSections(PAGE, (name) =>
-    Object.entries(AWS_RULES)
-      .filter(([, { kind, outcome = kind }]) => outcome === name)
-      .map(formatRule),
-  );
-  expect(Object.keys(AWS_RULES).filter((id) => !page.includes(`(\`${id}\`)`))).toEqual([]);
-  await expectCurrentPage(PAGE, page);
-});
 
 test("no id is also that of one of CloudHSM's rules", () => {
   expect(Object.keys(AWS_RULES).filter((id) => id in RULES)).toEqual([]);

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { relative } from 'node:path';
 import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
@@ -15,8 +14,7 @@ export const fillSections = (path: string, format: (name: string) => string[]): 
 
 /** Fails if the page differs from `text`, except that vitest's `--update` writes it instead. */
 export async function expectCurrentPage(path: string, text: string): Promise<void> {
-  const file = relative(packageFile('.'), expect.getState().testPath ?? '');
-  const advice = `${path} is stale (npx vitest run ${file} --update rewrites it)`;
+  const advice = `${path} is stale (scripts/generate-pages rewrites it)`;
   await expect(text).toMatchFileSnapshot(packageFile(path), advice);
 }
 

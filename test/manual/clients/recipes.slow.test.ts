@@ -12,12 +12,12 @@ import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/installation/operator-client.js';
-import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
-import { freePort } from '../support/free-port.js';
-import { blocks } from '../support/manual/manual-examples.js';
-import { NGINX, nginxSettings } from '../support/programs/nginx.js';
-import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { freePort } from '../../support/free-port.js';
+import { blocks } from '../../support/manual/manual-examples.js';
+import { NGINX, nginxSettings } from '../../support/programs/nginx.js';
+import { RecipeFolder, blocksByHeading, loadRecipes } from '../../support/manual/recipes.js';
 
 /**
  * Runs the recipes in docs/guides/pkcs11.md exactly as written, and the other tools that the page

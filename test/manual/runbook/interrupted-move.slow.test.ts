@@ -2,9 +2,9 @@
 // @module-tag jq
 import type { ChildProcess } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { RunbookRehearsal } from '../support/manual/runbook-rehearsal.js';
-import { sampleSize } from '../support/sample.js';
-import { MANY_STEPS, step } from '../support/step.js';
+import { RunbookRehearsal } from '../../support/manual/runbook-rehearsal.js';
+import { sampleSize } from '../../support/sample.js';
+import { MANY_STEPS, step } from '../../support/step.js';
 
 const signalGroup = ({ pid }: ChildProcess, signal: string) => process.kill(-Number(pid), signal);
 function closeOutput(script: ChildProcess): ChildProcess {

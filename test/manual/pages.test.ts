@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
@@ -6,7 +5,6 @@ import { VARIABLES } from '../../src/installation/client-variables.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { ALL_SETTINGS } from '../../src/settings/settings.js';
 import { anchorsIn, readFiles } from '../support/tidy.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
 const docs = readdirSync(packageFile('docs'), { recursive: true, encoding: 'utf8' }).map(
@@ -80,11 +78,4 @@ test('a test runs each tutorial beside an installation whose key must survive', 
   const tutorials = pages.filter((page) => page.startsWith('docs/tutorials/'));
   expect(tutorials.length).toBeGreaterThan(5);
   expect(tutorials.filter((page) => !tests.some((text) => text.includes(page)))).toEqual([]);
-});
-
-test('the reference of the JavaScript API is current', () => {
-  const generated = join(temporaryDirectory(), 'api.md');
-  execFileSync(process.execPath, [packageFile('scripts/manual/api-page.mjs'), generated]);
-  const advice = 'run node scripts/manual/api-page.mjs';
-  expect(read('docs/reference/javascript-api.md'), advice).toBe(readFileSync(generated, 'utf8'));
 });

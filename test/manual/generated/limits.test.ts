@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { UNSCALED_LIMITS } from '../../src/core/limits.js';
-import { packageFile } from '../../src/core/package-file.js';
-import { expectCurrentPage } from '../support/manual/generated-page.js';
+import { UNSCALED_LIMITS } from '../../../src/core/limits.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import { expectCurrentPage } from '../../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/limits.md';
 

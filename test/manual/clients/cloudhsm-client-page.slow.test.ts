@@ -1,11 +1,11 @@
 // @module-tag jq
 // @module-tag aws-cli
 import { test } from 'vitest';
-import { awsCli } from '../support/aws/aws-cli.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { withoutNpm } from '../support/manual/manual-examples.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
-import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { awsCli } from '../../support/aws/aws-cli.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 
 /** The section on OpenSSL runs in openssl/servers.slow.test.ts. */
 const SECTIONS = [

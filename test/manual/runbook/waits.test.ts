@@ -1,9 +1,9 @@
 // The waits of the manual's scripts, with stand-ins for an AWS and a client that never finish.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../src/core/package-file.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 /** Runs commands with a script's functions, but without its steps. */
 function runFunctions(script: string, commands: string): Promise<string> {

@@ -1,9 +1,9 @@
 // @module-tag jq
 // @module-tag p11-kit
 import { test } from 'vitest';
-import { findModuleLibrary } from '../../src/core/pkcs11-libraries/module-profile.js';
-import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
-import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
+import { InstalledPackage, outputIn } from '../../support/programs/installed-project.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 

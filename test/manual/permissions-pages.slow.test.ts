@@ -3,11 +3,11 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../../src/core/package-file.js';
-import { withoutNpm } from '../../support/manual/manual-examples.js';
-import { expectTutorial } from '../../support/manual/tutorial.js';
-import { expectWalkthrough } from '../../support/manual/walkthrough.js';
-import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { packageFile } from '../../src/core/package-file.js';
+import { withoutNpm } from '../support/manual/manual-examples.js';
+import { expectTutorial } from '../support/manual/tutorial.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 async function follow(script: string): Promise<string> {
   const cwd = temporaryDirectory();

@@ -1,10 +1,10 @@
 import { test } from 'vitest';
-import { installS3Programs, writeAwsCommand } from '../support/aws/s3-programs.js';
-import { withoutNpm } from '../support/manual/manual-examples.js';
-import { expectWalkthrough } from '../support/manual/walkthrough.js';
-import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
+import { installS3Programs, writeAwsCommand } from '../../support/aws/s3-programs.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
+import { INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('the migration and its rollback run as printed', { timeout: INSTALL_TIMEOUT_MS }, async () => {
   const folder = temporaryDirectory();

@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { withoutNpm } from '../support/manual/manual-examples.js';
-import { readSteps } from '../support/manual/walkthrough.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { MANY_STEPS } from '../support/step.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { readSteps } from '../../support/manual/walkthrough.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { MANY_STEPS } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const STEPS = readSteps('docs/guides/operate-clusters.md#save-and-restore-a-home');
 

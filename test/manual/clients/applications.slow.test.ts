@@ -9,11 +9,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/installation/operator-client.js';
-import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
-import { freePort } from '../support/free-port.js';
-import { NGINX, nginxSettings } from '../support/programs/nginx.js';
-import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
+import { freePort } from '../../support/free-port.js';
+import { NGINX, nginxSettings } from '../../support/programs/nginx.js';
+import { RecipeFolder, blocksByHeading, loadRecipes } from '../../support/manual/recipes.js';
 
 /** Tests the recipes and tools in docs/guides/pkcs11.md that need Keyspan's own module. */
 const PAGE = 'docs/guides/pkcs11.md';

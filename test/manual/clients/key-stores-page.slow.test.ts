@@ -1,18 +1,18 @@
 // @module-tag jq
 // @module-tag aws-cli
 import { test } from 'vitest';
-import { awsCli } from '../support/aws/aws-cli.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { withoutNpm } from '../support/manual/manual-examples.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
-import { expectTutorial } from '../support/manual/tutorial.js';
-import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { awsCli } from '../../support/aws/aws-cli.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { expectTutorial } from '../../support/manual/tutorial.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 
 /** Each page continues in the shell of the one before it. */
 const PAGES = [
   'docs/tutorials/initialize-a-cluster.md',
   'docs/tutorials/prototype-a-key-store.md',
-  'test/clients/key-store-failures.md',
+  'test/manual/clients/key-store-failures.md',
 ];
 
 async function runScript(script: string): Promise<string> {

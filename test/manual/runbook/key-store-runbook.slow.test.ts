@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const TUTORIAL = 'docs/tutorials/a-key-store-runbook.md';
 const OPEN_SHELL = 'keyspan check --hsms 1 --cloudhsm --require-waits -- bash';
-const MISHAPS = packageFile('test/verdicts/review/key-store-runbook-mishaps.sh');
+const MISHAPS = packageFile('test/manual/runbook/key-store-runbook-mishaps.sh');
 
 /**
  * Runs the commands in the shell that the tutorial opens.

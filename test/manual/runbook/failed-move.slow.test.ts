@@ -1,9 +1,9 @@
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';
-import { signalUnlessGone } from '../../src/core/processes/process-identity.js';
-import { RunbookRehearsal, saying } from '../support/manual/runbook-rehearsal.js';
-import { MANY_STEPS, step } from '../support/step.js';
+import { signalUnlessGone } from '../../../src/core/processes/process-identity.js';
+import { RunbookRehearsal, saying } from '../../support/manual/runbook-rehearsal.js';
+import { MANY_STEPS, step } from '../../support/step.js';
 
 const DISCONNECT = 'disconnect-custom-key-store';
 

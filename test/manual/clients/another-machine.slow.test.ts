@@ -5,11 +5,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { connectTwoHosts } from '../support/machines/two-hosts.js';
-import { blocks } from '../support/manual/manual-examples.js';
-import { normalize, outputPattern, readSteps } from '../support/manual/walkthrough.js';
-import { currentPython } from '../support/programs/current-python.js';
-import { MANY_STEPS } from '../support/step.js';
+import { connectTwoHosts } from '../../support/machines/two-hosts.js';
+import { blocks } from '../../support/manual/manual-examples.js';
+import { normalize, outputPattern, readSteps } from '../../support/manual/walkthrough.js';
+import { currentPython } from '../../support/programs/current-python.js';
+import { MANY_STEPS } from '../../support/step.js';
 
 test("the guide and the reference's Python client work from another host", MANY_STEPS, async () => {
   const { server, client } = await connectTwoHosts();

@@ -4,12 +4,12 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { quickKeyspan } from '../support/daemon/quick-command.js';
-import { withoutNpm } from '../support/manual/manual-examples.js';
-import { readSteps } from '../support/manual/walkthrough.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { MANY_STEPS, step } from '../support/step.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { readSteps } from '../../support/manual/walkthrough.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { MANY_STEPS, step } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const [UPGRADE, ROLLBACK] = readSteps('docs/guides/team-server.md#upgrade-the-service');
 const UNIT = 'examples/systemd/keyspan.service';

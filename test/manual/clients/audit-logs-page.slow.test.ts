@@ -2,11 +2,11 @@
 // @module-tag aws-cli
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { awsCli } from '../support/aws/aws-cli.js';
-import { outputIn } from '../support/programs/installed-project.js';
-import { withoutNpm } from '../support/manual/manual-examples.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
-import { expectWalkthrough, normalize, outputPattern } from '../support/manual/walkthrough.js';
+import { awsCli } from '../../support/aws/aws-cli.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { expectWalkthrough, normalize, outputPattern } from '../../support/manual/walkthrough.js';
 
 /** Continues in the tutorial's shell. */
 const SEARCHES = String.raw`

@@ -1,16 +1,16 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../src/core/package-file.js';
-import type { SettingType } from '../../src/settings/setting-types.js';
-import { ALL_SETTINGS, nameVariable } from '../../src/settings/settings.js';
-import { KMS_SETTINGS } from '../../src/settings/groups/kms-and-s3.js';
-import type { Setting } from '../../src/settings/setting.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import type { SettingType } from '../../../src/settings/setting-types.js';
+import { ALL_SETTINGS, nameVariable } from '../../../src/settings/settings.js';
+import { KMS_SETTINGS } from '../../../src/settings/groups/kms-and-s3.js';
+import type { Setting } from '../../../src/settings/setting.js';
 import {
   capitalize,
   expectCurrentPage,
   fillSections,
   formatHelpText,
-} from '../support/manual/generated-page.js';
+} from '../../support/manual/generated-page.js';
 
 const PAGE = 'docs/reference/configuration.md';
 const SOURCE = readdirSync(packageFile('src/settings/groups'))

@@ -101,7 +101,7 @@ const NPM = {
   npm_config_update_notifier: 'false',
 };
 
-// package.slow.test.ts has the other tests of the tarball, which only --release runs
+// test/scripts/package.slow.test.ts has the other tests of the tarball, which only --release runs
 test(
   'the tarball installs and serves vitest, as the README says',
   { tags: 'release', timeout: PACK_TIMEOUT_MS },

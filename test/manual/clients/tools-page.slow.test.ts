@@ -1,10 +1,10 @@
 // @module-tag jq
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { packageFile } from '../../src/core/package-file.js';
-import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
-import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
-import { OfflineShell } from '../support/programs/offline-shell.js';
-import { loadRecipes } from '../support/manual/recipes.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
+import { OfflineShell } from '../../support/programs/offline-shell.js';
+import { loadRecipes } from '../../support/manual/recipes.js';
 
 const recipe = loadRecipes('docs/guides/aws-endpoint.md');
 const example = (name: string): string => `bash '${packageFile(`examples/tools/${name}.sh`)}'`;
