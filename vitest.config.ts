@@ -2,8 +2,9 @@ import { accessSync, constants, existsSync, readFileSync, statfsSync } from 'nod
 import { dirname, resolve } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { Plugin } from 'vitest/node';
+import { findMode } from './scripts/testing/modes.mjs';
 import { findAwsCli, findChrome, isDebianAwsCli } from './scripts/testing/programs.mjs';
-import { findTier, listTests, read, readTags, TOOL_LINES } from './scripts/testing/test-files.mjs';
+import { listTests, read, TOOL_LINES } from './scripts/testing/test-files.mjs';
 import { tryOr } from './src/core/fallback.js';
 import { hasBuiltInSqlite } from './src/core/packaging/built-in-sqlite.js';
 import { resetEnvironment } from './test/support/runner/environment.js';
@@ -13,33 +14,6 @@ import { LongFirst } from './test/support/runner/long-first.js';
 // needs them, behind a proxy with a CA of its own.
 const caCertificates = process.env['NODE_EXTRA_CA_CERTS'];
 resetEnvironment(process.env);
-
-/** The tests of the AWS services, key stores, HSM users and PKCS #11. */
-const FOLLOWER_TESTS = new RegExp(
-  '^test/(?:aws/|cli/pkcs11|clients?/|cloudhsm-client/|console/pages/operations|' +
-    'cluster/(?:control-plane|key-stores|partitions|recovery|trust|users/actions)/|' +
-    'daemon/(?:aws|clusters|kms|xks)|' +
-    'manual/clients/|native-files/home-module|pkcs11/|websocket/)',
-);
-
-const hasTag = (test: string, tag: string): boolean => readTags(test).includes(tag);
-
-/** Whether a file runs in a mode, which scripts/test passes. Plain vitest runs both tiers. */
-function isChosen(mode: string, test: string): boolean {
-  const tier = findTier(test);
-  const isForRelease = (): boolean => hasTag(test, 'packaging') || hasTag(test, 'long');
-  if (mode === 'archive') return hasTag(test, 'archive');
-  if (mode === 'release') return isForRelease();
-  if (mode === 'slow') return tier === 'slow' && !isForRelease();
-  if (mode === 'follower') return tier === 'slow' && FOLLOWER_TESTS.test(test);
-  return ['default', 'containers'].includes(mode) ? tier === mode : tier !== 'containers';
-}
-
-/** The files with this tag, in the modes that repeat files with the archive and on a follower. */
-function listRepeated(mode: string, tag: string): string[] {
-  if (!['release', 'all', 'exhaustive'].includes(mode)) return [];
-  return listTests().filter((test) => hasTag(test, tag));
-}
 
 const canMountImages = (): boolean => process.getuid?.() === 0 && existsSync('/dev/loop-control');
 
@@ -117,16 +91,19 @@ const COMMON = {
   expect: { poll: { timeout: 40_000, interval: 120 } },
 };
 
-export default defineConfig(({ mode }) => {
-  const tests: string[] = listTests().filter((test) => isChosen(mode, test));
-  const [awsCli, chrome] = mode === 'default' ? [] : [findAwsCli(), findChrome()];
+export default defineConfig(({ mode: modeName }) => {
+  const mode = findMode(modeName);
+  const select = (selector?: (test: string) => boolean): string[] =>
+    selector ? listTests().filter(selector) : [];
+  const tests = select(mode.runs);
+  const [awsCli, chrome] = modeName === 'default' ? [] : [findAwsCli(), findChrome()];
   const provide = {
     awsCli,
     caCertificates,
     machinePath: process.env['PATH'],
     memoryFolder: process.env['TMPDIR'] ? undefined : tryOr(findMemoryFolder, undefined),
-    isExhaustive: mode === 'exhaustive',
-    isThroughFollower: mode === 'follower',
+    isExhaustive: mode.isExhaustive === true,
+    isThroughFollower: mode.isThroughFollower === true,
   };
   const project = (name: string, include: string[], more: object = {}) => ({
     plugins: name === 'mocks' ? [] : [compiled],
@@ -134,7 +111,6 @@ export default defineConfig(({ mode }) => {
   });
   const hasMocks = (test: string): boolean => /\bvi\.(?:mock|doMock)\(/.test(read(test));
   const withoutMocks = tests.filter((test) => !hasMocks(test));
-  const archiveTag = provide.isExhaustive ? 'archive' : 'archive-sample';
   return {
     test: {
       tags: listTags(awsCli, chrome),
@@ -147,10 +123,10 @@ export default defineConfig(({ mode }) => {
         // starting a process and loading its modules take longer than most files
         project('main', withoutMocks, { isolate: false }),
         project('mocks', tests.filter(hasMocks)),
-        project('through-follower', listRepeated(mode, 'follower-sample'), {
+        project('through-follower', select(mode.repeatsThroughFollower), {
           provide: { ...provide, isThroughFollower: true },
         }),
-        project('with-archive', listRepeated(mode, archiveTag), {
+        project('with-archive', select(mode.repeatsWithArchive), {
           setupFiles: [SETUP, 'test/support/runner/own-archive.ts'],
         }),
       ],

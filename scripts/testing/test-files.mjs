@@ -18,7 +18,10 @@ export const listTests = () => listFiles('test').filter((path) => path.endsWith(
 
 export const findTier = (test) => /\.(slow|containers)\.test\.ts$/.exec(test)?.[1] ?? 'default';
 
-/** The tags of a file and of its tests. */
+/**
+ * The tags of a file and of its tests.
+ * @returns {string[]}
+ */
 export const readTags = (test) =>
   read(test).match(/(?<=^(?:\/\/|\/\*\*| \*) @module-tag |\btags: ')[\w-]+/gm) ?? [];
 
