@@ -202,6 +202,21 @@ export async function findStatus(home: Home): Promise<OperatorResults['Status'] 
   }
 }
 
+/**
+ * Waits briefly until a running daemon has written its pending audit records. Unlike
+ * `callOperator`, it does not put the installation under the surrounding checks.
+ * @returns false if the daemon did not answer in time
+ */
+export async function awaitAuditLog(home: Home): Promise<boolean> {
+  try {
+    await send(home, 'AuditHead', {}, LIMITS.operator_audit_wait_ms);
+    return true;
+  } catch (error) {
+    // the files can be read even if the daemon has stopped, is starting, or cannot be reached
+    return !isKeyspanError(error, 'KeyspanDeadlineExceeded');
+  }
+}
+
 /** Whether a call failed because the daemon had stopped, or stopped during the call. */
 export const isDaemonGone = (error: unknown): boolean =>
   isKeyspanError(error) &&

@@ -8,7 +8,7 @@ import { findHome } from '../../home/find-home.js';
 import { LogFiles } from '../../core/logs/log-files.js';
 import { LogFollower } from '../../core/logs/log-follower.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
-import { callOperator } from '../../installation/operator-client.js';
+import { awaitAuditLog, callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
@@ -27,6 +27,8 @@ const ERROR_FIELD = /"(?:errorCode|code)":/;
 const POWER_FAILURE_NOTE =
   'A power failure can cause this, because the log is not flushed to the disk.\n' +
   'If the machine did not lose power or crash, someone may have cut off the log.';
+
+const UNRESPONSIVE_NOTE = 'The daemon does not respond, so its newest lines may be missing.';
 
 const EVENT_FIELDS = ['eventName', 'event', 'action', 'formerAction'];
 
@@ -136,6 +138,7 @@ export interface TailOptions extends SharedOptions {
  */
 async function tailAudit(given: TailOptions): Promise<number> {
   const home = findHome(given.home);
+  if (!(await awaitAuditLog(home))) note(UNRESPONSIVE_NOTE);
   const options = {
     ...given,
     keyNames: given.key === undefined ? undefined : await listKeyNames(home, given.key),

@@ -39,6 +39,8 @@ export const CLIENT_LIMITS = {
   client_certificates_max: 10_000,
   /** for the status, which shows that the daemon is alive */
   operator_timeout_ms: 60_000,
+  /** how long `audit tail` waits for the daemon's newest records, before it goes on without them */
+  operator_audit_wait_ms: 3_000,
   operator_probe_interval_ms: 10_000,
   /** how often a waiting command checks whether the daemon is suspended */
   operator_suspension_check_ms: 1_000,

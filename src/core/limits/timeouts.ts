@@ -35,6 +35,7 @@ export const SCALED_LIMITS = [
   'leftover_wait_ms',
   'leftover_stop_ms',
   'leftover_filter_ms',
+  'operator_audit_wait_ms',
   'operator_timeout_ms',
   'p11_examination_timeout_ms',
   'p11_module_timeout_ms',

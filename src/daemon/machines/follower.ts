@@ -83,7 +83,7 @@ export async function startFollower(
   const handlers = { ...forwardOperator(machine), ...daemonHandlers(context, status) };
   const operator = new OperatorServer({ handlers, metrics: events.metrics, log });
   operator.add(faultHandlers(context.faults));
-  operator.add(auditHandlers(config.home, machine));
+  operator.add(auditHandlers(config.home, events, machine));
   serveLogs(context.config.home, context.events, machine);
   events.metrics.addSource(() => machineMetrics(machine));
   await listenForOperator(context, operator, clusters);

@@ -1,4 +1,5 @@
 // Each machine keeps its own audit logs. This lets the operator read those of the others.
+import type { Events } from '../../audit/events.js';
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -16,9 +17,12 @@ const READ_AUDIT: Method<{ hsm: HsmId | undefined; from: AuditPosition | undefin
   name: 'read-audit',
 };
 
-export function auditHandlers(home: Home, machine: Machine) {
+export function auditHandlers(home: Home, events: Events, machine: Machine) {
   const { server, peers, roster, record } = machine;
-  server.handle(READ_AUDIT, ({ hsm, from }) => readEnd(home, hsm, from));
+  server.handle(READ_AUDIT, async ({ hsm, from }) => {
+    await events.flushed();
+    return await readEnd(home, hsm, from);
+  });
   return {
     MachineAudit: async ({ hsm, from }) => {
       const others = roster.machines.filter(({ id }) => id !== record.id);
