@@ -323,6 +323,12 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     return this.#discarder.settled();
   }
 
+  /** Whether keys are being copied, repaired or discarded, or an HSM is joining or leaving. */
+  get isBusy(): boolean {
+    const parts = [this.replicator, this.#upkeep, this.#discarder, this.membership];
+    return parts.some((part) => part.isBusy);
+  }
+
   /** Checks all HSMs against the ledger. */
   check(repair: boolean): Promise<ClusterCheck> {
     return this.#upkeep.check(repair);

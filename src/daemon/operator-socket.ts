@@ -65,12 +65,12 @@ export async function openOperatorSocket(
   { hsms, dataPlane, xks, tracing, recorder, status, nameLost }: OperatorParts,
 ): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
-  const { clusters } = hsms;
+  const { clusters, jobs, recovery } = hsms;
   const handlers: Omit<OperatorHandlers, ServiceAction | LaterAction> = {
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),
     ...clusterHandlers(clusters, context.locateEni),
-    ...repairHandlers({ clusters, recovery: hsms.recovery, events, status, nameLost }),
+    ...repairHandlers({ clusters, jobs, recovery, events, status, nameLost }),
     ClusterRecoverHsms: async ({ backupFile }) => ({
       messages: await recoverRunning(context, hsms, backupFile),
     }),

@@ -1,6 +1,7 @@
 import type { Events } from '../audit/events.js';
 import type { Recovery } from '../cluster/recovery/recovery.js';
 import type { Clusters } from '../cluster/clusters.js';
+import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { HsmKeyId } from '../core/ids.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -12,6 +13,7 @@ import { listUnavailable } from '../cluster/repair/lost-keys.js';
 
 interface RepairParts {
   readonly clusters: Clusters;
+  readonly jobs: BackupJobs;
   readonly recovery: Recovery;
   readonly events: Events;
   readonly status: () => Promise<InstallationStatus>;
@@ -20,7 +22,7 @@ interface RepairParts {
 
 /** The actions that compare a cluster's HSMs with its ledger, and settle the differences. */
 export function repairHandlers(parts: RepairParts) {
-  const { clusters, recovery, events, status, nameLost } = parts;
+  const { clusters, jobs, recovery, events, status, nameLost } = parts;
 
   const describe = (cluster: RunningCluster, lost: readonly LostKey[]): Promise<LostKey[]> =>
     recovery.losses.locate(cluster, nameLost(lost));
@@ -37,6 +39,10 @@ export function repairHandlers(parts: RepairParts) {
         : ({ step: 'confirm-loss' } as const);
       const lostKeys = check.lostKeys && (await describe(cluster, check.lostKeys));
       return { ...check, plan, ...(lostKeys && { lostKeys }) };
+    },
+    PendingWork: async () => {
+      const busy = clusters.all.filter((cluster) => cluster.isBusy || jobs.isPending(cluster));
+      return { clusters: busy.map(({ id }) => id) };
     },
     ClusterDiscardUnknown: async ({ cluster: id, keys }) => {
       const cluster = selectCluster(clusters, id);

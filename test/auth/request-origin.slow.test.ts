@@ -65,12 +65,8 @@ test.each([
 test('they have no aws:SourceIp, and CloudTrail names their endpoint', async () => {
   const KeyId = await createKey({ Null: { 'aws:SourceIp': 'false' } });
   const { requestId = '' } = (await kms.encrypt({ KeyId, Plaintext })).$metadata;
-  const findRecord = () =>
-    daemon
-      .auditLog()
-      .split('\n')
-      .find((line) => line.includes(requestId));
-  await expect.poll(findRecord).toContain(`"vpcEndpointId":"${sourceVpce}"`);
+  const record = (await daemon.auditLog()).split('\n').find((line) => line.includes(requestId));
+  expect(record).toContain(`"vpcEndpointId":"${sourceVpce}"`);
 });
 
 test("Keyspan's commands come through the endpoint too", async () => {

@@ -119,7 +119,9 @@ test(
     expect(letter).toMatchObject({ ServerSideEncryption: 'aws:kms', BucketKeyEnabled: true });
     const { TagSet } = await s3.getBucketTagging({ Bucket: 'letters' });
     expect(TagSet).toEqual([{ Key: 'team', Value: 'post' }]);
-    expect(scene.audit().map(({ eventName }) => eventName)).toContain('ListTagsForResource');
+    expect((await scene.audit()).map(({ eventName }) => eventName)).toContain(
+      'ListTagsForResource',
+    );
 
     await shell.run('terraform destroy -auto-approve -refresh=false', env);
     expect((await s3.listBuckets()).Buckets?.map(({ Name }) => Name)).toEqual(['state']);

@@ -165,9 +165,9 @@ test("the library has AWS's slot, label and profile, although the daemon's is so
 test('the audit log explains a PIN without its user', async () => {
   await installAndConfigure();
   openLibrary();
-  const read = (): string => readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
-  await expect.poll(read).toContain('the PIN must have the form user:password');
-  expect(read()).not.toContain(pin.split(':')[1]);
+  const audit = await daemon.auditLog();
+  expect(audit).toContain('the PIN must have the form user:password');
+  expect(audit).not.toContain(pin.split(':')[1]);
 });
 
 test('configure warns of a client certificate and key that are swapped', async () => {

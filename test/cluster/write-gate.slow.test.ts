@@ -1,6 +1,6 @@
 // Whatever was acknowledged before keys and users are discarded must be in the backup.
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/fault-injector.js';
 import type { FaultAction } from '../../src/core/faults/fault-rules.js';
 import { callOperator } from '../../src/installation/operator-client.js';
@@ -82,43 +82,32 @@ async function readBackup(type: string): Promise<string[]> {
   return [...labels, ...users.map(({ username }) => username)];
 }
 
-/** Discards state while writes are under way, and writes more once the backup has been written. */
+/** Discards state while writes are under way, and returns the names that they gave. */
 async function writeDuring(discard: () => Promise<unknown>): Promise<string[]> {
-  const [early, late] = [await prepareWrites(), await prepareWrites()];
+  const writes = await prepareWrites();
   for (const name of ['create.spread', 'change.prepared', 'users.changed'] as const) {
     await inject(name, { do: 'delay', ms: 1_500 });
   }
-  const running = Promise.all(early.map((write) => write()));
+  const running = Promise.all(writes.map((write) => write()));
   await faultsFired();
-  await inject('backup.written', { do: 'delay', ms: 2_000 });
-  let isOver = false;
-  const discarded = discard().then(() => (isOver = true));
-  await faultsFired();
-  const outcomes = await Promise.allSettled(late.map((write) => write()));
-  // on a slow machine these writes may come after a migration, and so rightly miss its backup
-  const inTime = isOver ? [] : outcomes;
-  await discarded;
-  const acknowledged = inTime.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-  return [...(await running), ...acknowledged];
+  await discard();
+  return await running;
 }
 
-const waitForBackups = (wanted: number) =>
-  eventually(async () => {
-    const { backups } = await callOperator(home(), 'BackupList');
-    const ready = backups.filter(({ state }) => state === 'READY');
-    return ready.length >= wanted || undefined;
-  }, 'the automatic backup is taken');
+const deleteLastHsm = async (): Promise<unknown> =>
+  account.deleteHsm(cluster, { HsmId: (await account.cluster(cluster)).Hsms?.[0]?.HsmId });
 
-beforeAll(async () => {
+beforeEach(async () => {
   account = await CloudHsmAccount.open({ settings: { allowHsm1: true, clustersPerRegion: 5 } });
   cluster = (await account.create({ HsmType: HSM1 })).ClusterId ?? '';
   await account.createHsm(cluster);
   await account.initialize(cluster);
   await account.activate(cluster, password);
-  await waitForBackups(1);
   await createUser(await logIn('admin'), 'app');
+  // an automatic backup would use up a fault that is meant for a change
+  await account.daemon.waitUntilIdle();
 });
-afterAll(() => account?.[Symbol.asyncDispose]());
+afterEach(() => account?.[Symbol.asyncDispose]());
 
 test('a migration whose backup fails is refused, and writes go on', async () => {
   await inject('backup.written', { do: 'error', ckr: 'CKR_DEVICE_ERROR' });
@@ -143,22 +132,30 @@ test('acknowledged writes are in the backup', async () => {
   });
 
   await step('of the last HSM', async () => {
-    const HsmId = (await account.cluster(cluster)).Hsms?.[0]?.HsmId;
-    const names = await writeDuring(() =>
-      account.deleteHsm(cluster, { HsmId }).then(() => account.active(cluster, 0)),
-    );
+    const names = await writeDuring(() => deleteLastHsm().then(() => account.active(cluster, 0)));
     expect.soft(await readBackup(HSM1)).toEqual(expect.arrayContaining(names));
   });
 });
 
-test('the daemon stops although a change is waiting for a backup that hangs', async () => {
-  cluster = (await account.create({ HsmType: HSM1 })).ClusterId ?? '';
-  await account.createHsm(cluster);
-  await account.initialize(cluster);
-  await account.activate(cluster, password);
+test.each([
+  { name: 'a migration', begin: () => changeType(HSM2), code: 'HsmWritesLimited' },
+  {
+    name: 'a rollback',
+    prepare: () => changeType(HSM2),
+    begin: () => changeType(HSM1),
+    code: 'HsmWritesLimited',
+  },
+  { name: 'the deletion of the last HSM', begin: deleteLastHsm, code: 'VaultUnavailable' },
+])('$name refuses writes after its backup, and lets the daemon stop', async (change) => {
+  await change.prepare?.();
+  const writes = await prepareWrites();
+  await account.daemon.waitUntilIdle();
+  // the backup is written, but the change never hears of it
   await inject('backup.written', { do: 'drop' });
-  const changing = changeType(HSM2).catch(() => undefined);
+  const changing = change.begin().catch(() => undefined);
   await faultsFired();
+  const outcomes = await Promise.allSettled(writes.map((write) => write()));
+  expect(outcomes.map((outcome) => outcome.reason?.code)).toEqual(writes.map(() => change.code));
   expect(await account.daemon.down()).toBe(0);
   expect(account.daemon.log()).not.toContain('made no progress');
   await changing;

@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/backup-actions.js';
@@ -60,7 +58,7 @@ test('the clock moves back only with force, which is audited', async () => {
   expect(back).toMatchObject({ code: 254, stderr: expect.stringContaining('KeyspanRefused') });
   expect(await clock('advance', '--force', '--', '-1w')).toContain(', 84d ahead');
   expect(await clock('reset', '--force')).toMatch(/, the same as the machine's clock\n$/);
-  await expect
-    .poll(() => readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8'))
-    .toMatch(/"action":"clock advance","target":"7862400000 ms"[^]*"action":"clock reset"/);
+  expect(await daemon.auditLog()).toMatch(
+    /"action":"clock advance","target":"7862400000 ms"[^]*"action":"clock reset"/,
+  );
 });

@@ -161,8 +161,7 @@ describe('a store that is an older copy', () => {
     await callOperator(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.operator_timeout_ms);
     expect(await check()).toMatchObject({ clean: true, live: LIVE });
     await scene.expectDecryptsEverywhere();
-    await daemon.flushAuditLog();
-    const audit = daemon.auditLog();
+    const audit = await daemon.auditLog();
     expect(audit.match(/"step":"discarded"/g)).toHaveLength(4);
     expect(audit).toContain('"action":"cluster discard-unknown"');
   });

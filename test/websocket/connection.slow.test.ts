@@ -4,7 +4,7 @@ import { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
-import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import type { RawSocket, Message } from '../support/daemon/raw-socket.js';
 import { refused } from '../support/refusal.js';
 
@@ -127,17 +127,15 @@ describe('the data plane', () => {
 
   test('writes an audit line for each request, without passwords', async () => {
     await socket.call('UserLogin', { ...admin, password: 'marked-password' });
-    const line = await eventually(async () => {
-      const all = daemon.auditLog().trim().split('\n');
-      return all.findLast((one) => one.includes('"UserLogin","code":"Hsm'));
-    }, 'the audit line is written');
-    expect(JSON.parse(line)).toMatchObject({
+    const audit = await daemon.auditLog();
+    const line = audit.split('\n').findLast((one) => one.includes('"UserLogin","code":"Hsm'));
+    expect(JSON.parse(line ?? '')).toMatchObject({
       event: 'request',
       door: 'websocket',
       principal: 'arn:aws:iam::123456789012:root',
       code: 'HsmCredentialsRefused',
     });
-    expect(daemon.auditLog()).not.toContain('marked-password');
+    expect(audit).not.toContain('marked-password');
     expect(daemon.log()).not.toContain('marked-password');
   });
 });

@@ -60,6 +60,8 @@ export class BackupJobs implements AsyncDisposable {
   readonly #changedAt = new Map<ClusterId, Deadline>();
   /** the growing back-off for each cluster whose last backup failed */
   readonly #retries = new Map<ClusterId, { readonly count: number; readonly until: Deadline }>();
+  /** the cluster whose automatic backup is being taken */
+  #current: ClusterId | undefined;
 
   /** @param write writes a backup's file with the help of the HSMs */
   constructor(options: BackupJobsOptions, write = takeBackup) {
@@ -81,6 +83,11 @@ export class BackupJobs implements AsyncDisposable {
     this.#requested.add(cluster);
     this.#changedAt.set(cluster, deadlineIn(0));
     this.#job.wake();
+  }
+
+  /** Whether an automatic backup is being taken, or only waits for a quiet moment or a retry. */
+  isPending(cluster: RunningCluster): boolean {
+    return this.#current === cluster.id || (!findObstacle(cluster) && this.#isWanted(cluster.id));
   }
 
   /** Checks the schedule immediately, after the simulated clock has been moved. */
@@ -180,6 +187,7 @@ export class BackupJobs implements AsyncDisposable {
       if (!isActivated(cluster.record)) this.#requested.delete(id);
       if (!this.#isDue(cluster) || !(await cluster.leads())) return;
       this.#requested.delete(id);
+      this.#current = id;
       await this.#takeUnless(cluster, (omitted) => doubtLoss(cluster, omitted));
       this.#retries.delete(id);
     } catch (error) {
@@ -188,6 +196,8 @@ export class BackupJobs implements AsyncDisposable {
       this.#requested.add(id);
       const count = this.#retries.get(id)?.count ?? 0;
       this.#retries.set(id, { count: count + 1, until: deadlineIn(retryMs(count)) });
+    } finally {
+      this.#current = undefined;
     }
   }
 
@@ -197,9 +207,13 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   #isDue(cluster: RunningCluster): boolean {
-    const { backups, steady } = this.#options;
     const { id } = cluster;
     if (!this.#canBackUp(cluster) || !isSettled(cluster, this.#changedAt.get(id))) return false;
+    return this.#isWanted(id);
+  }
+
+  #isWanted(id: ClusterId): boolean {
+    const { backups, steady } = this.#options;
     return this.#requested.has(id) || !hasRecentBackup(id, backups.present(), steady());
   }
 

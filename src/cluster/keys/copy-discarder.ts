@@ -79,6 +79,10 @@ export class CopyDiscarder implements AsyncDisposable {
     }
   }
 
+  get isBusy(): boolean {
+    return this.#lastTurn !== undefined || this.#abandoning.size > 0;
+  }
+
   isWaiting(id: HsmKeyId): boolean {
     return this.#waiting.has(id);
   }

@@ -105,6 +105,11 @@ export class Replicator {
     return this.#queue.depth;
   }
 
+  /** Whether copies of a new key are still on their way. */
+  get isBusy(): boolean {
+    return this.#pending.size > 0;
+  }
+
   /** Waits for all pending creates. */
   async settled(deadline: Deadline): Promise<void> {
     const all = [...this.#pending.values()].map(({ ended }) => ended);

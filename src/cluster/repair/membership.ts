@@ -64,9 +64,17 @@ const AVAILABILITY = 2;
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #turns = new TaskQueue({ concurrent: 1, waiting: 64, refusal: 'KeyspanRefused' });
+  /** the new HSMs that are being waited for */
+  readonly #joining = new Set<HsmId>();
 
   constructor(options: MembershipOptions) {
     this.#options = options;
+  }
+
+  /** Whether an HSM is joining or leaving. */
+  get isBusy(): boolean {
+    const isAnyLeaving = this.#options.members().some(({ record }) => record.leaveMs !== null);
+    return isAnyLeaving || this.#joining.size > 0 || this.#turns.depth > 0;
   }
 
   /**
@@ -381,10 +389,15 @@ export class Membership {
   }
 
   async #completeJoin(id: HsmId): Promise<Member> {
-    const member = await this.waitUntilActive(id);
-    await this.#raiseAvailability();
-    this.#options.membersChanged();
-    return member;
+    this.#joining.add(id);
+    try {
+      const member = await this.waitUntilActive(id);
+      await this.#raiseAvailability();
+      this.#options.membersChanged();
+      return member;
+    } finally {
+      this.#joining.delete(id);
+    }
   }
 
   /**

@@ -37,6 +37,7 @@ export class Upkeep implements AsyncDisposable {
   /** HSMs that were reported again while they were being repaired */
   readonly #again = new Set<HsmId>();
   readonly #job = new BackgroundJob();
+  #isInPeriodicRound = false;
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
@@ -47,15 +48,22 @@ export class Upkeep implements AsyncDisposable {
     return this.#options.lease.hold();
   }
 
+  /** Whether a repair has been requested, or is running in the background. */
+  get isBusy(): boolean {
+    return this.#isInPeriodicRound || this.#repairs.size > 0;
+  }
+
   /** Starts the periodic repair rounds. */
   start(): void {
     const { lease, log, syncMs = LIMITS.repair_interval_ms } = this.#options;
     const pass = async (): Promise<number> => {
+      this.#isInPeriodicRound = true;
       try {
         if (await lease.hold()) await this.#repairAll();
       } catch (error) {
         log.warn({ err: error }, 'a round of repairs failed');
       }
+      this.#isInPeriodicRound = false;
       return syncMs;
     };
     this.#job.start(pass, syncMs);

@@ -124,6 +124,8 @@ export type ExportedBackup = Infer<typeof exportedBackup>;
 
 export const REPAIR_ACTIONS = {
   ClusterCheck: action(object({ cluster, repair: orElse(flag, false) }), returns<ClusterCheck>()),
+  /** the clusters that have a repair, a change of HSMs or an automatic backup ahead */
+  PendingWork: action(object({}), returns<{ readonly clusters: readonly string[] }>()),
   /** without `keys`: all copies that are not in the ledger */
   ClusterDiscardUnknown: action(
     object({

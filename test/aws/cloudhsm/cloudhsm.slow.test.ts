@@ -60,9 +60,8 @@ const describeAll = (): Promise<sdk.DescribeClustersCommandOutput> =>
   client.send(new sdk.DescribeClustersCommand({}));
 
 /** Reads the audit lines of CloudHSM API requests. */
-const audited = (): Record<string, unknown>[] =>
-  daemon
-    .auditLog()
+const audited = async (): Promise<Record<string, unknown>[]> =>
+  (await daemon.auditLog())
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>)
@@ -359,18 +358,16 @@ describe('the AWS endpoint', () => {
   test('writes an audit line for each request', async () => {
     await raw('ListTags', { ResourceId: 'cluster-aaaaaaaaaaa' });
     await raw('Nonsense', {});
-    await expect
-      .poll(() => audited().slice(-2))
-      .toMatchObject([
-        {
-          userIdentity: { type: 'Root', arn: `arn:aws:iam::${ACCOUNT}:root` },
-          eventName: 'ListTags',
-          requestParameters: { resourceId: 'cluster-aaaaaaaaaaa' },
-          resources: [{ ARN: `arn:aws:cloudhsm:${REGION}:${ACCOUNT}:cluster/cluster-aaaaaaaaaaa` }],
-          errorCode: 'CloudHsmResourceNotFoundException',
-        },
-        { eventName: 'Unknown', errorCode: 'UnknownOperationException' },
-      ]);
+    expect((await audited()).slice(-2)).toMatchObject([
+      {
+        userIdentity: { type: 'Root', arn: `arn:aws:iam::${ACCOUNT}:root` },
+        eventName: 'ListTags',
+        requestParameters: { resourceId: 'cluster-aaaaaaaaaaa' },
+        resources: [{ ARN: `arn:aws:cloudhsm:${REGION}:${ACCOUNT}:cluster/cluster-aaaaaaaaaaa` }],
+        errorCode: 'CloudHsmResourceNotFoundException',
+      },
+      { eventName: 'Unknown', errorCode: 'UnknownOperationException' },
+    ]);
   });
 });
 

@@ -2,7 +2,6 @@
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { REGION } from '../../support/aws/cloudhsm-account.js';
-import { eventually } from '../../support/daemon/daemon-fixture.js';
 import type { Ec2Answer } from '../../support/aws/ec2-client.js';
 import {
   account,
@@ -88,11 +87,9 @@ describe('the protocol', () => {
 
   test('writes audit records', async () => {
     const { VpcId } = await ec2.createNetwork('a');
-    const record = await eventually(async () => {
-      const lines = account.daemon.auditLog().split('\n');
-      return lines.find((line) => line.includes('"CreateSubnet"') && line.includes(VpcId));
-    }, 'the record is written');
-    expect(JSON.parse(record)).toMatchObject({
+    const lines = (await account.daemon.auditLog()).split('\n');
+    const record = lines.find((line) => line.includes('"CreateSubnet"') && line.includes(VpcId));
+    expect(JSON.parse(record ?? '')).toMatchObject({
       eventSource: 'ec2.amazonaws.com',
       awsRegion: ec2.region,
       requestParameters: { vpcId: VpcId, cidrBlock: '10.42.0.0/28' },

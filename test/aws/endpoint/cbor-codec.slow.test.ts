@@ -76,8 +76,7 @@ describe("AWS's SDK for JavaScript, set to CBOR,", () => {
     const refused = kms.send(new sdk.DecryptCommand({ ...use, CiphertextBlob }));
     await expect(refused).rejects.toBeInstanceOf(sdk.DisabledException);
     await expect(refused).rejects.toThrow('is disabled');
-    const audited = (): string => daemon.auditLog();
-    await expect.poll(audited).toContain('"errorCode":"DisabledException"');
+    expect(await daemon.auditLog()).toContain('"errorCode":"DisabledException"');
   });
 
   test('sends and receives blobs and times in a change', async () => {
@@ -112,7 +111,7 @@ test.each([
   const [service, action] = name.split(':') as [keyof typeof TARGETS, string];
   const alias = { AliasName: `alias/${action}`, TargetKeyId: await createKey() };
   await kms.send(new sdk.CreateAliasCommand(alias));
-  await expect.poll(() => daemon.auditLog()).toContain(alias.AliasName);
+  expect(await daemon.auditLog()).toContain(alias.AliasName);
   const { text } = await awsRequest(url, {
     service,
     target: `${TARGETS[service]}.${action}`,

@@ -135,14 +135,8 @@ const readRequestId = ({ headers }: AwsResponse): string =>
   String(headers['x-amzn-requestid'] ?? headers['x-amz-request-id']);
 
 async function readAudited(response: AwsResponse): Promise<unknown> {
-  const find = (): string | undefined =>
-    daemon
-      .auditLog()
-      .split('\n')
-      .slice(0, -1)
-      .find((line) => line.includes(readRequestId(response)));
-  await expect.poll(find).toBeDefined();
-  return JSON.parse(find() ?? '');
+  const lines = (await daemon.auditLog()).split('\n');
+  return JSON.parse(lines.find((line) => line.includes(readRequestId(response))) ?? '');
 }
 
 async function expectAudited(service: Service, response: AwsResponse): Promise<void> {

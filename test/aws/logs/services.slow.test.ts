@@ -349,8 +349,7 @@ describe('CloudTrail', () => {
 
   test('skips damaged records', async () => {
     needsOneMachine("it changes the daemon's own log");
-    const line = account.daemon
-      .auditLog()
+    const line = (await account.daemon.auditLog())
       .split('\n')
       .find((one) => one.includes('DescribeClusters'));
     const record = { ...JSON.parse(line ?? ''), eventName: 'Copied' } as object;

@@ -70,16 +70,15 @@ test('settings without effect are stored, restored, deleted and marked in the au
   expect(await s3.getBucketOwnershipControls(bucket)).toMatchObject({ OwnershipControls });
   expect(await outcome(scene.as('nobody').deleteBucketCors(bucket))).toMatch(/s3:PutBucketCORS/);
 
-  const noted = () =>
-    scene.audit().filter((one) => /"note":".*no effect/.test(JSON.stringify(one)));
-  await expect
-    .poll(() => noted().map(({ eventName }) => eventName))
-    .toEqual([
-      'PutBucketLifecycleConfiguration',
-      'PutBucketCors',
-      'PutBucketLogging',
-      'PutBucketOwnershipControls',
-    ]);
+  const noted = (await scene.audit()).filter((one) =>
+    /"note":".*no effect/.test(JSON.stringify(one)),
+  );
+  expect(noted.map(({ eventName }) => eventName)).toEqual([
+    'PutBucketLifecycleConfiguration',
+    'PutBucketCors',
+    'PutBucketLogging',
+    'PutBucketOwnershipControls',
+  ]);
 });
 
 describe('lifecycle rules', () => {

@@ -37,11 +37,9 @@ const forAlice = (actions: string[], Condition?: object): object =>
 
 /** The KMS calls that S3 has made with a key so far. */
 async function kmsCalls(key: string): Promise<Record<string, never>[]> {
-  const { $metadata } = await s3.headBucket({ Bucket });
-  await expect.poll(() => JSON.stringify(scene.audit())).toContain($metadata.requestId);
   const isOurs = ({ userAgent, resources }: Record<string, never>): boolean =>
     userAgent === 's3.amazonaws.com' && JSON.stringify(resources).includes(key);
-  return scene.audit().filter(isOurs);
+  return (await scene.audit()).filter(isOurs);
 }
 const kmsActions = async (key: string): Promise<string[]> =>
   (await kmsCalls(key)).map(({ eventName }) => eventName);
@@ -260,7 +258,6 @@ describe('SSE-C', () => {
     await s3.copyObject({ ...copy, ...(Object.fromEntries(source) as object) });
     expect(await textOf(s3.getObject({ Bucket, Key: 'revealed' }))).toBe(Body);
 
-    await kmsCalls('');
     const raw = Buffer.from(key.SSECustomerKey, 'base64');
     const secrets = [raw, raw.toString('hex'), key.SSECustomerKey, key.SSECustomerKeyMD5, Body];
     const { root } = scene.daemon.home;
@@ -394,10 +391,8 @@ describe('a bucket policy', () => {
   test('that requires TLS is explained with the option that gives it', async () => {
     const { Bucket: name } = await protect(deny({ Bool: { 'aws:SecureTransport': 'false' } }));
     await outcome(s3.putObject({ Bucket: name, Key: 'a', Body }));
-    const records = () => scene.audit().map((record) => JSON.stringify(record));
-    await expect
-      .poll(() => records().findLast((record) => record.includes(name)))
-      .toContain('keyspan env --tls');
+    const records = (await scene.audit()).map((record) => JSON.stringify(record));
+    expect(records.findLast((record) => record.includes(name))).toContain('keyspan env --tls');
   });
 
   test('is enough within the account, and is needed from another', async () => {
@@ -482,7 +477,7 @@ test('each request has an audit record, and a denial says what would allow it', 
   const common = { eventSource: 's3.amazonaws.com', eventCategory: 'Data' };
   const fixes = [{ statement: { Action: 's3:GetObject', Resource: ARN } }];
   expect(
-    scene.audit().filter(({ resources }) => JSON.stringify(resources)?.includes(ARN)),
+    (await scene.audit()).filter(({ resources }) => JSON.stringify(resources)?.includes(ARN)),
   ).toMatchObject([
     {
       ...common,

@@ -32,10 +32,8 @@ beforeAll(async () => {
   await client.kms.encrypt({ KeyId, Plaintext: Buffer.from('text') });
   const absent = client.kms.encrypt({ KeyId: 'alias/absent', Plaintext: Buffer.from('text') });
   await expect(absent).rejects.toThrow('alias/absent');
-  await eventually(async () => {
-    const { stdout } = await tail('--json', '--event', 'Encrypt');
-    return stdout.toString().includes('NotFoundException') ? true : undefined;
-  }, 'the audit lines are written');
+  // some tests copy the log's files
+  expect(await daemon.auditLog()).toContain('NotFoundException');
 });
 afterAll(() => daemon[Symbol.asyncDispose]());
 

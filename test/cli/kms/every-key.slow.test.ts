@@ -160,7 +160,6 @@ describe.each(PLACES)('a key in %s', (_place, at, create, region) => {
           if (needsRegion && command === WITHOUT_REGION) continue;
           const line =
             formatLine(at, command, name(key)) + (needsRegion ? ` --region ${region}` : '');
-          if (command === 'audit tail') await at.daemon.flushAuditLog();
           const { code, stdout, stderr } = await at.run(`${line} --json`, env);
           expect.soft(code, `${line}: ${stderr}`).toBe(0);
           if (code !== 0) continue;

@@ -125,13 +125,11 @@ describe('key list', () => {
   });
 
   test('comes in pages, and sends KMS no request', async () => {
-    await daemon.flushAuditLog();
     const audited = await text('audit tail -n 1 --event DescribeKey');
     const first = await callOperator(daemon.home, 'KeyList', { limit: 4 });
     const rest = await callOperator(daemon.home, 'KeyList', { limit: 3, after: first.next });
     const ids = [...first.keys, ...rest.keys].map(({ id }) => id);
     expect([new Set(ids).size, first.total, rest.next]).toEqual([await count(), 7, undefined]);
-    await daemon.flushAuditLog();
     expect(await text('audit tail -n 1 --event DescribeKey')).toBe(audited);
   });
 

@@ -264,8 +264,8 @@ test('the audit log contains each attempted change, and no password', async () =
   await run(`user change-password ${named('hal')} --password hals-third`);
   await run(`user change-password ${named('kmsuser')} --password ${PASSWORD}`);
   await run(`user delete ${named('hal', 'admin')}`);
-  await expect.poll(() => daemon.auditLog()).toMatch(/hal.*HsmUserNotFound/);
-  const text = daemon.auditLog();
+  const text = await daemon.auditLog();
+  expect(text).toMatch(/hal.*HsmUserNotFound/);
   const lines = text
     .trimEnd()
     .split('\n')

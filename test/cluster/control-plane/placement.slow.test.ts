@@ -270,6 +270,5 @@ test('hsm1.medium is refused as on AWS, and the audit log names the setting', as
   await expect(account.create({ HsmType: 'hsm1.medium' })).rejects.toThrow(
     /^Provided HsmType is not supported\.$/,
   );
-  const read = (): string => account.daemon.auditLog();
-  await expect.poll(read, { timeout: 20_000 }).toMatch(/"reason":"[^"]*allowHsm1/);
+  expect(await account.daemon.auditLog()).toMatch(/"reason":"[^"]*allowHsm1/);
 });

@@ -59,8 +59,7 @@ test("a key is deleted on its date although its store's cluster is gone", MANY_S
   await real.scheduleDeletion(key);
   await real.run(`cluster delete ${original} --yes`);
   await real.run('clock advance 8d');
-  await real.daemon.flushAuditLog();
-  expect(real.daemon.auditLog()).toContain('"DeleteKey"');
+  expect(await real.daemon.auditLog()).toContain('"DeleteKey"');
   await real.run('key-store disconnect ours');
   await real.run('key-store delete ours');
 });

@@ -17,17 +17,15 @@ const KINDS = [SYMMETRIC, { spec: 'HMAC_256', purpose: 'mac' }] as const;
 let fixture: ClusterFixture;
 beforeAll(async () => {
   fixture = await ClusterFixture.start(2, { repairsPeriodically: false });
-  // the first repair adds the watermark to the tokens' objects
-  await fixture.cluster.repair();
 });
 afterAll(() => fixture?.[Symbol.asyncDispose]());
 afterEach(() => void vi.restoreAllMocks());
 
 const soon = (): number => deadlineIn(30_000);
-const countObjects = (): number =>
+const listObjectFiles = (): string[] =>
   readdirSync(fixture.home.hsms, { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.object'),
-  ).length;
+  );
 
 async function createKeys(): Promise<HsmKeyId[]> {
   const ids: HsmKeyId[] = [];
@@ -39,6 +37,15 @@ async function createKeys(): Promise<HsmKeyId[]> {
   }
   await fixture.clean();
   return ids;
+}
+
+/** Also returns a function that lists which of the keys' files are left. */
+async function createKeysWithFiles() {
+  const earlier = new Set(listObjectFiles());
+  const ids = await createKeys();
+  const files = listObjectFiles().filter((file) => !earlier.has(file));
+  expect(files).toHaveLength(2 * ids.length);
+  return { ids, listLeft: () => listObjectFiles().filter((file) => files.includes(file)) };
 }
 
 async function deleteKeys(ids: readonly HsmKeyId[]): Promise<void> {
@@ -82,18 +89,16 @@ test('deleted keys are unusable at once, but a request waits for only one deleti
 });
 
 test.each(['check', 'repair'] as const)('a %s ends after the copies are destroyed', async (how) => {
-  const ids = await createKeys();
-  const before = countObjects();
+  const { ids, listLeft } = await createKeysWithFiles();
   await deleteKeys(ids);
   await (how === 'check' ? fixture.cluster.check(false) : fixture.cluster.repair());
   expect(ids.filter((id) => fixture.cluster.ledger.get(id))).toEqual([]);
-  expect(countObjects()).toBe(before - 2 * ids.length);
+  expect(listLeft()).toEqual([]);
 });
 
 test('a delayed deletion survives the crash of an HSM', async () => {
   const { cluster } = fixture;
-  const ids = await createKeys();
-  const before = countObjects();
+  const { ids, listLeft } = await createKeysWithFiles();
   const held = holdAnswers('discard');
   await deleteKeys(ids);
   const [, member] = cluster.members;
@@ -104,7 +109,7 @@ test('a delayed deletion survives the crash of an HSM', async () => {
   await expectUnusable(member, ids);
   held.release();
   await fixture.clean();
-  expect(countObjects()).toBe(before - 2 * ids.length);
+  expect(listLeft()).toEqual([]);
 });
 
 test('a delayed deletion spares a key that has been restored', async () => {

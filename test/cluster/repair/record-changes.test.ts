@@ -5,9 +5,8 @@ import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { Member } from '../../../src/cluster/records/member.js';
 import { sendRecord } from '../../../src/cluster/repair/record-repair.js';
 import type { Call } from '../../../src/core/call.js';
-import { deadlineIn, pause } from '../../../src/core/deadline.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
-import { LIMITS } from '../../../src/core/limits.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import type { RecordChange } from '../../../src/protocol/hsm/key-frames.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
@@ -271,8 +270,8 @@ describe('an HSM that missed a change', () => {
       const fields = { keyId: key, change: { label: 'two' } };
       const carried = await owner.run('record-prepare', fields, call(), key);
       await ledger.updateRecord(await ledger.liveEntry(key), carried);
-      // wait so that the repairs this triggers are finished before the HSM comes back
-      await pause(2 * LIMITS.repair_pause_ms);
+      // the repairs that this triggers must end before the HSM comes back
+      await fixture.waitUntilIdle();
     });
     expect(await revisions(key ?? expect.unreachable())).toEqual([2, 1, 1]);
     for (const each of restoreUpdates) each();

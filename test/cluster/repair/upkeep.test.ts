@@ -3,9 +3,8 @@ import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Member } from '../../../src/cluster/records/member.js';
-import { deadlineIn, pause } from '../../../src/core/deadline.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
-import { LIMITS } from '../../../src/core/limits.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
@@ -78,10 +77,7 @@ async function expectKeyWorks(on: Member, key: HsmKeyId): Promise<void> {
   expect(Buffer.from(opened)).toEqual(PLAINTEXT);
 }
 
-/** Removes a copy, after the repairs that earlier tests asked for, which would bring it back. */
 async function loseCopy(on: Member, key: HsmKeyId): Promise<void> {
-  await pause(2 * LIMITS.repair_pause_ms);
-  await fixture.cluster.repair();
   await on.ask('discard', { keyId: key }, deadlineIn(30_000));
 }
 

@@ -1,9 +1,9 @@
 // @module-tag chrome
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Locator } from 'playwright-core';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { ConsolePage } from '../../support/daemon/console-page.js';
+import { findHome } from '../../../src/home/find-home.js';
+import { readAuditLog } from '../../support/daemon/daemon-fixture.js';
 import type { ConsoleScene } from '../../support/daemon/console-scene.js';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';
 
@@ -106,9 +106,7 @@ describe('hostile text stays text', () => {
     await tab.press('Verify');
     await tab.sees(/^Valid$/);
     await runCommandOf('Verify');
-    expect(readFileSync(join(scene.installation.home, 'audit/audit.jsonl'), 'utf8')).not.toContain(
-      password,
-    );
+    expect(await readAuditLog(findHome(scene.installation.home))).not.toContain(password);
   });
 
   test('on every page, also if it comes from the address', async () => {

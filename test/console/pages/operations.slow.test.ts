@@ -415,9 +415,9 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     expect(await tab.field('Cluster').inputValue()).toBe(scene.cluster);
   });
 
-  await job('the buttons are audited, and no password is logged', () => {
+  await job('the buttons are audited, and no password is logged', async () => {
     const { daemon } = scene.account;
-    const written = daemon.auditLog() + daemon.log();
+    const written = (await daemon.auditLog()) + daemon.log();
     expect(written).toMatch(/"console\.action".*"UserDelete".*"carol"/);
     expect(secrets.filter((secret) => written.includes(secret))).toEqual([]);
   });

@@ -259,10 +259,8 @@ describe('every daemon serves every endpoint', () => {
     const KeyId = await createKey(a);
     for (const on of machines.all) await encrypt(on, KeyId);
     const tail = ['audit', 'tail', '--json', '--event', 'Encrypt', '--key', KeyId];
-    const entries = await eventually(async () => {
-      const lines = (await b.run(...tail)).stdout.toString().trim().split('\n');
-      return lines.length === 3 ? lines.map((line) => JSON.parse(line)) : undefined;
-    }, 'three records');
+    const lines = (await b.run(...tail)).stdout.toString().trim().split('\n');
+    const entries = lines.map((line) => JSON.parse(line));
     const hsms = (await a.operate('Status')).cluster?.hsms ?? [];
     const servedOn = ({ additionalEventData: { hsm } }: (typeof entries)[0]) =>
       hsms.find(({ id }) => id === hsm)?.machine;

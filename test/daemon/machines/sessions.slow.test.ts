@@ -1,7 +1,7 @@
 // What clients keep open on a follower: `softhsm` sessions, HSM users' logins and the console.
 // @module-tag etcd
 import { readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { launchChromium } from '../../../scripts/testing/chromium.mjs';
@@ -11,7 +11,7 @@ import { findHome } from '../../../src/home/find-home.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';
-import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { eventually, readAuditLog } from '../../support/daemon/daemon-fixture.js';
 import { DirectApplication } from '../../support/pkcs11/direct-application.js';
 import { Machines, type Machine } from '../../support/machines/machines.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
@@ -221,9 +221,8 @@ describe("HSM users' logins", () => {
     const key = await onB.generate(session);
     expect((await onB.sign(session, key)).hsm).toBe((await findHsm(b))?.id);
     expect((await onC.sign(session, key)).hsm).toBe((await findHsm(c))?.id);
-    const log = join(findHome(c.home).audit, 'audit.jsonl');
-    const isServed = () => readFileSync(log, 'utf8').includes('KeySign') || undefined;
-    await eventually(isServed, 'the follower has signed without the leader');
+    // the follower has signed without the leader
+    expect(await readAuditLog(findHome(c.home))).toContain('KeySign');
     const stored = await machines.etcd.ctl('get', '--prefix', '/keyspan/');
     expect(stored).toContain('machine-activity/login/');
     for (const secret of [session, user.password]) expect(stored).not.toContain(secret);

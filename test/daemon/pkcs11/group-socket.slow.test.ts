@@ -37,13 +37,6 @@ test('a group can use the PKCS #11 socket, and nothing else', async () => {
   expect(statSync(socket).mode & 0o777).toBe(0o660);
   expect(statSync(dirname(socket)).mode & 0o777).toBe(0o710);
   expect(statSync(home.runtime).mode & 0o777).toBe(0o700);
-  if (isRoot) {
-    expect(connectAsStranger(socket, { gid: group })).toBe('lets in');
-    expect(connectAsStranger(socket, { gid: STRANGER })).toBe('EACCES');
-    for (const path of [home.operatorSocket, home.pkcs11Socket]) {
-      expect(connectAsStranger(path, { gid: group })).toBe('EACCES');
-    }
-  }
   // the original address still works for the daemon's own user
   expect(await (await P11Client.connect(home.pkcs11Socket)).slots()).toHaveLength(1);
   const [, found, address] = await diagnose(home, {
@@ -66,4 +59,15 @@ test('an unknown group is refused before anything is created', async () => {
   expect(readdirSync(daemon.home.hsms)).toEqual([]);
   writeFileSync(daemon.home.config, 'pkcs11Group: -x\n');
   await expect(daemon.up()).rejects.toThrow('pkcs11Group must be the name or number of a group');
+});
+
+test('another user gets in only as a member of the group, and only there', async ({ skip }) => {
+  if (!isRoot) skip('it needs root to act as another user');
+  await using daemon = DaemonFixture.prepare();
+  const { endpoints } = await daemon.up({ hsms: 1, pkcs11Group: String(group) });
+  expect(connectAsStranger(endpoints.pkcs11, { gid: group })).toBe('lets in');
+  expect(connectAsStranger(endpoints.pkcs11, { gid: STRANGER })).toBe('EACCES');
+  for (const path of [daemon.home.operatorSocket, daemon.home.pkcs11Socket]) {
+    expect(connectAsStranger(path, { gid: group })).toBe('EACCES');
+  }
 });

@@ -76,7 +76,7 @@ test("kmsuser's password has changed, and looking into that does not lock the us
   expect((await run('key-store connect letters')).stderr).toMatch(
     /Warning: .* refuses KMS's login/,
   );
-  await expect.poll(() => daemon.auditLog()).toContain(reason);
+  expect(await daemon.auditLog()).toContain(reason);
   expect(daemon.log().split(reason)).toHaveLength(2);
   await text(`cloudhsm-cli key list --cluster-id ${cluster}`, asKmsUser('known-to-us'));
   await follow((await fail(encrypt('first'))).hint);

@@ -80,7 +80,7 @@ test('such a key is deleted when its waiting period ends', async () => {
   const KeyId = 'cd'.repeat(16);
   await kms.scheduleKeyDeletion({ KeyId, PendingWindowInDays: 7 });
   expect(await run('clock', 'advance', '9d')).toMatchObject({ code: 0 });
-  await expect.poll(() => daemon.auditLog()).toMatch(new RegExp(`"DeleteKey".*${KeyId}`));
+  expect(await daemon.auditLog()).toMatch(new RegExp(`"DeleteKey".*${KeyId}`));
 });
 
 test('other keys get neither such an id nor such an ARN', async () => {

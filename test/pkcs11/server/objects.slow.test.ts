@@ -1,7 +1,5 @@
 // @module-tag follower-sample
 import { X509Certificate, createPublicKey, generateKeyPairSync, randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKF, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
@@ -387,13 +385,8 @@ test('the audit log records each key management call, without secrets', async ()
   const value = randomBytes(16);
   await client.create(session, aesKey(value, { [CKA.LABEL]: 'audited' }));
   expect(await refusal(client.create(session, []))).toBe(CKR.TEMPLATE_INCOMPLETE);
-  const path = join(fixture.daemon.home.audit, 'audit.jsonl');
-  const lines = await eventually(async () => {
-    const all = readFileSync(path, 'utf8').split('\n');
-    const own = all.filter((line) => line.includes('C_CreateObject'));
-    return own.some((line) => line.includes('CKR_TEMPLATE_INCOMPLETE')) ? all : undefined;
-  }, 'the audit lines are written');
-  const whole = lines.join('\n');
+  const whole = await fixture.daemon.auditLog();
+  expect(whole).toMatch(/^(?=.*C_CreateObject).*CKR_TEMPLATE_INCOMPLETE/m);
   for (const secret of [value.toString('hex'), value.toString('base64'), fixture.pin]) {
     expect(whole).not.toContain(secret);
   }

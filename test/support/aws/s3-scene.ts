@@ -129,9 +129,9 @@ export class S3Scene implements AsyncDisposable {
     return this.files().filter((path) => !before.includes(path));
   }
 
-  /** The audit records so far. The log is written with a short delay. */
-  audit(): Record<string, never>[] {
-    const text = this.daemon.auditLog();
+  /** The audit records so far. */
+  async audit(): Promise<Record<string, never>[]> {
+    const text = await this.daemon.auditLog();
     const lines = text.split('\n').slice(0, -1);
     return lines.map((line) => JSON.parse(line) as Record<string, never>);
   }

@@ -104,19 +104,25 @@ export class ClusterFixture implements AsyncDisposable {
     return id;
   }
 
+  /** Waits until the copies, repairs and deletions that run in the background have ended. */
+  async waitUntilIdle(): Promise<void> {
+    await eventually(async () => !this.cluster.isBusy || undefined, 'an idle cluster');
+  }
+
   /**
    * Waits until all copies are in place and routing skips no HSM. The check alone is not enough: it
-   * can see a copy or a record before the HSM's acknowledgement arrives.
+   * can see a copy or a record before the HSM's acknowledgement arrives. No repair is left either,
+   * which could undo the damage that a test does next.
    */
   async clean(): Promise<ClusterCheck> {
     return await eventually(async () => {
       const check = await this.cluster.check(false);
-      const { members, missingCopies } = this.cluster;
+      const { members, missingCopies, isBusy } = this.cluster;
       const isPassedOver = members.some(
         ({ id, supervisor }) => supervisor.isLate || missingCopies.keysMissingOn(id).length > 0,
       );
       const isClean = check.clean && check.hsms.every(({ answered }) => answered);
-      return isClean && !isPassedOver ? check : undefined;
+      return isClean && !isPassedOver && !isBusy ? check : undefined;
     }, 'a clean cluster');
   }
 

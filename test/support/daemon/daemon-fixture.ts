@@ -17,7 +17,7 @@ import type { Readable } from 'node:stream';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { callOperator } from '../../../src/installation/operator-client.js';
+import { callOperator, isDaemonGone } from '../../../src/installation/operator-client.js';
 import { daemonArgs, parseReady } from '../../../src/installation/daemon-process.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { KeyspanClient, type ConnectOptions } from '../../../src/client/client.js';
@@ -151,14 +151,15 @@ export class DaemonFixture implements AsyncDisposable {
     return readAll(this.homes.map(({ daemonLog }) => daemonLog));
   }
 
-  /** The audit logs of all machines' daemons. They are written with a short delay. */
-  auditLog(): string {
-    return readAll(this.homes.map(({ audit }) => join(audit, 'audit.jsonl')));
+  /** The audit logs of all machines' daemons, with every event so far. */
+  async auditLog(): Promise<string> {
+    return (await Promise.all(this.homes.map(readAuditLog))).join('');
   }
 
-  /** Waits until the audit logs have all events so far. */
-  async flushAuditLog(): Promise<void> {
-    await Promise.all(this.homes.map((home) => callOperator(home, 'AuditHead')));
+  /** Waits until no cluster has a repair, a change of its HSMs or an automatic backup ahead. */
+  async waitUntilIdle(): Promise<void> {
+    const listBusy = async () => (await callOperator(this.home, 'PendingWork')).clusters;
+    await eventually(async () => (await listBusy()).length === 0 || undefined, 'idle clusters');
   }
 
   async status(): Promise<StatusDocument> {
@@ -293,6 +294,14 @@ export class DaemonFixture implements AsyncDisposable {
 
 const readAll = (paths: readonly string[]): string =>
   paths.map((path) => (existsSync(path) ? readFileSync(path, 'utf8') : '')).join('');
+
+/** Reads a home's audit log, after a running daemon has written its pending records. */
+export async function readAuditLog(home: Home): Promise<string> {
+  await callOperator(home, 'AuditHead').catch((error: unknown) => {
+    if (!isDaemonGone(error)) throw error;
+  });
+  return readAll([join(home.audit, 'audit.jsonl')]);
+}
 
 async function ended(child: ChildProcess): Promise<number | null> {
   const timer = setTimeout(() => child.kill('SIGKILL'), PATIENCE_MS);

@@ -74,20 +74,13 @@ export class ReviewedCluster {
     await cluster.configure();
     await cluster.shell(`${AS_ORDERS} key generate-asymmetric-pair ec --curve secp256r1 \
       --public-label public --private-label orders --private-attributes sign=true`);
-    await cluster.#awaitAutomaticBackups(1);
+    await cluster.account.daemon.waitUntilIdle();
     if (hsms > 1) await cluster.account.createHsm(cluster.id, { AvailabilityZone: `${REGION}b` });
     await cluster.account.active(cluster.id, hsms);
-    await cluster.#awaitAutomaticBackups(hsms);
+    // a late automatic backup would outdate a test's own backups
+    await cluster.account.daemon.waitUntilIdle();
     await cluster.backUp();
     return cluster;
-  }
-
-  /** One follows the activation and each new HSM. A late one would outdate a test's own backups. */
-  async #awaitAutomaticBackups(count: number): Promise<void> {
-    await eventually(async () => {
-      const { backups } = await this.hsms.ask('BackupList', {});
-      return backups.filter(({ cluster }) => cluster === this.id).length >= count || undefined;
-    }, `the cluster has ${count} backups`);
   }
 
   async #installClients(): Promise<void> {

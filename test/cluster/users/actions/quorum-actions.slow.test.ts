@@ -63,12 +63,12 @@ async function factors(signer: TokenSigner): Promise<object[]> {
 const inTime = (seconds: number): boolean => seconds > 500 && seconds <= 600;
 
 /**
- * Waits until the audit log has its last record, and checks that no log has a secret.
+ * Checks that the audit log has its last record, and that no log has a secret.
  * @returns a function that lists the error codes of the records with a field's value
  */
 async function readAudit(last: RegExp): Promise<(value: string, field?: string) => unknown[]> {
-  await expect.poll(() => daemon.auditLog()).toMatch(last);
-  const text = daemon.auditLog();
+  const text = await daemon.auditLog();
+  expect(text).toMatch(last);
   for (const secret of [PASSWORD, 'password-2', 'BEGIN PUBLIC KEY']) {
     expect(text).not.toContain(secret);
     expect(daemon.log()).not.toContain(secret);
