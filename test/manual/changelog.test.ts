@@ -11,3 +11,10 @@ test('each release in the changelog begins with its headlines', () => {
   const others = written.filter((text) => !/^.+\n\n### Headlines\n\n- /.test(text));
   expect(others.map((text) => text.split('\n')[0])).toEqual([]);
 });
+
+test('no release has more than five headlines', () => {
+  const countHeadlines = (text: string): number =>
+    text.split(/^### /m)[1]?.match(/^- /gm)?.length ?? 0;
+  const crowded = releases.filter((text) => countHeadlines(text) > 5);
+  expect(crowded.map((text) => text.split('\n')[0])).toEqual([]);
+});
