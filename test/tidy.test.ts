@@ -354,7 +354,7 @@ describe('the checks', () => {
       file('src/a/one.ts', `${exported}\nvoid inner; // idle`),
       file('src/a/two.ts', "import { imported } from './one.js';"),
       file('src/a/face.ts', 'export function idle() {}'),
-      file('scripts/build/pack.mjs', "import { packed } from '../dist/a/one.js';"),
+      file('scripts/build/pack.mjs', "import { packed } from '../../dist/a/one.js';"),
     ];
     expect(unusedExports(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts: idle']);
   });

@@ -51,7 +51,8 @@ function askApk(path) {
 }
 
 /**
- * @returns {(Omit<import('../build/pack-sbom.mjs').Part, 'license'> & { source: string }) | undefined}
+ * @returns {(Omit<import('../build/pack-sbom.mjs').Part, 'license'> & { source: string })
+ *   | undefined}
  *   the package that has an installed file, and where the distribution keeps its source
  */
 export const findSystemPackage = (path) =>

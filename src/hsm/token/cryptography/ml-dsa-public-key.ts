@@ -1,5 +1,5 @@
-// Computes the public key of an expanded ML-DSA private key, which holds only its hash. The library's
-// `getPublicKey` does not check t0, and a key with a wrong t0 makes invalid signatures.
+// Computes the public key of an expanded ML-DSA private key, which holds only its hash.
+// The library's `getPublicKey` does not check t0, which must be right for signatures to be valid.
 import { equalConstantTime } from '../../../core/bytes.js';
 import { hashPublicKey, type MlDsaSet } from '../../../core/cryptography/post-quantum.js';
 import { crystalsModule } from './noble-post-quantum.js';
