@@ -100,24 +100,30 @@ async function start(program) {
   return compare('run --token', 'ms', rounds, ['token', 'plain']);
 }
 
-/**
- * The tracer cannot be switched off, so this times it alone: the work that it does without a reader
- * for the two calls of a signature, against the time of a whole signature.
- */
-async function idleTracer(variables) {
-  const tracer = new Tracer({ revokeDirectUse() {}, log: console });
+/** The microseconds that the tracer spends on the two calls of a signature, without a reader. */
+export function timeIdleTracer(signatures) {
+  // the tracer only logs its errors, and the time of a failure would be no result
+  const log = {
+    error({ err }) {
+      throw err;
+    },
+  };
+  const tracer = new Tracer({ revokeDirectUse() {}, events: {}, log });
   const application = { softHsm: {} };
   const init = { call: 'C_SignInit', args: [1, { type: CKM.ECDSA }, 2] };
   const sign = { call: 'C_Sign', args: [1, Buffer.alloc(32), 64] };
   const signature = Buffer.alloc(64);
-  const observe = () => {
-    const begin = performance.now();
-    for (let at = 0; at < IDLE_SIGNATURES; at += 1) {
-      tracer.observe(application, init, { values: [] });
-      tracer.observe(application, sign, { values: [signature] });
-    }
-    return ((performance.now() - begin) * 1_000) / IDLE_SIGNATURES;
-  };
+  const begin = performance.now();
+  for (let at = 0; at < signatures; at += 1) {
+    tracer.observe(application, init, { values: [] });
+    tracer.observe(application, sign, { values: [signature] });
+  }
+  return ((performance.now() - begin) * 1_000) / signatures;
+}
+
+/** The tracer cannot be switched off, so this compares its time with that of a whole signature. */
+async function idleTracer(variables) {
+  const observe = () => timeIdleTracer(IDLE_SIGNATURES);
   const whole = async () => (await ask(variables, 'ec')).medianUs;
   return compare('trace idle', 'us', await measure({ observe, whole }), ['observe', 'whole']);
 }

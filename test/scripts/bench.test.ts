@@ -31,3 +31,9 @@ test('benchmarks start programs only through the module that sets deadlines', ()
   );
   expect(starting).toEqual(['deadlines.mjs']);
 });
+
+test("the benchmark of the idle tracer still fits the tracer's interface", async () => {
+  const program = "console.log(typeof (await import('./softhsm.mjs')).timeIdleTracer(1))";
+  const words = [process.execPath, '--input-type=module', '--eval', program];
+  expect(await outputIn(FOLDER, words)).toBe('number\n');
+});
