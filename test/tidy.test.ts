@@ -133,6 +133,8 @@ describe('the project', () => {
     const code = (banned: RegExp): string[] =>
       wordViolations(source, { banned, inComments: false });
     expect(code(/\bconsole\.log\b/)).toEqual([]);
+    // some supported versions of Node.js lack it, so use `loadBuiltIn`
+    expect(code(/\bgetBuiltinModule\b/)).toEqual([]);
     expect(code(/(?::|<|\bas)\s*any\b/)).toEqual([]);
     expect(code(/^export default\b/)).toEqual([]);
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);

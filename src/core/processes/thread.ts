@@ -1,11 +1,12 @@
-import type { Worker, WorkerOptions } from 'node:worker_threads';
+import type * as Threads from 'node:worker_threads';
 import { packageFile } from '../package-file.js';
+import { loadBuiltIn } from './built-in-module.js';
 
 /**
  * Runs one of the package's bundles in a worker thread. `worker_threads` is loaded lazily, because
  * most processes never start one.
  */
-export function startThread(bundle: string, options: WorkerOptions): Worker {
-  const threads = process.getBuiltinModule('node:worker_threads');
+export function startThread(bundle: string, options: Threads.WorkerOptions): Threads.Worker {
+  const threads = loadBuiltIn('node:worker_threads') as typeof Threads;
   return new threads.Worker(packageFile(bundle), options);
 }
