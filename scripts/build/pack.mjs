@@ -130,7 +130,7 @@ const programs = await Promise.all(
     pack({ dir, input: { [name]: `${dir}/${file}` }, chunks: name, ...options }, isNative),
   ),
 );
-// each has all that it needs, so that a damaged file fails to load, and does not fail later
+// these share no chunk, because an empty chunk would load, and fail only in the middle of a call
 const algorithms = await Promise.all(
   Object.entries(ALGORITHM_BUNDLES).map(([name, { module }]) =>
     pack({ dir: ALGORITHM_FOLDER, input: { [name]: module }, chunks: name }),

@@ -26,6 +26,8 @@ export function loadAlgorithm(name: BundleName): unknown {
     if (!(ALGORITHM_BUNDLES[name].exported in exports)) throw new Error('it is incomplete');
     return exports;
   } catch (cause) {
+    // an empty file would stay in the cache, even after it has been repaired
+    delete load.cache[packageFile(path)];
     throw partMissing(path, cause);
   }
 }
