@@ -172,7 +172,8 @@ export function toException(error: unknown, by: NeededBy): unknown {
     isUnreachable: OUT_OF_REACH.has(error.fault),
     ...(by === 'store' && { advice: adviseOnProxy(error) }),
   } as const;
-  const limit = error.fault === 'TimedOut' ? ' (the limit is the setting keyStoreTimeoutMs)' : '';
+  const limit =
+    error.fault === 'TimedOut' ? ' (the time limit is the setting keyStoreTimeoutMs)' : '';
   return new ExplainedError(chooseCode(error, by), error.message + limit, message, detail);
 }
 

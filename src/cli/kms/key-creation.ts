@@ -8,7 +8,7 @@ import type { KeySpec } from '../../protocol/aws/kms-fields.js';
 import type { KmsJsonParams } from '../../protocol/aws/kms-json.js';
 import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import { ENVIRONMENT } from '../../installation/caller.js';
-import { readPolicyFile } from '../files/policy-file.js';
+import { locateRefusedCharacter, readPolicyFile } from '../files/policy-file.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { printResult } from '../../terminal/output.js';
@@ -46,7 +46,10 @@ export async function createKey(given: CreateOptions): Promise<number> {
   const arn = await createNamedKey(describeCreator(options), params, aliases).catch(
     async (error: unknown) => {
       const place = { region: options.region, keyStore: params.CustomKeyStoreId };
-      throw withHint(error, await explainFailedCreation(error, { home: options.home, ...place }));
+      const hint =
+        locatePolicyMistake(options, params.Policy) ??
+        (await explainFailedCreation(error, { home: options.home, ...place }));
+      throw withHint(error, hint);
     },
   );
   return printKey(options, 'Created', await findKey({ ...options, key: arn }));
@@ -57,6 +60,12 @@ export function printKey(options: PlaceOptions, outcome: string, key: KeyDetails
   const kind = `${key.spec}, ${formatUsage(key.usage)}`;
   const text = line`${outcome} ${nameKey(key)} (${kind}): ${key.arn}`;
   return printResult(options, key, process.stdout.isTTY ? text : key.id);
+}
+
+/** Says where the file of `--policy` has a character that KMS refuses. */
+export function locatePolicyMistake(options: CreateOptions, policy = ''): string | undefined {
+  // these options rewrite the policy, so its lines are no longer those of the file
+  return options.admin || options.user ? undefined : locateRefusedCharacter(policy);
 }
 
 /** The parameters of CreateKey, except those for key stores. */

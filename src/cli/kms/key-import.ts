@@ -29,7 +29,13 @@ import {
 } from '../files/material-file.js';
 import type { MaterialFormat } from '../files/material-formats.js';
 import type { Reading } from '../files/secret-file.js';
-import { buildKeyParams, describeCreator, printKey, type CreateOptions } from './key-creation.js';
+import {
+  buildKeyParams,
+  describeCreator,
+  locatePolicyMistake,
+  printKey,
+  type CreateOptions,
+} from './key-creation.js';
 import { chooseKeyKind, isImportable } from './key-kinds.js';
 import { chooseRegion } from './key-region.js';
 import { nameKey } from './key-text.js';
@@ -133,7 +139,9 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
   const aliases = [...new Set(options.alias)];
   await requireUnusedAliases(options, aliases);
   using interrupt = new DeferredInterrupt();
-  const created = await callKms(options, 'CreateKey', params);
+  const created = await callKms(options, 'CreateKey', params).catch((error: unknown) => {
+    throw withHint(error, locatePolicyMistake(options, params.Policy));
+  });
   const arn = created.KeyMetadata.Arn;
   interrupt.leftover = `${arn} was created. ${adviseToFinish(options, arn)}`;
   const send = callOnNewKey({ ...options, key: arn });

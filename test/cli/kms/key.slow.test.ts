@@ -332,10 +332,15 @@ describe("a key's settings", () => {
   });
 });
 
-test('key policy names the line of a character that KMS refuses', async () => {
-  const path = join(home, 'dash.json');
-  writeFileSync(path, `\r\n\r\n${policy('kms:*', { Principal: '*', Sid: 'für – alle' })}`);
-  expect((await run(`key policy ${await text('key create')} ${path}`)).stderr).toMatch(
-    /ValidationException[^]*U\+2013 at line 3, column/,
-  );
-});
+test.each(['policy KEY', 'create --policy', 'import SECRET --spec HMAC_256 --policy'])(
+  'key %s names the line of a character that KMS refuses',
+  async (command) => {
+    const [path, secret] = [join(home, 'dash.json'), join(home, 'dash-secret')];
+    writeFileSync(path, `\r\n\r\n${policy('kms:*', { Principal: '*', Sid: 'für – alle' })}`);
+    writeFileSync(secret, 'ab'.repeat(32));
+    const words = command.replace('KEY', await text('key create')).replace('SECRET', secret);
+    expect((await run(`key ${words} ${path}`)).stderr).toMatch(
+      /ValidationException[^]*U\+2013 at line 3, column/,
+    );
+  },
+);
