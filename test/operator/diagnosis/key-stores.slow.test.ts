@@ -135,6 +135,8 @@ test('the only HSM with the material is down, which is no loss', async () => {
   await follow(hint);
   await expectRepaired('scarce');
   await text(`cluster check --repair --cluster ${cluster}`);
+  // the retried backup would otherwise be newer than those of the next test
+  await daemon.waitUntilIdle();
 });
 
 test('deleted material comes back from the newest backup that has it', async () => {
