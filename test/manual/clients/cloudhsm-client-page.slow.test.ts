@@ -7,7 +7,7 @@ import { withoutNpm } from '../../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 
-/** The section on OpenSSL runs in openssl/servers.slow.test.ts. */
+/** The section on OpenSSL runs in test/clients/openssl/servers.slow.test.ts. */
 const SECTIONS = [
   'run-a-program',
   'install-the-client-for-your-own-cluster',
