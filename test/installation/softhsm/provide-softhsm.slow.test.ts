@@ -21,6 +21,8 @@ const UTIL = '/usr/bin/softhsm2-util';
 const isDebian = existsSync('/usr/bin/apt-get') && existsSync(USUAL);
 const LIBRARY = isDebian ? realpathSync(USUAL) : '';
 const LIBCRYPTO = join(dirname(dirname(LIBRARY)), 'libcrypto.so.3');
+/** With `--previous`, the packages are in another checkout, which may be in the hidden /tmp too. */
+const CHECKOUT = [packageFile('.'), realpathSync(packageFile('node_modules'))];
 
 function write(path: string, content: string | Buffer): void {
   mkdirSync(dirname(path), { recursive: true });
@@ -78,7 +80,8 @@ class Machine {
   run(script: string, { uid = 1000, hidden = [] as readonly string[] } = {}) {
     const mounts = [
       ['--ro-bind', '/', '/', '--dev', '/dev', '--proc', '/proc', '--tmpfs', '/tmp'],
-      ['--ro-bind', packageFile('.'), packageFile('.'), '--bind', this.folder, this.folder],
+      ...CHECKOUT.map((path) => ['--ro-bind', path, path]),
+      ['--bind', this.folder, this.folder],
       ['--tmpfs', dirname(USUAL), '--tmpfs', dirname(LIBRARY)],
       ...[UTIL, ...hidden].map((path) => ['--ro-bind', '/dev/null', path]),
     ].flat();
