@@ -19,7 +19,7 @@ import {
   VECTORS,
 } from './released-suite.js';
 
-const RELEASES = ['0.9.0', '0.10.0', '0.11.0', '0.12.0'];
+const RELEASES = ['0.9.0', '0.10.0', '0.11.0', '0.12.0', '0.13.0'];
 /** A date on which the certificates of all stored client folders are valid. */
 const CLIENTS_DATE = '@2030-01-01 00:00:00';
 const DESCRIBE_KEY = ['call', 'DescribeKey', '{"KeyId":"alias/seeded"}'];
@@ -132,6 +132,20 @@ describe.each(RELEASES)('a home of %s', (release) => {
 
     const input = Buffer.from(saved.rotating.encryptedNote, 'base64');
     expect(String((await keyspan(['decrypt', '-'], { home, input })).stdout)).toBe(saved.note);
+  });
+
+  if (release === '0.12.0') return;
+
+  test('decrypts with a key store whose record has version 3', async () => {
+    const saved = JSON.parse(readFileSync(join(VECTORS, `home-${release}/expect.json`), 'utf8'));
+    const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+    const kms = new KMS({ endpoint: getRunning().endpoint, region: 'us-east-1', credentials });
+    const decrypt = async (): Promise<string> => {
+      const CiphertextBlob = Buffer.from(saved.keyStoreCiphertext, 'base64');
+      return String(Buffer.from((await kms.decrypt({ CiphertextBlob })).Plaintext));
+    };
+    // the key store connects after the daemon is ready
+    await expect.poll(decrypt).toBe('hi');
   });
 });
 
