@@ -148,6 +148,13 @@ describe('the project', () => {
     expect(wordViolations(files, { banned, inComments: false })).toEqual([]);
   });
 
+  test('names the files at the top of a home only in its layout', () => {
+    const files = source.filter(({ path }) => path !== 'src/home/home-contents.ts');
+    // add the path to `Home`, where a test finds it and checks that Keyspan recognizes it
+    const banned = /\bjoin\([\w.#]*\bhome\.root,/;
+    expect(wordViolations(files, { banned, inComments: false })).toEqual([]);
+  });
+
   test('reads messages only where it has no data to decide by', () => {
     const allowed = Object.keys(TEXT_MATCHES).map((path) => `src/${path}`);
     expect(listTextMatches(source).sort()).toEqual(allowed.sort());

@@ -50,6 +50,8 @@ export interface Home {
   readonly machine: string;
   /** what the installations of a run's test suites have refused, for the run to print */
   readonly innerRefusals: string;
+  /** the commands of `cloudhsm-cli interactive` */
+  readonly cliHistory: string;
   /**
    * the socket directory (0700); it is outside the home and short, because socket paths are limited
    * to 107 bytes, and to 103 on macOS. A daemon may move it (src/core/files/runtime-folder.ts)
@@ -163,6 +165,7 @@ export function layOut(root: string, runtime: string): Home {
     restartLock: join(root, 'restart.lock'),
     machine: join(root, 'machine.json'),
     innerRefusals: join(root, 'inner-refusals.txt'),
+    cliHistory: join(root, 'cloudhsm-cli-history'),
     runtime,
     operatorSocket: join(runtime, 'admin.sock'),
     pkcs11Socket: join(runtime, 'pkcs11.sock'),

@@ -5,12 +5,13 @@ import { TRIAL_FOLDER, type Home } from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
 import { isBackupId, isHsmId } from '../core/ids.js';
 import { readIdentity } from '../core/processes/process-identity.js';
+import { isCertificateFolder } from './certificate-folders.js';
 
 /**
  * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's
  * folders may also contain the user's files.
  */
-type Names = (name: string) => boolean;
+type Names = (name: string, folder: string) => boolean;
 
 const matching =
   (pattern: RegExp): Names =>
@@ -21,8 +22,6 @@ const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json|copied-records)$/;
 const REPLACED = /^root\.(crt|key)\.replaced-[0-9a-f]{12}$/;
-/** The folders with the client certificates of `--as`, and their drafts. */
-const ROLE_FOLDER = /^AKIAKEYSPAN\d{12}\w+(-[A-Za-z0-9]{6})?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
 /** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
 const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
@@ -30,9 +29,14 @@ const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 
+const isSecret: Names = (name, folder) =>
+  SECRET.test(name) || REPLACED.test(name) || isCertificateFolder(join(folder, name));
+const isBackup: Names = (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name));
+const isObjectFolder = matching(/^[0-9a-f]{32}$/);
+
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
-  ['secrets', (name) => [SECRET, REPLACED, ROLE_FOLDER].some((names) => names.test(name))],
+  ['secrets', isSecret],
   [
     'public',
     (name) => [CERTIFICATE, REPLACED, ADDRESSES, CLIENT].some((names) => names.test(name)),
@@ -40,17 +44,20 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
-  ['objects', matching(/^[0-9a-f]{32}$/)],
-  ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
+  ['objects', isObjectFolder],
+  ['backups', isBackup],
+  // a move away from etcd copies the shared folders to these drafts
+  ['objects.new', isObjectFolder],
+  ['backups.new', isBackup],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],
   [LOGS, (name) => LOG.test(name) && (stem(name) === 'daemon' || isHsmId(stem(name)))],
 ]);
 
 const OWN_FILES =
   /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
-const RESTART_FILES = /^(last-start\.json|restart\.lock(\.[0-9a-f]{12})?)$/;
+const RESTART_FILES = /^(last-start\.json|restart\.lock(\.[0-9a-f]{12})*)$/;
 const MACHINE_FILE = /^machine\.json(\.new)?$/;
-const RUN_FILE = /^inner-refusals\.txt$/;
+const COMMAND_FILES = /^(inner-refusals\.txt|cloudhsm-cli-history)$/;
 
 /**
  * Files that do not make a folder count as in use, because an empty disk, version control or a file
@@ -87,7 +94,7 @@ export function listUnrelatedEntries(home: Home): string[] {
   if (exists(home.config) || isHome(home)) return [];
   return list(home.root).filter((name) => {
     const names = FOLDERS.get(name);
-    if (names) return !isFolder(join(home.root, name)) || !list(join(home.root, name)).every(names);
+    if (names) return !hasOnly(join(home.root, name), names);
     return !IGNORED.has(name) && !isOwnFile(home, name);
   });
 }
@@ -127,12 +134,15 @@ function unlinkShared(home: Home): void {
 }
 
 const isOwnFile = (home: Home, name: string): boolean =>
-  [OWN_FILES, RESTART_FILES, MACHINE_FILE, RUN_FILE].some((names) => names.test(name)) &&
+  [OWN_FILES, RESTART_FILES, MACHINE_FILE, COMMAND_FILES].some((names) => names.test(name)) &&
   !isFolder(join(home.root, name));
 
+const hasOnly = (folder: string, names: Names): boolean =>
+  isFolder(folder) && list(folder).every((name) => names(name, folder));
+
 function clear(folder: string, names: Names): void {
-  for (const name of list(folder).filter(names)) {
-    rmSync(join(folder, name), { recursive: true, force: true });
+  for (const name of list(folder)) {
+    if (names(name, folder)) rmSync(join(folder, name), { recursive: true, force: true });
   }
   removeEmpty(folder);
 }

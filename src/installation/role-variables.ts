@@ -6,6 +6,11 @@ import type { Credentials } from '../client/client.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
+import {
+  CERTIFICATE_FILE,
+  locateCertificateFolder,
+  PRIVATE_KEY_FILE,
+} from '../home/certificate-folders.js';
 import { leaveToOwner } from '../home/home-owner.js';
 import { listOuterCommands } from '../home/run-state/run-folder.js';
 import { callOperator } from './operator-client.js';
@@ -45,12 +50,12 @@ export async function readRoleVariables(
 
 /** The variables of a client certificate that stands for an access key. */
 export async function readCertificateVariables(home: Home, key: CallerKey): Promise<RoleVariables> {
-  const folder = join(home.secrets, key.accessKeyId);
+  const folder = locateCertificateFolder(home, key.accessKeyId);
   if (existsSync(folder) && !isIntact(folder)) rmSync(folder, { recursive: true, force: true });
   if (!existsSync(folder)) await writeCertificate(home, key, folder);
   return {
-    KEYSPAN_CERTIFICATE: join(folder, 'client.crt'),
-    KEYSPAN_PRIVATE_KEY: join(folder, 'client.key'),
+    KEYSPAN_CERTIFICATE: join(folder, CERTIFICATE_FILE),
+    KEYSPAN_PRIVATE_KEY: join(folder, PRIVATE_KEY_FILE),
   };
 }
 
@@ -70,7 +75,9 @@ export function replaceCaller(variables: RoleVariables, caller: RoleVariables): 
 function isIntact(folder: string): boolean {
   const read = (name: string): Buffer => readFileSync(join(folder, name));
   const matches = (): boolean =>
-    new X509Certificate(read('client.crt')).checkPrivateKey(createPrivateKey(read('client.key')));
+    new X509Certificate(read(CERTIFICATE_FILE)).checkPrivateKey(
+      createPrivateKey(read(PRIVATE_KEY_FILE)),
+    );
   return tryOr(matches, false);
 }
 
@@ -84,10 +91,10 @@ async function writeCertificate(
   const { certificate, privateKey } = await callOperator(home, 'IssueRoleCertificate', request);
   const draft = mkdtempSync(`${folder}-`);
   try {
-    writeFileSync(join(draft, 'client.crt'), certificate);
-    writeFileSync(join(draft, 'client.key'), privateKey, { mode: 0o600 });
+    writeFileSync(join(draft, CERTIFICATE_FILE), certificate);
+    writeFileSync(join(draft, PRIVATE_KEY_FILE), privateKey, { mode: 0o600 });
     renameSync(draft, folder);
-    for (const name of ['.', 'client.crt', 'client.key']) leaveToOwner(join(folder, name));
+    for (const name of ['.', CERTIFICATE_FILE, PRIVATE_KEY_FILE]) leaveToOwner(join(folder, name));
   } catch (error) {
     rmSync(draft, { recursive: true, force: true });
     if (!existsSync(folder)) throw error;

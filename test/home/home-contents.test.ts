@@ -1,6 +1,6 @@
 // @module-tag disk
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { listUnrelatedEntries, isHome, removeHome } from '../../src/home/home-contents.js';
 import type { Home } from '../../src/core/home-paths.js';
@@ -8,6 +8,7 @@ import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const HSM = 'hsm-aaaaaaaaaaa';
+const ACCESS_KEY = 'AKIAABCDEFGHIJKLMN27';
 /** The files in a home created by the first release, which has no marker file. */
 const FIRST_RELEASE = [
   'secrets/installation.key',
@@ -59,6 +60,41 @@ test('removes a whole home', () => {
   expect(removeHome(home)).toEqual([]);
   expect(() => readdirSync(home.root)).toThrow('ENOENT');
 });
+
+test("removes every file that a home's layout names", () => {
+  const home = findHome(temporaryDirectory());
+  const inHome = Object.values(home).filter((path) => path.startsWith(`${home.root}/`));
+  const { secrets, store, hsms, backups, objects, logs, audit } = home;
+  const folders = [secrets, home.public, store, hsms, backups, objects, logs, audit];
+  const own = inHome.filter((path) => !folders.includes(path) && path !== home.config);
+  const names = own.map((path) => relative(home.root, path));
+  expect(names).toContain('cloudhsm-cli-history');
+  expect(removeHome(write(names, home.root))).toEqual([]);
+});
+
+test.each([
+  `secrets/${ACCESS_KEY}/client.key`,
+  `secrets/${ACCESS_KEY}-a1B2c3/client.crt`,
+  'secrets/AKIAKEYSPAN123456789012AROAAAAAAAAAAAAAAAAAA/client.key',
+  'cloudhsm-cli-history',
+  'restart.lock.0123456789ab.0123456789ab',
+  'backups.new/backup-aaaaaaaaaaa.backup',
+  `objects.new/${'a'.repeat(32)}/data`,
+])('a leftover %s does not prevent a start, and is removed', (path) => {
+  const home = write([path]);
+  expect(listUnrelatedEntries(home)).toEqual([]);
+  expect(removeHome(home)).toEqual([]);
+});
+
+test.each([`secrets/${ACCESS_KEY}`, `secrets/${ACCESS_KEY}/credentials.csv`])(
+  "keeps the user's %s, although it has the name of an access key",
+  (path) => {
+    const home = write([path]);
+    expect(listUnrelatedEntries(home)).toEqual(['secrets']);
+    removeHome(home);
+    expect(files(home.root)).toEqual([path]);
+  },
+);
 
 test("keeps the user's files in folders that have the same names as Keyspan's", () => {
   const home = write([...FIRST_RELEASE, ...USERS]);

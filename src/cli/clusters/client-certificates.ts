@@ -13,6 +13,7 @@ import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { inlineSh } from '../../core/text/shell-words.js';
+import { CERTIFICATE_FILE } from '../../home/certificate-folders.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type {
   ClientCertificateStatus,
@@ -158,7 +159,7 @@ const readSerial = (path: string): string | undefined =>
 function removeRoleCertificates(home: Home, isRevoked: (path: string) => boolean): void {
   for (const name of readdirSync(home.secrets)) {
     const folder = join(home.secrets, name);
-    const path = join(folder, 'client.crt');
+    const path = join(folder, CERTIFICATE_FILE);
     if (existsSync(path) && isRevoked(path)) rmSync(folder, { recursive: true });
   }
 }

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
@@ -41,7 +40,7 @@ export class OperatorTransport implements Transport {
   }
 
   get historyPath(): string {
-    return join(this.#home.root, 'cloudhsm-cli-history');
+    return this.#home.cliHistory;
   }
 
   async findDefaultCluster(): Promise<string | undefined> {

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { SHARED_FOLDERS } from '../../home/home-contents.js';
@@ -27,7 +26,7 @@ export async function leaveEtcd(home: Home, store: string, entries: Entries): Pr
   if (shared !== undefined) {
     const directory = new SharedDirectory(shared);
     directory.open(store, { mayCreate: false });
-    for (const name of SHARED_FOLDERS) directory.unlink(join(home.root, name), name);
+    for (const name of SHARED_FOLDERS) directory.unlink(home[name], name);
     directory.unlinkFile(home.attestationRoot);
   }
   const dropped = [KEYSPACE.machine, KEYSPACE.machineActivity];

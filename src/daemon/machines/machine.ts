@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
@@ -144,7 +143,7 @@ function openShared(
   if (identity.shared === undefined) return undefined;
   const shared = new SharedDirectory(identity.shared);
   shared.open(store.id, { mayCreate: roster.machines.length === 1 });
-  for (const name of SHARED_FOLDERS) shared.link(join(home.root, name), name);
+  for (const name of SHARED_FOLDERS) shared.link(home[name], name);
   shared.linkFile(home.attestationRoot);
   return shared;
 }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { expect } from 'vitest';
 import { createCluster } from '../../../src/cluster/records/new-cluster.js';
 import { freeEni } from '../../../src/cluster/records/eni-addresses.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
@@ -19,6 +20,7 @@ import type { ClusterCheck } from '../../../src/protocol/keyspan/repair-actions.
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
 import { eventually } from '../daemon/daemon-fixture.js';
+import { removeAndListUnrecognized, UNRECOGNIZED } from '../daemon/home-check.js';
 import { silentLog } from '../silent-log.js';
 
 /**
@@ -129,8 +131,10 @@ export class ClusterFixture implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.cluster[Symbol.asyncDispose]();
     await this.store[Symbol.asyncDispose]();
+    const unrecognized = removeAndListUnrecognized(this.home);
     for (const path of [this.home.root, this.home.runtime]) {
       rmSync(path, { recursive: true, force: true });
     }
+    expect(unrecognized, UNRECOGNIZED).toEqual([]);
   }
 }

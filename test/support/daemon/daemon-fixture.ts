@@ -28,6 +28,7 @@ import { findHome } from '../../../src/home/find-home.js';
 import type { HsmStatus, StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { THROUGH_FOLLOWER } from '../machines/follower.js';
 import { Leader } from '../machines/leader.js';
+import { removeAndListUnrecognized, UNRECOGNIZED } from './home-check.js';
 import { RawSocket, type RawSocketOptions } from './raw-socket.js';
 import { testedFile, testedNode } from './tested-copy.js';
 
@@ -43,8 +44,8 @@ export interface FixtureOptions extends DaemonOptions {
 
 /**
  * A real daemon with real HSM processes in its own home. Disposing stops everything, removes the
- * home, and fails if a process is left over. With `scripts/test --follower`, the daemon is a
- * follower of a second one, over a real etcd.
+ * home, and fails if a process or an unrecognized file is left over. With `scripts/test
+ * --follower`, the daemon is a follower of a second one, over a real etcd.
  */
 export class DaemonFixture implements AsyncDisposable {
   readonly home: Home;
@@ -285,10 +286,12 @@ export class DaemonFixture implements AsyncDisposable {
     await this.down();
     const left = this.processes();
     for (const pid of left) process.kill(pid, 'SIGKILL');
+    const unrecognized = removeAndListUnrecognized(this.home);
     rmSync(this.home.root, { recursive: true, force: true });
     rmSync(this.home.runtime, { recursive: true, force: true });
     await this.#leader?.[Symbol.asyncDispose]();
     expect(left, 'HSM processes that the daemon left').toEqual([]);
+    expect(unrecognized, UNRECOGNIZED).toEqual([]);
   }
 }
 

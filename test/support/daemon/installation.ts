@@ -3,12 +3,18 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
+import { findHome } from '../../../src/home/find-home.js';
 import { keyspan, type Outcome } from './command.js';
+import { removeAndListUnrecognized, UNRECOGNIZED } from './home-check.js';
 
 const run = promisify(execFile);
 
-/** A real installation in its own home, which is removed on disposal. */
+/**
+ * A real installation in its own home. Disposing removes the home, and fails if Keyspan does not
+ * recognize one of its files.
+ */
 export class Installation implements AsyncDisposable {
   readonly home: string;
   readonly #folder: string;
@@ -55,6 +61,8 @@ export class Installation implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.keyspan('down', '--delete');
+    const unrecognized = removeAndListUnrecognized(findHome(this.home));
     rmSync(this.#folder, { recursive: true, force: true });
+    expect(unrecognized, UNRECOGNIZED).toEqual([]);
   }
 }

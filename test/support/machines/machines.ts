@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
+import { expect } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { findHome } from '../../../src/home/find-home.js';
@@ -12,6 +13,7 @@ import type {
 } from '../../../src/protocol/keyspan/operator.js';
 import { keyspan, type Outcome } from '../daemon/command.js';
 import { eventually } from '../daemon/daemon-fixture.js';
+import { removeAndListUnrecognized, UNRECOGNIZED } from '../daemon/home-check.js';
 import { startEtcd, type Etcd } from './etcd.js';
 
 export const ROOT_KEY = { accessKeyId: 'test', secretAccessKey: 'test' };
@@ -119,6 +121,8 @@ export class Machines implements AsyncDisposable {
     for (const { kms } of this.all) kms.destroy();
     await Promise.all(this.all.map((machine) => machine.run('down')));
     await this.etcd[Symbol.asyncDispose]();
+    const unrecognized = this.all.flatMap(({ home }) => removeAndListUnrecognized(findHome(home)));
     rmSync(this.folder, { recursive: true, force: true });
+    expect(unrecognized, UNRECOGNIZED).toEqual([]);
   }
 }

@@ -1,0 +1,76 @@
+// The library writes into the installation's home, and none of that may outlive the installation.
+import { cpSync, existsSync, readFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { KeyspanClient } from '../../src/client/client.js';
+import { findHome } from '../../src/home/find-home.js';
+import { Keyspan } from '../../src/testing/keyspan.js';
+import { keyspan } from '../support/daemon/command.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const UP = ['up', '--detach', '--hsms', '1', '--port', '0'];
+
+/** Returns a new home's path, and a function that runs a command on it, which must succeed. */
+function useHome() {
+  const home = join(temporaryDirectory(), 'home');
+  onTestFinished(() => keyspan(['down'], { home }));
+  const run = async (...words: string[]): Promise<void> => {
+    const { code, stderr } = await keyspan(words, { home });
+    expect(code, stderr).toBe(0);
+  };
+  return { home, run };
+}
+
+/** Runs a test that creates an account, and returns that account after the test has ended. */
+async function createAccount(home: string) {
+  await using installation = await Keyspan.at(findHome(home));
+  await using own = await installation.beginTest('with an account');
+  return await own.account();
+}
+
+test.each([
+  ['an ephemeral', ['--ephemeral'], []],
+  ['a deleted', [], ['--delete', '--yes']],
+])("%s home leaves nothing of its tests' files, and starts again", async (_, up, down) => {
+  const { home, run } = useHome();
+  await run(...UP, ...up);
+  await createAccount(home);
+  const installation = await Keyspan.at(findHome(home));
+  const account = await installation.account();
+  await installation.seed({ accounts: { [account.id]: { users: [{ name: 'app' }] } } });
+  await account.as('app');
+  await installation.token({ ownModule: true });
+  await installation.stop();
+
+  await run('down', ...down);
+  expect(existsSync(home)).toBe(false);
+  await run(...UP, ...up);
+});
+
+test("a home in which 0.13.0 left an account's certificate starts, and is deleted whole", async () => {
+  const [first, left] = [useHome(), useHome()];
+  await first.run(...UP);
+  const folder = dirname((await createAccount(first.home)).env['KEYSPAN_CERTIFICATE']);
+  cpSync(folder, join(left.home, relative(first.home, folder)), { recursive: true });
+
+  await left.run(...UP, '--ephemeral');
+  await left.run('down');
+  expect(existsSync(left.home)).toBe(false);
+});
+
+test("an account's certificate works after its test, and after a restart", async () => {
+  const { home, run } = useHome();
+  await run(...UP);
+  const { id, env } = await createAccount(home);
+  await run('down');
+  await run(...UP);
+
+  await using installation = await Keyspan.at(findHome(home));
+  await using client = await KeyspanClient.connect({
+    endpoints: installation.endpoints.websocket,
+    ca: readFileSync(join(home, 'public/customerCA.crt'), 'utf8'),
+    certificate: readFileSync(env['KEYSPAN_CERTIFICATE'], 'utf8'),
+    privateKey: readFileSync(env['KEYSPAN_PRIVATE_KEY'], 'utf8'),
+  });
+  expect(await client.kms.createKey()).toMatchObject({ AWSAccountId: id });
+});
