@@ -1,9 +1,11 @@
+import { threadId } from 'node:worker_threads';
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { WebSocket, type RawData } from 'ws';
 import { KeyspanError } from '../core/errors.js';
 import { attachDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
+import { formatSender, SENDER_HEADER } from '../core/processes/sender.js';
 import {
   AWS_PORTS_HEADER,
   decodeMessage,
@@ -131,6 +133,7 @@ export class Connection {
       ...marks,
       [FOLLOW_HEADER]: ENDPOINTS_EVENT,
       [REQUEST_IDS_HEADER]: 'yes',
+      [SENDER_HEADER]: formatSender(process.pid, threadId),
     };
     const { tls, subprotocol, hsmName, tunnel } = options;
     const settings = {

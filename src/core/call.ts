@@ -4,6 +4,7 @@ import { monotonic } from './clock.js';
 import { isKeyspanError } from './errors.js';
 import { newRequestId, type HsmId, type HsmKeyId } from './ids.js';
 import { LIMITS } from './limits.js';
+import type { Sender } from './processes/sender.js';
 
 /** One attempt to run a request on an HSM. Its times are monotonic. */
 export interface Attempt {
@@ -125,6 +126,8 @@ export interface Call extends CallOutcome {
   readonly deadline: Deadline;
   /** the HSM whose ENI received the request, which is preferred for serving it */
   readonly entry?: HsmId | undefined;
+  /** present in the actions of HSM users */
+  readonly sender?: Sender | undefined;
   /** true for a read that does not count as waiting under `--require-waits` */
   readonly isPassive?: boolean;
   /** true for S3's calls to KMS, because S3 applies the rule about contexts to its own requests */

@@ -82,7 +82,9 @@ export async function openOperatorSocket(
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
     ...tracing.handlers,
-    ...context.tests.handlers(() => (config.ephemeral ? clusters.own?.users : undefined)),
+    ...context.tests.handlers(() =>
+      config.ephemeral ? clusters.own?.users.failedLogins : undefined,
+    ),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...daemonHandlers(context, status),
     HomeCopy: ({ to }) => copyHome(config.home, context.store, to).then(() => ({})),

@@ -16,6 +16,7 @@ import {
   type OuterCommand,
 } from '../home/run-state/run-folder.js';
 import { LIMITS } from '../core/limits.js';
+import { formatSender, SENDER_HEADER } from '../core/processes/sender.js';
 import { BoundedMap } from '../core/memo.js';
 import { isSuspended } from '../core/processes/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
@@ -272,6 +273,7 @@ async function exchange(
     const headers = {
       'content-type': 'application/json',
       'content-length': Buffer.byteLength(sent),
+      [SENDER_HEADER]: formatSender(process.pid),
     };
     // an empty server name saves the milliseconds Node would spend checking whether the host is an
     // IP address

@@ -5,6 +5,7 @@ import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { closeHttp, listenPrivately } from '../core/network/server.js';
+import { readSender, SENDER_HEADER, type Sender } from '../core/processes/sender.js';
 import {
   OPERATOR_ACTIONS,
   type OperatorAction,
@@ -18,7 +19,10 @@ type Params<A extends OperatorAction> = Infer<(typeof OPERATOR_ACTIONS)[A]['requ
 
 /** The operator's actions. Each part of the daemon supplies some of them. */
 export type OperatorHandlers = {
-  readonly [A in OperatorAction]: (params: Params<A>) => Promise<OperatorResults[A]>;
+  readonly [A in OperatorAction]: (
+    params: Params<A>,
+    sender?: Sender,
+  ) => Promise<OperatorResults[A]>;
 };
 
 const isAction = (name: string): name is OperatorAction => Object.hasOwn(OPERATOR_ACTIONS, name);
@@ -63,15 +67,15 @@ export class OperatorServer {
    * Validates and runs an action.
    * @throws KeyspanError ValidationException, or the action's error
    */
-  async perform(name: OperatorAction, given: unknown): Promise<object> {
-    return await this.run(name, readParams(name, OPERATOR_ACTIONS[name].request, given));
+  async perform(name: OperatorAction, given: unknown, sender?: Sender): Promise<object> {
+    return await this.run(name, readParams(name, OPERATOR_ACTIONS[name].request, given), sender);
   }
 
   /** Runs an action whose parameters have been validated. */
-  async run(name: OperatorAction, params: unknown): Promise<object> {
+  async run(name: OperatorAction, params: unknown, sender?: Sender): Promise<object> {
     const handler = this.#handlers[name];
     if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
-    return await (handler as (params: unknown) => Promise<object>)(params);
+    return await (handler as (params: unknown, sender?: Sender) => Promise<object>)(params, sender);
   }
 
   async listen(path: string): Promise<void> {
@@ -85,7 +89,10 @@ export class OperatorServer {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (isMetricsRequest(request)) return await serveMetrics(response, this.#metrics, this.#log);
     const name = /^\/v1\/(\w+)$/.exec(request.url ?? '')?.[1] ?? '';
-    const perform = isAction(name) ? (params: unknown) => this.perform(name, params) : undefined;
+    const sender = readSender(request.headers[SENDER_HEADER]);
+    const perform = isAction(name)
+      ? (params: unknown) => this.perform(name, params, sender)
+      : undefined;
     await serveAction(response, perform, { log: this.#log, sendsDetail: true });
   }
 }

@@ -17,6 +17,7 @@ import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unava
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
+import type { Sender } from '../core/processes/sender.js';
 import type { KmsCaller } from '../aws/kms/requests/request.js';
 import { THROTTLED } from '../aws/kms/requests/vault-errors.js';
 import type { Kms } from '../aws/kms/kms.js';
@@ -108,6 +109,7 @@ export interface ConnectionOptions extends WebSocketEndpointOptions, Authenticat
   readonly isFollowing: boolean;
   readonly isSetUp: boolean;
   readonly wantsRequestIds: boolean;
+  readonly sender: Sender;
 }
 
 type Result = Readonly<Record<string, unknown>>;
@@ -314,10 +316,10 @@ export class Connection {
 
   /** Runs an action for an HSM user. Like `#perform`, it is not async, to save a promise. */
   #performForUser(action: HsmSessionAction, request: ClientRequest, call: Call): Promise<Result> {
-    const { dataPlane, principal, cluster, socket } = this.#options;
+    const { dataPlane, principal, cluster, socket, sender } = this.#options;
     const { params } = request;
     const { requestId, deadline } = call;
-    const userCall: Call = { requestId, deadline };
+    const userCall: Call = { requestId, deadline, sender };
     const caller = {
       principal,
       cluster,

@@ -8,6 +8,7 @@ import { isKeyspanError, type KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import type { HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
+import { readSender, SENDER_HEADER } from '../core/processes/sender.js';
 import type { Principal } from '../auth/principal.js';
 import {
   ENDPOINTS_EVENT,
@@ -123,6 +124,7 @@ export class WebSocketEndpoint {
         subprotocol: webSocket.protocol as Subprotocol,
         isSetUp: SET_UP_HEADER in request.headers,
         wantsRequestIds: REQUEST_IDS_HEADER in request.headers,
+        sender: { ...readSender(request.headers[SENDER_HEADER]), socket },
         isFollowing: request.headers[FOLLOW_HEADER] === ENDPOINTS_EVENT,
       });
       this.#connections.add(connection);

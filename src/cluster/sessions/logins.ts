@@ -3,6 +3,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { unavailableError } from '../../core/errors/unavailable.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Sender } from '../../core/processes/sender.js';
 import type { Channel } from '../supervision/channel.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
@@ -91,8 +92,8 @@ export class Logins {
    * Logs in an HSM user on all active HSMs, and on others as they start, until `logout`.
    * @throws the HSMs' error if all of them reject the user
    */
-  login(...[username, password, mfa]: UserLogin): Promise<ClusterSession> {
-    return this.#login({ username, password, mfa });
+  login(...[username, password, { mfa, sender } = {}]: UserLogin): Promise<ClusterSession> {
+    return this.#login({ username, password, mfa }, sender);
   }
 
   /** Like `login`, with a password as for `openAgain`. */
@@ -100,9 +101,16 @@ export class Logins {
     return this.#login({ username, password, isRepeated: true });
   }
 
-  async #login(user: SessionLoginsOptions): Promise<ClusterSession> {
+  async #login(user: SessionLoginsOptions, sender?: Sender): Promise<ClusterSession> {
     const { members, users } = this.#options;
     await waitForAnyHsm(members, deadlineIn(LIMITS.request_timeout_ms));
+    const attempt = (): Promise<ClusterSession> => this.#attemptLogin(user, sender);
+    const isWatched = 'failedLogins' in users && user.username.toLowerCase() === USERS.cryptoUser;
+    return await (isWatched ? users.failedLogins.attempt(attempt) : attempt());
+  }
+
+  async #attemptLogin(user: SessionLoginsOptions, sender?: Sender): Promise<ClusterSession> {
+    const { users } = this.#options;
     const session = this.#open(user);
     const outcomes = await this.complete(session);
     if (session.size > 0) return session;
@@ -115,7 +123,7 @@ export class Logins {
     const locked = users.missedBy(user.username).length > 0 ? outcomes.filter(isLockedOut) : [];
     const refusal = mostDecisive(locked) ?? mostDecisive(outcomes) ?? otherwise;
     const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
-    if (isCounted) await users.syncLock(user.username);
+    if (isCounted) await users.syncLock(user.username, sender);
     throw refusal;
   }
 

@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { isInconclusive } from '../../core/errors/retryable.js';
 import type { BootId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Sender } from '../../core/processes/sender.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
 import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
@@ -28,8 +29,12 @@ export interface SessionLoginsOptions {
   readonly isKms?: boolean | undefined;
 }
 
+interface LoginDetails extends Pick<SessionLoginsOptions, 'mfa'> {
+  readonly sender?: Sender | undefined;
+}
+
 /** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
-export type UserLogin = [username: string, password: string, mfa?: readonly SignedToken[]];
+export type UserLogin = [username: string, password: string, details?: LoginDetails];
 
 /** A login on one process of an HSM. */
 export interface LoginReference {

@@ -4,6 +4,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Sender } from '../../core/processes/sender.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { OLD_STORE_ADVICE } from '../../core/recovery/recovery-advice.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
@@ -12,6 +13,7 @@ import type { Policies } from '../../protocol/hsm/quorum-frames.js';
 import { retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { ClusterState } from '../keys/cluster-state.js';
+import { FailedLogins } from './failed-logins.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
 import {
   encodeTable,
@@ -65,16 +67,9 @@ export class UserTable extends UserReader<UserTableOptions> {
     waiting: LIMITS.user_changes_waiting_max,
     refusal: 'HsmBusy',
   });
-  /** whether an HSM may have counted a failed login of the default crypto-user */
-  #mayHaveFailures = false;
-  /** the HSMs that have missed the lock of that user, but no other change to it */
+  readonly failedLogins = new FailedLogins((counted) => this.#recountFailures(counted));
+  /** the HSMs that have missed the lock of the default crypto-user, but no other change to it */
   readonly #missedOnlyLock = new Set<HsmId>();
-  #failedLoginCount = 0;
-
-  /** How often the default crypto-user's password has been refused since the daemon started. */
-  get failedLoginCount(): number {
-    return this.#failedLoginCount;
-  }
 
   /** The users whose changes an HSM has missed. */
   missedOn(hsm: HsmId): readonly string[] {
@@ -238,7 +233,7 @@ export class UserTable extends UserReader<UserTableOptions> {
       const table = await this.#store(change, commit);
       await this.options.step?.('users.kept');
       await this.#distribute(table, change);
-      this.#mayHaveFailures = true;
+      this.failedLogins.noteRestore();
       await this.options.mtls.refresh();
     });
   }
@@ -258,13 +253,10 @@ export class UserTable extends UserReader<UserTableOptions> {
    * Called after the HSMs refused a password. If they locked the user, stores the lock for HSMs
    * that return or lose the user's record, and keeps the user off HSMs that were stopped.
    */
-  async syncLock(name: string): Promise<void> {
+  async syncLock(name: string, sender?: Sender): Promise<void> {
     const username = name.toLowerCase();
     const { members, log } = this.options;
-    if (username === USERS.cryptoUser) {
-      this.#mayHaveFailures = true;
-      this.#failedLoginCount += 1;
-    }
+    if (username === USERS.cryptoUser) this.failedLogins.add(sender);
     const serving = members().filter(({ channel }) => channel);
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);
@@ -285,31 +277,27 @@ export class UserTable extends UserReader<UserTableOptions> {
     }
   }
 
-  /**
-   * Forgets the failed logins of the default crypto-user, and lifts its lock. CloudHSM has no such
-   * operation, so this is only for a temporary installation, between tests.
-   */
-  async resetFailedLogins(): Promise<void> {
-    if (!this.#mayHaveFailures) return;
+  /** Makes the HSMs count the default crypto-user's failures again, which lifts its lock. */
+  async #recountFailures(counted: readonly boolean[]): Promise<boolean> {
     const { members, log } = this.options;
     const username = USERS.cryptoUser;
-    const reset = async (): Promise<void> => {
+    const recount = async (): Promise<boolean> => {
       const serving = members().filter(({ channel }) => channel);
-      // an HSM that is down keeps its count until a later call
-      this.#mayHaveFailures = serving.length < members().length;
+      const isComplete = serving.length === members().length;
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
       const answers = await Promise.all(
-        serving.map((member) => member.ask('user-reset-failures', { username }, deadline)),
+        serving.map((member) => member.ask('user-reset-failures', { username, counted }, deadline)),
       );
       const having = serving.map(({ id }) => id);
       const on = having.filter((id) => this.#missedOnlyLock.has(id));
-      if (on.length === 0 && !answers.some(({ hadFailures }) => hadFailures)) return;
+      if (on.length === 0 && !answers.some(({ hadFailures }) => hadFailures)) return isComplete;
       await this.#storeAndDistribute({ having, unlock: { username, on } });
       for (const id of on) this.#missedOnlyLock.delete(id);
+      return isComplete;
     };
-    await this.#turns.run(reset).catch((error: unknown) => {
-      this.#mayHaveFailures = true;
+    return await this.#turns.run(recount).catch((error: unknown) => {
       log.warn({ err: error }, 'failed logins could not be reset');
+      return false;
     });
   }
 

@@ -80,10 +80,23 @@ export function endLogin(user: UserRecord | null, matches: boolean): LoginOutcom
   return matches ? { persist } : { persist, refuse: 'HsmCredentialsRefused' };
 }
 
-/** @returns the record to store, if the user is a crypto-user with failed logins */
-export function forgetFailures(user: UserRecord | undefined): UserRecord | undefined {
-  if (user?.role !== 'crypto-user' || (user.failures === 0 && !user.locked)) return undefined;
-  return { ...user, revision: user.revision + 1, failures: 0, locked: false };
+/**
+ * Lowers a crypto-user's count of failed logins.
+ * @param counted which of the latest failures, oldest first, still count. Those from before the
+ * last successful login have stopped counting anyway
+ * @returns the record to store, if it has changed
+ */
+export function forgetFailures(
+  user: UserRecord | undefined,
+  counted: readonly boolean[],
+): UserRecord | undefined {
+  if (user?.role !== 'crypto-user') return undefined;
+  const failures = counted
+    .slice(Math.max(0, counted.length - user.failures))
+    .filter(Boolean).length;
+  const locked = failures >= LIMITS.hsm_login_failures_max;
+  if (failures === user.failures && locked === user.locked) return undefined;
+  return { ...user, revision: user.revision + 1, failures, locked };
 }
 
 /**

@@ -189,7 +189,12 @@ export const HSM_OPERATIONS = {
   'user-change-mfa': operation(QUORUM_FIELDS['user-change-mfa'], ADMIN_OR_CU, mutating),
   'user-change-quorum': operation(QUORUM_FIELDS['user-change-quorum'], ADMIN_OR_CU, mutating),
   /** forgets a crypto-user's failed logins, and so unlocks it. No client's action leads here */
-  'user-reset-failures': operation(object({ username }), AU, mutating),
+  /** `counted` says which of the latest failures, oldest first, still count. By default none */
+  'user-reset-failures': operation(
+    object({ username, counted: optional(list(flag, { max: LIMITS.hsm_login_failures_max })) }),
+    AU,
+    mutating,
+  ),
   /** copy a user to a cluster of the same family */
   'user-extract': operation(QUORUM_FIELDS['user-extract'], ADMIN),
   'user-insert': operation(QUORUM_FIELDS['user-insert'], ADMIN, mutating),

@@ -75,10 +75,7 @@ export const TEST_ACTIONS = {
       readonly abandoned?: string | undefined;
     }>(),
   ),
-  /**
-   * in a temporary installation, this also resets the default user's failed logins, unless another
-   * running test may have caused them
-   */
+  /** in a temporary installation, the test's failed logins as the default user stop counting */
   TestEnd: action(object({ id }), returns()),
 };
 

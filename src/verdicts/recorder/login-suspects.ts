@@ -1,44 +1,86 @@
+import type { FailedLogin } from '../../cluster/sessions/failed-logins.js';
+import { findParent } from '../../core/processes/process-identity.js';
+import type { Sender } from '../../core/processes/sender.js';
 import { isSameWorker, type Worker } from '../../protocol/keyspan/test-actions.js';
-
-/** The failed logins of the default crypto-user. */
-export interface FailedLogins {
-  /** how many there have been. A reset does not lower it */
-  readonly failedLoginCount: number;
-  resetFailedLogins(): Promise<void>;
-}
+import { findSocketOwner } from './socket-owner.js';
 
 interface Test extends Worker {
   readonly name: string;
   readonly isGroup: boolean;
 }
 
+interface Suspects {
+  readonly tests: readonly Test[];
+  readonly isWorkerKnown: boolean;
+}
+
+const ANCESTORS_MAX = 32;
+
+/** Decides how long a failed login counts: for as long as the test that caused it is running. */
+export class LoginSuspects {
+  readonly #suspects = new WeakMap<FailedLogin, Suspects>();
+  readonly #ended = new WeakSet<Test>();
+
+  /**
+   * @param workers all tests, including groups and those that wait for their turn
+   * @param running the tests that can have sent a request
+   */
+  noteFailure(
+    failure: FailedLogin,
+    { workers, running }: Readonly<Record<'workers' | 'running', readonly Test[]>>,
+  ): void {
+    if (running.length === 0) return;
+    const own = findSendingWorker(failure.sender ?? {}, workers);
+    const isSuspect = (test: Test): boolean =>
+      !isContainer(test, running) && (own?.includes(test) ?? true);
+    const tests = running.filter(isSuspect);
+    this.#suspects.set(failure, { tests, isWorkerKnown: own !== undefined });
+  }
+
+  noteEnd(test: Test): void {
+    this.#ended.add(test);
+  }
+
+  stillCounts(failure: FailedLogin): boolean {
+    const { tests = [], isWorkerKnown } = this.#suspects.get(failure) ?? {};
+    const isRunning = (test: Test): boolean => !this.#ended.has(test);
+    // any test may have started the program that has logged in
+    if (!isWorkerKnown) return tests.some(isRunning);
+    // Parallel tests of one worker cannot be told apart. Waiting for all of them would let the
+    // failures of short tests add up beside a long one.
+    return tests.length > 0 && tests.every(isRunning);
+  }
+}
+
 /** Go names a subtest after its parent, which waits for it. */
 const isParent = (test: Test, other: Test): boolean =>
   isSameWorker(test, other) && other.name.startsWith(`${test.name}/`);
 
+const isContainer = (test: Test, running: readonly Test[]): boolean =>
+  test.isGroup || running.some((other) => isParent(test, other));
+
 /**
- * The tests that may have caused a failed login. Any test may have started the program that logs
- * in, so these are all that were running at the time.
+ * Finds the worker that is the sender, or else its nearest ancestor.
+ * @returns that worker's tests
  */
-export class LoginSuspects {
-  readonly #suspects = new Set<Test>();
-  #seenCount = 0;
-
-  get isEmpty(): boolean {
-    return this.#suspects.size === 0;
+function findSendingWorker(sender: Sender, tests: readonly Test[]): Test[] | undefined {
+  const sendingPid = sender.pid ?? (sender.socket && findSocketOwner(sender.socket)?.program);
+  for (const pid of listAncestry(sendingPid)) {
+    const ofProcess = tests.filter((test) => test.pid === pid);
+    const ofThread = ofProcess.filter(({ thread }) => thread === sender.thread);
+    if (pid === sendingPid && ofThread.length > 0) return ofThread;
+    if (ofProcess.length > 0) return ofProcess;
   }
+  return undefined;
+}
 
-  /** Call it before the set of running tests changes. */
-  update(failedLoginCount: number, running: readonly Test[]): void {
-    if (failedLoginCount === this.#seenCount) return;
-    this.#seenCount = failedLoginCount;
-    for (const test of running) {
-      const isContainer = test.isGroup || running.some((other) => isParent(test, other));
-      if (!isContainer) this.#suspects.add(test);
-    }
+/** Lists a process and its ancestors, nearest first. */
+function listAncestry(first: number | undefined): number[] {
+  const pids: number[] = [];
+  // The daemon owns the connections that it tunnels, and one of the workers may have started it.
+  // Process 1 adopts the children of all workers.
+  for (let pid = first; pid && pid > 1 && pid !== process.pid; pid = findParent(pid)) {
+    if (pids.push(pid) === ANCESTORS_MAX) break;
   }
-
-  forget(test: Test): void {
-    this.#suspects.delete(test);
-  }
+  return pids;
 }

@@ -1,3 +1,4 @@
+import type { FailedLogin, FailedLogins } from '../../cluster/sessions/failed-logins.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
@@ -17,7 +18,7 @@ import {
   type Warned,
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
-import { LoginSuspects, type FailedLogins } from './login-suspects.js';
+import { LoginSuspects } from './login-suspects.js';
 import { PendingRestores } from './pending-restores.js';
 import { findSocketOwner } from './socket-owner.js';
 
@@ -126,23 +127,22 @@ export class RunningTests implements RestoreGuard {
 
   /** @param findLogins returns nothing if failed logins must never be reset */
   handlers(findLogins = (): FailedLogins | undefined => undefined) {
-    const updateSuspects = (): void =>
-      this.#suspects.update(findLogins()?.failedLoginCount ?? 0, this.#listRunning());
     const resetLogins = async (): Promise<void> => {
       // a reset changes the users, and so would prevent the restore of a dead test's snapshot
       if (this.#restores.isAnyInherited) return;
-      if (this.#suspects.isEmpty) await findLogins()?.resetFailedLogins();
+      await findLogins()?.keepOnly((failure) => this.#suspects.stillCounts(failure));
     };
     const clearDead = async (heir: number): Promise<Waiting | undefined> => {
-      updateSuspects();
       const dead = this.#listDead(heir);
       const waiting = this.#handOver(dead, heir);
       if (dead.length > 0 && !waiting) await resetLogins();
       return waiting;
     };
     return {
-      TestBegin: async ({ owner, ...test }) =>
-        this.#addWarnings((await clearDead(owner)) ?? this.#begin(test, owner)),
+      TestBegin: async ({ owner, ...test }) => {
+        findLogins()?.watch((failure) => this.#noteFailedLogin(failure));
+        return this.#addWarnings((await clearDead(owner)) ?? this.#begin(test, owner));
+      },
       TestClaim: async ({ id }) =>
         this.#addWarnings(
           (await clearDead(this.#require(id).owner.pid)) ?? this.#claim(this.#require(id)),
@@ -177,7 +177,6 @@ export class RunningTests implements RestoreGuard {
         };
       },
       TestEnd: async ({ id }) => {
-        updateSuspects();
         this.#release(id);
         // the test keeps its claim during the reset
         await resetLogins();
@@ -185,6 +184,11 @@ export class RunningTests implements RestoreGuard {
         return {};
       },
     } satisfies Partial<OperatorHandlers>;
+  }
+
+  #noteFailedLogin(failure: FailedLogin): void {
+    const workers = [...this.#tests.values()];
+    this.#suspects.noteFailure(failure, { workers, running: this.#listRunning() });
   }
 
   /** The tests that may have sent a request, oldest first. */
@@ -285,10 +289,10 @@ export class RunningTests implements RestoreGuard {
     return this.#all().filter((test) => !isSameWorker(test, worker));
   }
 
-  /** From now on, the test does not hold up a reset of failed logins. */
+  /** From now on, the test's failed logins do not count. */
   #release(id: number): void {
     const test = this.#tests.get(id);
-    if (test) this.#suspects.forget(test);
+    if (test) this.#suspects.noteEnd(test);
     this.#restores.forget(id);
   }
 

@@ -4,6 +4,7 @@ import {
   admit,
   beginLogin,
   endLogin,
+  forgetFailures,
   checkPasswordChange,
   checkUserCreation,
   checkUserDeletion,
@@ -251,4 +252,22 @@ describe('users', () => {
       'HsmRoleRefused',
     );
   });
+});
+
+test.each([
+  { failures: 5, counted: [], left: 0 },
+  { failures: 5, counted: [true, false, true, true, true], left: 4 },
+  // the first three were before a successful login
+  { failures: 2, counted: [true, true, true, false, true], left: 1 },
+  { failures: 4, counted: [true, true], left: 2 },
+])('a recount of $failures failures with $counted leaves $left', ({ failures, counted, left }) => {
+  const locked = failures === LIMITS.hsm_login_failures_max;
+  const recounted = forgetFailures(user({ failures, locked }), counted);
+  expect(recounted).toEqual(user({ failures: left, revision: 4 }));
+});
+
+test('a recount changes neither an admin, nor a user whose failures all still count', () => {
+  expect(forgetFailures(user({ role: 'admin', failures: 2 }), [])).toBeUndefined();
+  expect(forgetFailures(user(), [true, false])).toBeUndefined();
+  expect(forgetFailures(user({ failures: 1 }), [false, true])).toBeUndefined();
 });

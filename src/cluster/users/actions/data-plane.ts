@@ -8,6 +8,7 @@ import { KeyspanError, isKeyspanError, type ErrorCode } from '../../../core/erro
 import { classifyFailure, unavailableError } from '../../../core/errors/unavailable.js';
 import type { HsmId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { Sender } from '../../../core/processes/sender.js';
 import type { Principal } from '../../../auth/principal.js';
 import { validate } from '../../../protocol/schema.js';
 import {
@@ -234,8 +235,11 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
   operator(): DataPlaneHandlers {
     const actions = Object.keys(HSM_SESSION_ACTIONS) as HsmSessionAction[];
     const handlers = actions.map((action) => {
-      const handler = (params: HsmSessionParams<typeof action>): Promise<unknown> => {
-        const call = newCall();
+      const handler = (
+        params: HsmSessionParams<typeof action>,
+        sender?: Sender,
+      ): Promise<unknown> => {
+        const call = { ...newCall(), sender };
         return this.run({ action, params: withCloudHsmDefaults(action, params), call }, OPERATOR);
       };
       return [action, handler] as const;

@@ -8,6 +8,7 @@ import type { ClientChain } from '../../trust/client-chain.js';
 import { monotonic } from '../../../core/clock.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { Sender } from '../../../core/processes/sender.js';
 
 /** The owner of a login session. */
 export interface LoginOwner {
@@ -119,11 +120,12 @@ export class LoginSessions<C extends ServedCluster = RunningCluster> implements 
       readonly mfa?: readonly SignedToken[] | undefined;
       /** see `Logins.loginAgain` */
       readonly isRepeated?: boolean;
+      readonly sender?: Sender | undefined;
     },
   ): Promise<string> {
     const session = await (user.isRepeated
       ? cluster.loginAgain(user.username, user.password)
-      : cluster.login(user.username, user.password, user.mfa));
+      : cluster.login(user.username, user.password, { mfa: user.mfa, sender: user.sender }));
     const token = randomBytes(TOKEN_BYTES).toString('base64url');
     this.#add(token, { cluster, session, owner: undefined, touchedAt: monotonic() });
     return token;

@@ -54,7 +54,7 @@ export function userActions(options: UserContext) {
       }
       return { users: await getUsers(cluster).userList() };
     },
-    UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }) => {
+    UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }, { sender }) => {
       const cluster = findCluster(id);
       const user = username.toLowerCase();
       const event = { cluster: cluster.id, user, role };
@@ -62,7 +62,7 @@ export function userActions(options: UserContext) {
         await getUsers(cluster).expect(user, role, { allowsUnknown: true });
         const login = { cluster: cluster.id, username: user, password };
         const isRepeated = !mfa && receipt !== undefined && secrets.isReceipt(receipt, login);
-        const session = await sessions.open(cluster, { ...login, mfa, isRepeated });
+        const session = await sessions.open(cluster, { ...login, mfa, isRepeated, sender });
         events.loginEvent(event);
         return { session, username: user, role, receipt: secrets.issueReceipt(login) };
       } catch (error) {

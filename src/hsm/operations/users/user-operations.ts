@@ -81,9 +81,9 @@ function requireFactor(user: UserRecord | null, { mfa }: HsmFields<'login'>): vo
 export function resetFailedLogins(
   hsm: Hsm,
   _session: Session,
-  { username }: HsmFields<'user-reset-failures'>,
+  { username, counted = [] }: HsmFields<'user-reset-failures'>,
 ): HsmResults['user-reset-failures'] {
-  const changed = forgetFailures(hsm.user(username));
+  const changed = forgetFailures(hsm.user(username), counted);
   if (changed) hsm.putUser(changed);
   return { hadFailures: changed !== undefined };
 }

@@ -68,7 +68,7 @@ async function login(
     pin = read();
     const opened = await withReturnValues(
       IMPOSSIBLE_PIN,
-      cluster.login(pin.username, pin.password),
+      cluster.login(pin.username, pin.password, { sender: application.program }),
     );
     if (opened.role !== ROLES[user]) {
       cluster.logout(opened);
@@ -164,7 +164,7 @@ export const SESSION_CALLS: Handlers = {
     if (old.username !== username || next.username !== username)
       throw fail('PIN_INCORRECT', 'both PINs must belong to the user who is logged in');
     // verify the old PIN with a separate login
-    const proof = view.cluster.login(username, old.password);
+    const proof = view.cluster.login(username, old.password, { sender: application.program });
     view.cluster.logout(await withReturnValues(IMPOSSIBLE_PIN, proof));
     const fields = { username, role: ROLES[view.user], password: next.password };
     await withReturnValues(

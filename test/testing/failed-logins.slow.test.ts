@@ -1,0 +1,192 @@
+// A test's wrong PINs count for as long as that test runs, whatever other workers do meanwhile.
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import * as fc from 'fast-check';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { LIMITS } from '../../src/core/limits.js';
+import { packageFile } from '../../src/core/package-file.js';
+import { SENDER_HEADER } from '../../src/core/processes/sender.js';
+import { Keyspan } from '../../src/testing/keyspan.js';
+import { cloudhsmCli } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+
+const FAILURES_MAX = LIMITS.hsm_login_failures_max;
+const REFUSED = 'HsmCredentialsRefused';
+const LOCKED = 'HsmUserLocked';
+const WRONG = 'a-wrong-password';
+
+let daemon: DaemonFixture;
+let keyspan: Keyspan;
+let username: string;
+let password: string;
+
+beforeAll(async () => {
+  daemon = await DaemonFixture.start({ hsms: 2, ephemeral: true });
+  keyspan = await Keyspan.at(daemon.home);
+  [username, password] = keyspan.pkcs11.pin.split(':');
+});
+afterAll(async () => {
+  await keyspan?.stop();
+  await daemon?.[Symbol.asyncDispose]();
+});
+
+/** Starts a process that stands for another worker, and returns its id. */
+function startWorker(): number {
+  const child = spawn('sleep', ['600']);
+  onTestFinished(() => void child.kill());
+  return child.pid;
+}
+
+/**
+ * Logs in over a plain WebSocket, and returns the error's code or `works`.
+ * @param pid the process that the client claims to be
+ */
+async function logIn(attempt: string, pid?: number): Promise<string> {
+  const headers = pid === undefined ? {} : { [SENDER_HEADER]: String(pid) };
+  await using socket = await daemon.socket({ headers });
+  const params = { username, role: 'crypto-user', password: attempt };
+  return (await socket.call('UserLogin', params)).error?.code ?? 'works';
+}
+
+async function failLogins(count: number, pid?: number): Promise<void> {
+  for (let failures = 0; failures < count; failures += 1) {
+    expect(await logIn(WRONG, pid)).toBe(REFUSED);
+  }
+}
+
+/** Each function tries one wrong PIN from this process, or from a descendant of it. */
+const CLIENTS = {
+  async 'the JavaScript client'(own: Keyspan) {
+    const session = (await own.client()).session({ username, password: WRONG });
+    await expect(session).rejects.toMatchObject({ code: REFUSED });
+  },
+  'a client that does not name its process': () => failLogins(1),
+  async 'cloudhsm-cli'({ home }: Keyspan) {
+    const env = { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: `${username}:${WRONG}` };
+    const { stdout } = await cloudhsmCli(['key', 'list'], { home, env });
+    expect(String(stdout)).toContain('Incorrect authentication credentials');
+  },
+  async 'pkcs11-tool in a script'({ env, pkcs11 }: Keyspan) {
+    const script = `pkcs11-tool --module ${pkcs11.module} -O --pin ${username}:${WRONG} || true`;
+    const options = { env: { ...process.env, ...env } };
+    const { stderr } = await promisify(execFile)('sh', ['-c', script], options);
+    expect(stderr).toContain('CKR_PIN_INCORRECT');
+  },
+};
+
+test.each(Object.entries(CLIENTS))(
+  "wrong PINs from %s count until their test ends, beside other workers' tests",
+  async (_, tryWrongPin) => {
+    const other = { pid: startWorker() };
+    await using _long = await keyspan.beginTestOf({ pid: startWorker() }, 'long');
+    const own = await keyspan.beginTest('own');
+    for (let failures = 0; failures < FAILURES_MAX; failures += 1) {
+      await using _short = await keyspan.beginTestOf(other, 'short');
+      await tryWrongPin(own);
+    }
+    expect(await logIn(password)).toBe(LOCKED);
+    await own.stop();
+    expect(await logIn(password)).toBe('works');
+  },
+);
+
+test.each([
+  ['another worker', () => ({ pid: startWorker() })],
+  ['another thread', () => ({ pid: process.pid, thread: 7 })],
+  ['the same worker', () => ({ pid: process.pid })],
+])('wrong PINs do not add up beside a long test of %s', async (_, describeWorker) => {
+  await using _long = await keyspan.beginTestOf(describeWorker(), 'long');
+  for (let round = 0; round <= FAILURES_MAX; round += 1) {
+    await using _short = await keyspan.beginTest('short');
+    await failLogins(1);
+  }
+  expect(await logIn(password)).toBe('works');
+});
+
+test("a thread's wrong PINs count while the tests of another thread end", async () => {
+  const program = `
+    const { parentPort, workerData } = require('node:worker_threads');
+    const { KeyspanClient } = require(workerData.library);
+    parentPort.on('message', async (user) => {
+      const client = await KeyspanClient.connect();
+      parentPort.postMessage(await client.session(user).catch(({ code }) => code));
+      await client.close();
+    });`;
+  const workerData = { library: packageFile('dist/library/client.cjs') };
+  const thread = new Worker(program, { eval: true, workerData, env: keyspan.env });
+  onTestFinished(async () => void (await thread.terminate()));
+  const { pid } = process;
+
+  const own = await keyspan.beginTestOf({ pid, thread: thread.threadId }, 'own');
+  for (let failures = 0; failures < FAILURES_MAX; failures += 1) {
+    await using _short = await keyspan.beginTestOf({ pid, thread: thread.threadId + 1 }, 'short');
+    thread.postMessage({ username, password: WRONG });
+    expect(await once(thread, 'message')).toEqual([REFUSED]);
+  }
+  expect(await logIn(password)).toBe(LOCKED);
+  await own.stop();
+  expect(await logIn(password)).toBe('works');
+});
+
+test('wrong PINs from an unknown worker count until all tests of that time have ended', async () => {
+  const first = await keyspan.beginTestOf({ pid: startWorker() }, 'first');
+  const second = await keyspan.beginTestOf({ pid: startWorker() }, 'second');
+  await failLogins(FAILURES_MAX);
+  await using _later = await keyspan.beginTestOf({ pid: startWorker() }, 'later');
+  await first.stop();
+  expect(await logIn(password)).toBe(LOCKED);
+  await second.stop();
+  expect(await logIn(password)).toBe('works');
+});
+
+test('a test loses none of its failures if other tests end during its logins', async () => {
+  const pid = startWorker();
+  for (let round = 0; round < 10; round += 1) {
+    await using _own = await keyspan.beginTest('own');
+    for (let failures = 1; failures < FAILURES_MAX; failures += 1) {
+      const short = await keyspan.beginTestOf({ pid }, 'short');
+      await failLogins(1, pid);
+      await using socket = await daemon.socket();
+      const params = { username, role: 'crypto-user', password: WRONG };
+      const [{ error }] = await Promise.all([socket.call('UserLogin', params), short.stop()]);
+      expect(error?.code).toBe(REFUSED);
+    }
+    await failLogins(1);
+    expect(await logIn(password)).toBe(LOCKED);
+  }
+});
+
+test('after any history, the user is locked by five failures of running tests in a row', async () => {
+  const pids = [startWorker(), startWorker(), startWorker()];
+  const step = fc.record({
+    pid: fc.constantFrom(...pids),
+    action: fc.constantFrom('fail', 'fail', 'fail', 'fail', 'fail', 'end', 'succeed'),
+  });
+  const begin = (pid: number) => keyspan.beginTestOf({ pid }, 'generated');
+
+  const property = fc.asyncProperty(fc.array(step, { minLength: 30 }), async (history) => {
+    const tests = new Map<number, Keyspan>();
+    /** the worker of each failure that counts */
+    let counted: number[] = [];
+    try {
+      for (const pid of pids) tests.set(pid, await begin(pid));
+      for (const { pid, action } of history) {
+        if (action === 'end') {
+          await tests.get(pid).stop();
+          tests.set(pid, await begin(pid));
+          counted = counted.filter((sender) => sender !== pid);
+          continue;
+        }
+        const isLocked = counted.length === FAILURES_MAX;
+        const [attempt, outcome] = action === 'fail' ? [WRONG, REFUSED] : [password, 'works'];
+        expect(await logIn(attempt, pid)).toBe(isLocked ? LOCKED : outcome);
+        if (!isLocked) counted = action === 'fail' ? [...counted, pid] : [];
+      }
+    } finally {
+      for (const running of tests.values()) await running.stop();
+    }
+  });
+  await fc.assert(property, { numRuns: 8 });
+});
