@@ -3,7 +3,7 @@ import { monotonic } from '../../core/clock.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { toUnavailableDetail, unavailableError } from '../../core/errors/unavailable.js';
-import { maySucceedElsewhere } from '../../core/errors/retryable.js';
+import { isHsmFull, maySucceedElsewhere } from '../../core/errors/retryable.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -170,11 +170,12 @@ export class ClusterSession extends SessionLogins {
   }
 
   /**
-   * Whether the HSM with the session keys is full or busy. A new key does not fail over then,
-   * because it could not be used with the others.
+   * Whether an HSM with the session keys is busy, but not full. A new key does not fail over then,
+   * because it could not be used with the others, and a retry may succeed.
    */
   #isHolderBusy({ id }: MemberLogin, error: unknown): boolean {
-    return isKeyspanError(error, 'HsmBusy') && id === this.sessionKeys.hsm;
+    const isBusy = isKeyspanError(error, 'HsmBusy') && !isHsmFull(error.detail);
+    return isBusy && this.sessionKeys.holders.includes(id);
   }
 
   /** Adds the cause if no HSM has responded although one is active. */

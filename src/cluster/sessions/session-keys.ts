@@ -13,8 +13,8 @@ export class SessionKeys extends Map<HsmKeyId, HsmId> {
   }
 
   /**
-   * The active HSMs that hold the keys. There are several only if the first was defective, or
-   * lacked the key from which a session key was created.
+   * The active HSMs that hold the keys. There are several only if the first was full or defective,
+   * or lacked the key from which a session key was created.
    */
   get holders(): HsmId[] {
     return [...new Set(this.values())].filter(this.#isActive);
@@ -25,7 +25,7 @@ export class SessionKeys extends Map<HsmKeyId, HsmId> {
     return this.holders[0];
   }
 
-  /** Finds the HSM for a new key: the one that holds the other keys, or is creating the first. */
+  /** Finds the HSM for a new key: the first that holds other keys, or else is creating one. */
   findHsmForNewKey(avoid: ReadonlySet<HsmId> | undefined): HsmId | undefined {
     const candidates = [...this.holders, ...this.#creations.values()];
     return candidates.find((hsm) => this.#isActive(hsm) && !avoid?.has(hsm));

@@ -29,6 +29,12 @@ export interface FoundKeys {
   readonly more: boolean;
 }
 
+/** Each HSM counts the same token keys, but only its own session keys. */
+function countKeys(answers: readonly HsmResults['key-find'][]): number {
+  const onToken = Math.max(...answers.map(({ total, sessionTotal = 0 }) => total - sessionTotal));
+  return answers.reduce((count, { sessionTotal = 0 }) => count + sessionTotal, onToken);
+}
+
 /** Finds and uses the keys of a cluster's HSM users, by reference. The HSMs check permissions. */
 export class KeyFinder<O extends ServedState = ServedState> {
   protected readonly options: O;
@@ -75,7 +81,7 @@ export class KeyFinder<O extends ServedState = ServedState> {
     );
     return {
       keys: merged.slice(0, fitting.items.length),
-      total: Math.max(...answers.map(({ total }) => total)),
+      total: countKeys(answers),
       more: fitting.more || answers.some(({ more }) => more),
     };
   }

@@ -1,5 +1,6 @@
 // Which errors deserve another attempt. It depends on what would be different the next time.
 import { isKeyspanError, type ErrorCode } from '../errors.js';
+import type { ErrorDetail } from './detail.js';
 import { readUnavailableCause } from './unavailable.js';
 
 export const hasCode =
@@ -19,6 +20,9 @@ export const TRANSIENT: readonly ErrorCode[] = [
   'VaultTimeout',
   'VaultUnavailable',
 ];
+
+export const isHsmFull = (detail: ErrorDetail | undefined): boolean =>
+  detail?.kind === 'hsm-full' || detail?.kind === 'hsm-full-for-now';
 
 /** A request has exceeded a limit that waiting does not lift, even if its code is transient. */
 export function isPermanentLimit(error: unknown): boolean {

@@ -34,7 +34,9 @@ export class SessionKeys {
     if (this.#keys.size >= LIMITS.session_keys_max) {
       if (key.handle) destroyObject(this.#token, key.handle);
       const message = `an HSM holds at most ${LIMITS.session_keys_max} session keys`;
-      throw new KeyspanError('HsmBusy', message, withKind('hsm-full'));
+      const hasOthers = [...this.#keys.values()].some(({ session }) => session !== key.session);
+      const kind = hasOthers ? 'hsm-full-for-now' : 'hsm-full';
+      throw new KeyspanError('HsmBusy', message, withKind(kind));
     }
     this.#keys.set(key.record.id, key);
   }

@@ -2,6 +2,7 @@
 // call, by the cause, because one return value can have several.
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../../core/errors.js';
 import { findDetail } from '../../core/errors/released-wording.js';
+import { isHsmFull } from '../../core/errors/retryable.js';
 import { CKR } from '../../core/pkcs11.js';
 import { AFTER_THE_CALL, REASON_PREFIXES } from '../../protocol/p11/jce-reason.js';
 import { P11Failure, RuleFailure } from '../failure.js';
@@ -58,7 +59,7 @@ function classifyFailure(failure: P11Failure): string {
 
 function classifyError(error: KeyspanError): string {
   // an HSM that is full has the same error code as one whose queue is
-  if (findDetail(error)?.kind === 'hsm-full') return FORBIDDEN;
+  if (isHsmFull(findDetail(error))) return FORBIDDEN;
   if (BUSY.has(error.code)) return THROTTLED;
   return PERMANENT.has(error.code) ? FORBIDDEN : '';
 }

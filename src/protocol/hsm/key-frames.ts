@@ -227,6 +227,8 @@ export interface KeyResults {
   'key-find': {
     readonly keys: readonly (KeyInfo | KeySummary)[];
     readonly total: number;
+    /** how many of the total are session keys, if any are */
+    readonly sessionTotal?: number;
     readonly more: boolean;
   };
   'key-destroyable': Record<string, never>;

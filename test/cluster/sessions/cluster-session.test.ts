@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
-import type { KeyspanError } from '../../../src/core/errors.js';
+import { KeyspanError } from '../../../src/core/errors.js';
+import { withKind } from '../../../src/core/errors/detail.js';
 import { newBootId, newHsmKeyId, type HsmId, type HsmKeyId } from '../../../src/core/ids.js';
 import { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { FakeHsm } from '../../support/cluster/fake-hsm.js';
@@ -33,6 +34,39 @@ const call = (entry?: FakeHsm, timeoutMs = 10_000): Call => ({
 });
 const run = (asked: Call, key?: HsmKeyId): Promise<unknown> =>
   session.run('random', { length: 1 }, asked, key);
+
+describe('a new session key', () => {
+  const FULL = new KeyspanError('HsmBusy', 'the HSM is full', withKind('hsm-full'));
+  const BUSY = new KeyspanError('HsmBusy');
+
+  /** The login has keys on the first two HSMs. Returns the index of the new key's HSM. */
+  async function create(failures: readonly KeyspanError[]): Promise<number> {
+    for (const { id } of peers.slice(0, 2)) session.sessionKeys.set(newHsmKeyId(), id);
+    for (const [at, peer] of peers.entries()) peer.failure = failures[at];
+    const asked = call(peers[2]);
+    const key = { keyId: newHsmKeyId(), reference: '0x1', label: '', given: {} };
+    const spec = { type: 'aes', length: 32 } as const;
+    await session.run('key-generate', { key, spec, isSession: true }, asked);
+    return peers.findIndex(({ id }) => id === asked.servedBy);
+  }
+
+  test.each([0, 1, 2])('goes past %i full HSMs', async (count) => {
+    expect(await create(Array(count).fill(FULL))).toBe(count);
+  });
+
+  test('goes past an HSM that other logins have filled', async () => {
+    const shared = new KeyspanError('HsmBusy', 'the HSM is full', withKind('hsm-full-for-now'));
+    expect(await create([shared])).toBe(1);
+  });
+
+  test.each([
+    ['every HSM is full', [FULL, FULL, FULL]],
+    ['the first HSM with its keys is busy', [BUSY]],
+    ['the next HSM with its keys is busy', [FULL, BUSY]],
+  ])('is refused if %s', async (_, failures) => {
+    await expect(create(failures)).rejects.toBe(failures.at(-1));
+  });
+});
 
 describe('an operation runs', () => {
   test('on the HSM of the ENI, which the call records', async () => {

@@ -6,9 +6,11 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKF, CKK, CKM, CKO, CKU } from '../../../src/core/pkcs11.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { aesKey, P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { refused } from '../../support/refusal.js';
+import { MANY_STEPS, step } from '../../support/step.js';
 
 let fixture: P11Fixture;
 beforeAll(async () => {
@@ -82,17 +84,56 @@ describe('over the WebSocket', () => {
     await expectTogether(session, [...generated, ...others.map((made) => made['key-reference'])]);
   });
 
-  test('a full HSM refuses further keys of its logins, and other logins avoid it', async () => {
+  /** Reads all pages of a search, and checks that each has the same total. */
+  async function findAll(session: HsmSession, { verbose = false } = {}): Promise<string[]> {
+    const references: string[] = [];
+    const totals = new Set<number>();
+    for (let more = true; more;) {
+      const page = await session.find({ after: references.at(-1), limit: 500, verbose });
+      references.push(...page.keys.map((found) => found['key-reference']));
+      totals.add(page.total);
+      more = page.more;
+    }
+    expect([...totals]).toEqual([references.length]);
+    return references;
+  }
+
+  test("further keys go to the next HSM when a login's HSM is full", MANY_STEPS, async () => {
     const session = await logIn();
-    for (let count = 1; count < LIMITS.session_keys_max; count += 1) await generate(session);
-    await expect(generatePair(session)).rejects.toEqual(refused('HsmBusy'));
-    // the refused pair has left no half behind
-    const last = await generate(session);
-    await expect(generate(session)).rejects.toEqual(refused('HsmBusy'));
-    const other = await logIn();
-    await expectTogether(other, await atOnce(6, () => generate(other)));
-    await session.deleteKey(last);
-    await generate(session);
+    await generate(session, { sessionKey: false });
+    const tokenKeys = await findAll(session);
+    const first: string[] = [];
+    const later: string[] = [];
+
+    await step('the keys stay together until the limit', async () => {
+      while (first.length < LIMITS.session_keys_max - 1) first.push(await generate(session));
+      // there is room for only one half of this pair, and that half must not stay
+      const pair = await generatePair(session);
+      later.push(pair.publicKey['key-reference'], pair.privateKey['key-reference']);
+      first.push(await generate(session));
+      await expectTogether(session, [first[0], first.at(-1)]);
+    });
+
+    await step('the next keys stay together too, as do those of another login', async () => {
+      const next = await atOnce(6, () => generate(session));
+      await expectTogether(session, [...next, later[1]]);
+      later.push(...next);
+      const other = await logIn();
+      await expectTogether(other, await atOnce(6, () => generate(other)));
+      await other.logout();
+    });
+
+    await step('each key is found and counted once', async () => {
+      const all = [...tokenKeys, ...first, ...later].sort();
+      expect(await findAll(session)).toEqual(all);
+      expect(await findAll(session, { verbose: true })).toEqual(all);
+    });
+
+    await step('a key is deleted on either HSM, which makes room on the first', async () => {
+      for (const keys of [first, later]) await session.deleteKey(keys.pop());
+      expect(await findAll(session)).toEqual([...tokenKeys, ...first, ...later].sort());
+      await expectTogether(session, [first[0], await generate(session)]);
+    });
   });
 
   test('new keys stay together after the loss of any HSM', async () => {
@@ -182,4 +223,38 @@ describe("in PKCS #11, a login's first keys can be used together", () => {
       module.C_CloseAllSessions(slot);
     }
   });
+});
+
+test('a PKCS #11 login finds and destroys its keys on two HSMs', async () => {
+  const { client, session } = await fixture.open({ offer: P11_DIALECT, pin: fixture.pin });
+  onTestFinished(() => client.close());
+  const labelled = { [CKA.LABEL]: 'one of many' };
+  const keys: number[] = [];
+  while (keys.length < LIMITS.session_keys_max + 10) {
+    keys.push(await client.create(session, aesKey(randomBytes(32), labelled)));
+  }
+  const findAll = async () => new Set(await client.find(session, template(labelled)));
+  expect(await findAll()).toEqual(new Set(keys));
+  for (const key of [keys.shift(), keys.pop()]) await client.destroy(session, key);
+  expect(await findAll()).toEqual(new Set(keys));
+});
+
+test('the client waits for room on the last HSM only if another login can make some', async () => {
+  await using daemon = await DaemonFixture.start({ hsms: 1 });
+  const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
+  const client = await daemon.client();
+  const [first, second] = await atOnce(2, () => client.session(cryptoUser));
+  const request = { spec: { type: 'aes', length: 16 }, key: { label: 'many' }, sessionKey: true };
+  for (let count = 0; count < LIMITS.session_keys_max; count += 1) await first.generateKey(request);
+  const countRefusals = async () => (await daemon.auditLog()).split('HsmBusy').length - 1;
+
+  await expect(first.generateKey(request)).rejects.toEqual(refused('HsmBusy'));
+  const once = await countRefusals();
+  await expect(first.generateKey(request, { retries: false })).rejects.toEqual(refused('HsmBusy'));
+  expect(await countRefusals()).toBe(2 * once);
+
+  const waiting = second.generateKey(request);
+  await expect.poll(countRefusals).toBeGreaterThan(2 * once);
+  await first.logout();
+  expect(await waiting).toHaveProperty('key-reference');
 });

@@ -18,7 +18,7 @@ export class FakeHsm {
   active = true;
   /** the HSM is supposed to become active, and has not failed to start */
   isExpected = false;
-  failure: ErrorCode | undefined;
+  failure: ErrorCode | KeyspanError | undefined;
   loginFailure: ErrorCode | undefined;
   result: object = { data: new Uint8Array(1) };
   /** the HSM has closed the login */
@@ -54,7 +54,7 @@ export class FakeHsm {
   async #answer(operation: string): Promise<object> {
     this.asked.push(operation);
     const failure = operation === 'login' ? this.loginFailure : this.failure;
-    if (failure) throw new KeyspanError(failure);
+    if (failure) throw typeof failure === 'string' ? new KeyspanError(failure) : failure;
     if (operation === 'login') this.ended = false;
     else if (this.ended) throw new KeyspanError('HsmNotLoggedIn');
     return operation === 'login' ? { session: 7 } : this.result;

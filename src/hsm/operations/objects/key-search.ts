@@ -109,7 +109,13 @@ export function findKeys(
   const found = sortAfter([...onToken, ...inSession], after);
   const keys = found.map((key) => (isBrief ? summarizeKey(key) : toKeyInfo(key)));
   const { items, more } = takePage(keys, limit);
-  return { keys: items, total: count + inSession.length, more };
+  const sessionTotal = inSession.length;
+  return {
+    keys: items,
+    total: count + sessionTotal,
+    ...(sessionTotal > 0 && { sessionTotal }),
+    more,
+  };
 }
 
 const summarizeKey = ({ record, object }: FoundKey): KeySummary => ({
