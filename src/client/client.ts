@@ -9,12 +9,8 @@ import { resolveEndpoints } from './address-lookup.js';
 import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
 import { listServerUrls, requireOneRegion } from './aws-sdk/destination.js';
 import { toCallerError } from './calls/call-errors.js';
-import {
-  createRequest,
-  joinSignals,
-  type Invocation,
-  type RequestDefaults,
-} from './calls/new-request.js';
+import { createRequest, type Invocation, type RequestDefaults } from './calls/new-request.js';
+import { joinSignals } from './calls/signals.js';
 import type { ConnectionEvents, EventData } from './events.js';
 import { Connection, isFatal, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
@@ -199,7 +195,12 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
    * Closes the client, so that new requests fail. Pending requests fail too, unless you set
    * `drain`. The client then waits until each is answered or has timed out.
    */
-  async close(options?: { readonly drain?: boolean }): Promise<void> {
+  close(options?: { readonly drain?: boolean }): Promise<void>;
+  /** The form without options can be passed as a callback. */
+  close(): Promise<void>;
+  // The default keeps `close.length` at 0. Mocha and Jest would pass a declared parameter a `done`
+  // callback, and wait for it.
+  async close(options: { readonly drain?: boolean } | null = null): Promise<void> {
     if (options?.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();

@@ -21,6 +21,13 @@ export interface ClusterEvents {
   readonly endpoints: { readonly Endpoints: readonly string[] };
 }
 
+type Fields = Readonly<Record<string, unknown>>;
+type KnownEvents = { readonly [Name in keyof ClusterEvents]: Fields & ClusterEvents[Name] };
+
+/** Unlike a conditional type, this table lets a fake of `subscribe` pass any data to a listener. */
+interface EventsByName extends KnownEvents {
+  readonly [name: string]: Fields;
+}
+
 /** The data of the events with these names. A newer daemon may add fields. */
-export type EventData<Name extends string> = Readonly<Record<string, unknown>> &
-  (Name extends keyof ClusterEvents ? ClusterEvents[Name] : unknown);
+export type EventData<Name extends string> = EventsByName[Name];

@@ -54,14 +54,26 @@ type Method<Request, Response> = object extends Request
   ? (request?: Request, options?: CallOptions) => Promise<Response>
   : (request: Request, options?: CallOptions) => Promise<Response>;
 
+/**
+ * A caller may pass a number or a `Date`. Unlike `number | Date`, this type lets a fake of the
+ * method treat the value as a number, because TypeScript ignores a branch of `any` there.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any
+type Timestamp<Given> = Given & (Given extends Date ? any : number);
+
 /** `ValidTo`, the only timestamp in a request, can also be a `Date`. */
-type WithDates<Request> = {
-  [K in keyof Request]: K extends 'ValidTo' ? Request[K] | Date : Request[K];
-};
+type ImportKeyMaterial = <Given = number>(
+  request: Omit<KmsRequest<'ImportKeyMaterial'>, 'ValidTo'> & {
+    readonly ValidTo?: Timestamp<Given> | undefined;
+  },
+  options?: CallOptions,
+) => Promise<KmsResponse<'ImportKeyMaterial'>>;
 
 /** The methods of all actions, with AWS's parameters and results. */
 type Methods = {
-  readonly [A in KmsAction as Uncapitalize<A>]: Method<WithDates<KmsRequest<A>>, KmsResponse<A>>;
+  readonly [A in KmsAction as Uncapitalize<A>]: A extends 'ImportKeyMaterial'
+    ? ImportKeyMaterial
+    : Method<KmsRequest<A>, KmsResponse<A>>;
 };
 
 /** A method that takes one value instead of AWS's parameters. */

@@ -1,4 +1,5 @@
 import { signingHeaders, type Credentials } from '../protocol/aws/signing.js';
+import { keepAsThrown } from './calls/call-errors.js';
 
 /**
  * An access key, or a function that returns one, such as a credential provider of AWS's SDK. The
@@ -25,7 +26,16 @@ export async function signUpgrade(
 ): Promise<Record<string, string>> {
   const url = new URL(endpoint);
   const request = { method: 'GET', target: url.pathname + url.search, host: url.host };
-  const credentials = typeof source === 'function' ? await source() : source;
+  const credentials = await readCredentials(source);
   const region = parseRegion(url);
   return signingHeaders(request, { credentials, region, service: 'kms', nowMs: Date.now() });
+}
+
+async function readCredentials(source: CredentialSource): Promise<Credentials> {
+  try {
+    return typeof source === 'function' ? await source() : source;
+  } catch (error) {
+    keepAsThrown(error);
+    throw error;
+  }
 }

@@ -86,6 +86,48 @@ const PROGRAMS = {
     await client.subscribe(['hsm'], (_, { state }) => state.toFixed());
     client.on('reconnect', ({ reason }) => reason);
   `,
+  // fakes and callbacks, which break if a method's parameter gets a wider type
+  fakes: `import type { KeyspanClient, KmsActions, KmsRequest, ServiceError } from 'keyspan';
+    declare const client: KeyspanClient, request: KmsRequest<'ImportKeyMaterial'>;
+    type Importer = Pick<KmsActions, 'importKeyMaterial'>;
+    const expiries: (number | undefined)[] = [];
+    const inferred: Importer = {
+      importKeyMaterial(given) {
+        expiries.push(given.ValidTo);
+        return client.kms.importKeyMaterial(given);
+      },
+    };
+    const annotated: Importer = {
+      importKeyMaterial: (given: typeof request) => client.kms.importKeyMaterial(given),
+    };
+    declare const recorded: Parameters<KmsActions['importKeyMaterial']>[0];
+    expiries.push(recorded.ValidTo);
+    declare const either: number | Date | undefined;
+    await client.kms.importKeyMaterial({ ...request, ValidTo: either });
+    await client.kms.importKeyMaterial({ ...request, ValidTo: 'tomorrow' });
+    const close = client.close.bind(client);
+    await Promise.resolve('done').then(close);
+    await close({ drain: true });
+    await close({ drain: 'yes' });
+    const closers: Pick<KeyspanClient, 'close'>[] = [
+      { close: async () => undefined },
+      { close: async (options?: { drain?: boolean }) => void options },
+    ];
+    const error: ServiceError = { name: 'ServiceError', code: 'DisabledException', message: '' };
+    type Listener = (event: string, data: Readonly<Record<string, unknown>>) => void;
+    const listeners: Listener[] = [];
+    const subscribers: Pick<KeyspanClient, 'subscribe'>[] = [
+      { subscribe: (names: readonly string[], hear: Listener) => client.subscribe(names, hear) },
+      {
+        subscribe(names, listener) {
+          listeners.push(listener);
+          listener('hsm', { state: 'KILLED' });
+          return client.subscribe(names, listener);
+        },
+      },
+    ];
+    console.log(inferred, annotated, closers, error, subscribers);
+  `,
   // the shorthand calls and the named types
   forms: `import {
       decryptStream, encryptStream, KeyspanClient, ServiceError,
@@ -155,6 +197,7 @@ test('the type declarations reject incorrect code and accept correct code', () =
     actions: ['12', '13', '14', '15'],
     clusters: ['8', '9'],
     events: ['9', '10'],
+    fakes: ['18', '22'],
     forms: [],
     elsewhere: [],
   });

@@ -9,10 +9,11 @@ import {
   JSON_CONTENT_TYPE,
 } from '../../protocol/aws-json-responses.js';
 import { isMutating } from '../../protocol/aws/kms.js';
+import { toStandardSignal } from '../calls/signals.js';
 import type { CallOptions, SdkAnswer } from '../requests.js';
 import { ServiceError } from '../service-error.js';
 import { readKmsAction, requireDestination, type Destination } from './request-checks.js';
-import type { LegacySignal, SdkRequest, SdkResponse, SdkSendOptions } from './sdk-types.js';
+import type { SdkRequest, SdkResponse, SdkSendOptions } from './sdk-types.js';
 
 export interface SdkTransport extends Destination {
   call(action: string, params: object, options: CallOptions): Promise<SdkAnswer>;
@@ -70,12 +71,3 @@ function toErrorResponse(error: unknown): SdkResponse {
 /** Applications and the SDK's retries recognize it by its name. */
 const toAbortError = (cause: unknown): Error =>
   Object.assign(new Error('Request aborted', { cause }), { name: 'AbortError' });
-
-function toStandardSignal(signal: AbortSignal | LegacySignal): AbortSignal {
-  if ('addEventListener' in signal) return signal;
-  const controller = new AbortController();
-  if (signal.aborted) controller.abort();
-  // eslint-disable-next-line unicorn/prefer-add-event-listener -- this signal has no such method
-  signal.onabort = () => controller.abort();
-  return controller.signal;
-}

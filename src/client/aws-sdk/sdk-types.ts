@@ -1,4 +1,5 @@
 // The parts of the SDK's interfaces that we use. Keyspan does not depend on the SDK's own types.
+import type { LegacySignal } from '../calls/signals.js';
 
 export interface SdkRequest {
   readonly protocol: string;
@@ -12,12 +13,6 @@ export interface SdkResponse {
   readonly statusCode: number;
   readonly headers: Record<string, string>;
   readonly body: Uint8Array;
-}
-
-/** The signal of the SDK's own AbortController, which is older than the standard one. */
-export interface LegacySignal {
-  readonly aborted: boolean;
-  onabort: (() => void) | null;
 }
 
 export interface SdkSendOptions {

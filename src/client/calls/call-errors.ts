@@ -2,6 +2,13 @@ import { KeyspanError } from '../../core/errors.js';
 import { attachDetail } from '../../core/errors/detail.js';
 import { ServiceError } from '../service-error.js';
 
+const applicationErrors = new WeakSet<Error>();
+
+/** Marks an error that the application's own code has thrown, so that it gets that very object. */
+export function keepAsThrown(error: unknown): void {
+  if (error instanceof Error) applicationErrors.add(error);
+}
+
 /**
  * Creates a call's error again, so that its stack leads to the code that awaits the call, and its
  * text shows the code. Call it from a handler of the call's promise, where V8 knows that code. The
@@ -9,6 +16,7 @@ import { ServiceError } from '../service-error.js';
  */
 export function toCallerError(error: unknown): unknown {
   if (!(error instanceof ServiceError || error instanceof KeyspanError)) return error;
+  if (applicationErrors.has(error)) return error;
   const { name, code, message, cause } = error;
   const copy =
     error instanceof ServiceError

@@ -46,7 +46,3 @@ export function createRequest<Via>(
     refusal: undefined,
   };
 }
-
-/** Either of a call's signals cancels it. */
-export const joinSignals = ({ signal, abortSignal }: CallOptions): AbortSignal | undefined =>
-  signal && abortSignal ? AbortSignal.any([signal, abortSignal]) : (signal ?? abortSignal);

@@ -1,7 +1,8 @@
+import { deepStrictEqual } from 'node:assert';
 import { once } from 'node:events';
 import { inspect } from 'node:util';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { KeyspanClient, ServiceError } from '../../../src/client/client.js';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { KeyspanClient, KeyspanError, ServiceError } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { makeTlsFiles } from '../../support/cryptography/tls-files.js';
 import { echo, FakeEni, type Arrival, type Behaviour } from '../../support/daemon/fake-daemon.js';
@@ -39,6 +40,38 @@ test.each([
   expect(error.stack).toContain(text);
   expect(error.stack).toMatch(/loadOrders .*calls\.test\.ts/);
   expect(inspect(error)).toContain(requestId);
+});
+
+test('a refusal equals an error with its code and message, and still shows its id', async () => {
+  const [code, message, requestId] = ['DisabledException', 'It is disabled.', 'the-request'];
+  const { client } = await connect([
+    ({ send, request: { id } }) => send({ id, error: { code, message }, requestId }),
+  ]);
+  const expected = new ServiceError(code, message);
+  await expect(client.kms.listKeys()).rejects.toThrow(expected);
+  const error = await client.kms.listKeys().catch((caught) => caught);
+  expect(error).toStrictEqual(expected);
+  deepStrictEqual(error, expected);
+
+  expect(JSON.stringify(error)).toBe(JSON.stringify({ name: 'ServiceError', code, requestId }));
+  expect(JSON.stringify(expected)).toBe(JSON.stringify({ name: 'ServiceError', code }));
+  expect(inspect({ nested: error })).toContain(`requestId: '${requestId}'`);
+  expect(inspect(error)).toContain(error.stack);
+  expect(inspect(expected)).not.toContain('requestId');
+});
+
+class ProviderError extends ServiceError {}
+
+test.each([
+  new ProviderError('ExpiredToken', 'Log in again.'),
+  new ServiceError('AccessDenied', 'The role cannot be assumed.'),
+  new KeyspanError('KeyspanConfig'),
+  new RangeError('There is no such profile.'),
+])("a credentials provider's $name reaches the caller as it was thrown", async (thrown) => {
+  const { endpoints } = await connect([echo]);
+  const credentials = () => Promise.reject(thrown);
+  const options = { endpoints, ca: files.ca, credentials, connectTimeoutMs: 1 };
+  await expect(KeyspanClient.connect(options)).rejects.toBe(thrown);
 });
 
 test('a call that expires in the queue says that it was not sent', async () => {
@@ -83,6 +116,66 @@ test.each([
   controller.abort();
   await expect(call).rejects.toBe(controller.signal.reason);
 });
+
+/** Each function returns a signal without some of the standard methods, and a way to abort it. */
+const LEGACY_SIGNALS = {
+  "the SDK's own signal"() {
+    const abortSignal = { aborted: false, onabort: null };
+    const abort = () => Object.assign(abortSignal, { aborted: true }).onabort?.();
+    return { abortSignal, abort };
+  },
+  "a polyfill's signal"() {
+    const abortSignal = Object.assign(new EventTarget(), { aborted: false });
+    const abort = () =>
+      Object.assign(abortSignal, { aborted: true }).dispatchEvent(new Event('abort'));
+    return { abortSignal, abort };
+  },
+};
+
+describe.each(Object.entries(LEGACY_SIGNALS))('as abortSignal, %s', (_, createSignal) => {
+  test('lets a call succeed, also beside a signal', async () => {
+    const { client } = await connect([echo]);
+    const { abortSignal } = createSignal();
+    for (const options of [
+      { abortSignal },
+      { abortSignal, signal: new AbortController().signal },
+    ]) {
+      expect(await client.call('ListKeys', {}, options)).toHaveProperty('result');
+    }
+  });
+
+  test('cancels all its calls, and later ones', async () => {
+    const { client } = await connect([ignore]);
+    const { abortSignal, abort } = createSignal();
+    const call = () => client.call('ListKeys', {}, { abortSignal }).catch(({ name }) => name);
+    const pending = [call(), call()];
+    abort();
+    expect(await Promise.all([...pending, call()])).toEqual(Array(3).fill('AbortError'));
+  });
+});
+
+test("an abortSignal keeps the application's handler, and may be frozen", async () => {
+  const { client } = await connect([echo]);
+  const onabort = vi.fn();
+  const abortSignal = { aborted: false, onabort };
+  await client.call('ListKeys', {}, { abortSignal });
+  abortSignal.onabort('the event');
+  expect(onabort.mock.calls).toEqual([['the event']]);
+  await client.call('ListKeys', {}, { abortSignal: Object.freeze({ aborted: false }) });
+});
+
+test.each([undefined, null, 'a result', () => undefined])(
+  'a bound close declares no parameter, and ignores the argument %s',
+  async (argument) => {
+    const { client } = await connect([ignore]);
+    const pending = client.call('ListKeys').catch(({ code }) => code);
+    const close = client.close.bind(client);
+    // Mocha and Jest wait for a callback if a hook declares a parameter
+    expect(close).toHaveLength(0);
+    await close(argument);
+    expect(await pending).toBe('KeyspanConnection');
+  },
+);
 
 test('a failover is reported, and closing is not', async () => {
   const { client, enis, endpoints } = await connect([echo, echo]);
