@@ -545,11 +545,15 @@ print_signing_command() {
 # OpenSSL's default is 30 days. The hour allows for the time since the certificate was signed.
 check_lifetime() {
   local later=$(($(date +%s) + 90 * 86400 - 3600))
+  local problem="$CLUSTER.crt or one of its CAs expires within 90 days, and a cluster's certificate cannot be renewed."
   [[ ${ALLOW_SHORT_CERTIFICATE:-} != yes ]] || return 0
-  openssl verify -attime "$later" -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null 2>&1 ||
-    fail "$CLUSTER.crt or one of its CAs expires within 90 days, and a cluster's certificate cannot be renewed." \
-      'Sign the CSR again with a CA that lasts, and repeat the stage:' "$(print_signing_command)" \
-      'To initialize the cluster anyway, set ALLOW_SHORT_CERTIFICATE=yes.'
+  if openssl verify -attime "$later" -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null 2>&1; then return; fi
+  if [[ -z ${ALLOW_SHORT_CERTIFICATE:-} ]] && is_rehearsal; then
+    echo "Warning: $problem On AWS, the stage would stop here." >&2
+    return
+  fi
+  fail "$problem" 'Sign the CSR again with a CA that lasts, and repeat the stage:' "$(print_signing_command)" \
+    'To initialize the cluster anyway, set ALLOW_SHORT_CERTIFICATE=yes.'
 }
 check_chain_length() {
   local length problem
@@ -1023,7 +1027,23 @@ delete_cluster() {
   done
   aws cloudhsmv2 delete-cluster --cluster-id "$CLUSTER" > /dev/null
 }
+# `retire` writes the new cluster's id to cluster-id, so a script that reads CLUSTER from there repeats it with that id.
+# In that case, this sets CLUSTER to the cluster that has already been deleted. It never selects one that still exists.
+recall_retired() {
+  local file
+  if [[ -z ${CLUSTER:-} || ${NEW_CLUSTER:-$CLUSTER} != "$CLUSTER" ]]; then return; fi
+  if [[ -z ${NEW_CLUSTER:-} && -f replacement-of-$CLUSTER ]]; then return; fi
+  for file in retiring-cluster-*; do
+    if grep -qsxF "$CLUSTER" "$file" && on "${file#retiring-}" read_cluster && on "${file#retiring-}" is_gone; then
+      NEW_CLUSTER=$CLUSTER
+      CLUSTER=${file#retiring-}
+      echo "$NEW_CLUSTER has replaced $CLUSTER, and stays."
+      return
+    fi
+  done
+}
 stage_retire() {
+  recall_retired
   need_both_clusters
   [[ $(field .State) != null || -f retiring-$CLUSTER ]] || fail "There is no cluster $CLUSTER in $AWS_REGION."
   if ! is_gone && [[ $(field .State) != DELETE_IN_PROGRESS ]]; then delete_cluster; fi

@@ -111,6 +111,7 @@ interrupt delete-hsm retire
 interrupt delete-hsm retire
 observe 'retire' retire
 observe 'retire again' retire
+CLUSTER=$NEW observe 'retire with the id from cluster-id' retire
 
 # Loses the material of one KMS key, as the tutorial on prototyping does, and two other keys.
 keyspan key-store disconnect shop

@@ -92,6 +92,7 @@ test('after mistakes and interruptions, nothing is created twice or lost', async
     'retire killed at delete-hsm: 137 delete-hsm',
     'retire: 0 delete-cluster',
     'retire again: 0',
+    'retire with the id from cluster-id: 0',
     'store with a password that KMS lacks: 2 connect-custom-key-store',
     'store repeated: 0 ' +
       'disconnect-custom-key-store update-custom-key-store connect-custom-key-store',

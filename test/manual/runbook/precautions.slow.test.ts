@@ -33,9 +33,10 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
   );
   await step('a certificate must last for 90 days', async () => {
     const error = 'CloudHsmInvalidRequestException';
-    await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 2 });
+    await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 3 });
     for (const [days, ALLOW_SHORT_CERTIFICATE, text] of [
       ['89', 'no', 'set ALLOW_SHORT_CERTIFICATE=yes'],
+      ['89', '', 'On AWS, the stage would stop here'],
       ['89', 'yes', error],
       ['90', 'no', error],
     ] as const) {
