@@ -36,4 +36,8 @@ test('deleting a crypto-user warns that shares and votes pass to a later user', 
   const { stdout, stderr } = await real.run('user delete bob --yes');
   expect(stderr).toMatch(/^Warning: .* bob .*shares and quorum votes/);
   expect(stdout).not.toContain('Warning');
+
+  // a script may parse both streams together
+  await real.run('user create carol', 'carols-password');
+  expect((await real.run('user delete carol --yes --json')).stderr).toBe('');
 });
