@@ -1,6 +1,8 @@
 // The environment and the descriptors that the command starts with.
 import { spawn, type ChildProcess, type IOType } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { delimiter, dirname } from 'node:path';
+import { readVariable } from '../../core/processes/environment.js';
 import { environmentWith } from '../../installation/child.js';
 import { installTemporaryClient } from '../../cloudhsm-client/temporary-client.js';
 import {
@@ -14,6 +16,7 @@ import type { EphemeralInstallation } from '../../installation/ephemeral-install
 import type { JoinedInstallation } from '../../installation/joining.js';
 import { describeToInnerRuns } from '../../installation/nested-runs/outer-commands.js';
 import type { PreparedCommand } from './prepared-command.js';
+import { findProgram } from './program-search.js';
 import { unlessInterrupted } from './signals.js';
 
 export type Installation = EphemeralInstallation | JoinedInstallation;
@@ -59,7 +62,7 @@ export async function prepareLaunch(
     if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
   }
   // the new PATH may start with Keyspan's softhsm2-util
-  const program = argv0 === 'softhsm2-util' ? argv0 : path;
+  const program = argv0 === 'softhsm2-util' ? argv0 : leaveOtherClient({ argv0, path }, env);
   return (options, variables) =>
     spawn(program, args, {
       ...options,
@@ -67,6 +70,18 @@ export async function prepareLaunch(
       argv0,
       env: { ...env, ...defeatGoCache(env), ...variables },
     });
+}
+
+/**
+ * Searches again for a tool of another home's client, which is no longer on the command's PATH.
+ * @throws CommandNotFound
+ */
+function leaveOtherClient(
+  { argv0 = '', path }: { argv0: string | undefined; path: string },
+  { PATH }: NodeJS.ProcessEnv,
+): string {
+  const isOn = (searchPath = ''): boolean => searchPath.split(delimiter).includes(dirname(path));
+  return isOn(readVariable('PATH')) && !isOn(PATH) ? findProgram(argv0, PATH) : path;
 }
 
 /** The entries of `stdio` from 3 on, which give each inherited descriptor its own number. */

@@ -9,8 +9,8 @@ import { CommandNotFound, NOT_EXECUTABLE, NOT_FOUND } from './exit-status.js';
  * searched.
  * @throws CommandNotFound
  */
-export function findProgram(program: string): string {
-  const folders = (readVariable('PATH') ?? '/usr/bin:/bin').split(delimiter);
+export function findProgram(program: string, searchPath = readVariable('PATH')): string {
+  const folders = (searchPath ?? '/usr/bin:/bin').split(delimiter);
   const isPath = program.includes('/');
   const places = isPath ? [program] : folders.map((folder) => resolve(folder, program));
   const files = places.filter((path) => mayBeFile(path, { ifDenied: isPath }));
