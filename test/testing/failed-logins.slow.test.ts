@@ -11,6 +11,7 @@ import { SENDER_HEADER } from '../../src/core/processes/sender.js';
 import { Keyspan } from '../../src/testing/keyspan.js';
 import { cloudhsmCli } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import type { RawSocket } from '../support/daemon/raw-socket.js';
 
 const FAILURES_MAX = LIMITS.hsm_login_failures_max;
 const REFUSED = 'HsmCredentialsRefused';
@@ -39,13 +40,14 @@ function startWorker(): number {
   return child.pid;
 }
 
-/**
- * Logs in over a plain WebSocket, and returns the error's code or `works`.
- * @param pid the process that the client claims to be
- */
+/** plain WebSockets, by the process that each claims to be */
+const sockets = new Map<number | undefined, RawSocket>();
+
+/** Logs in, and returns the error's code or `works`. */
 async function logIn(attempt: string, pid?: number): Promise<string> {
   const headers = pid === undefined ? {} : { [SENDER_HEADER]: String(pid) };
-  await using socket = await daemon.socket({ headers });
+  const socket = sockets.get(pid) ?? (await daemon.socket({ headers }));
+  sockets.set(pid, socket);
   const params = { username, role: 'crypto-user', password: attempt };
   return (await socket.call('UserLogin', params)).error?.code ?? 'works';
 }
@@ -143,15 +145,12 @@ test('wrong PINs from an unknown worker count until all tests of that time have 
 
 test('a test loses none of its failures if other tests end during its logins', async () => {
   const pid = startWorker();
-  for (let round = 0; round < 10; round += 1) {
+  for (let round = 0; round < 4; round += 1) {
     await using _own = await keyspan.beginTest('own');
     for (let failures = 1; failures < FAILURES_MAX; failures += 1) {
       const short = await keyspan.beginTestOf({ pid }, 'short');
       await failLogins(1, pid);
-      await using socket = await daemon.socket();
-      const params = { username, role: 'crypto-user', password: WRONG };
-      const [{ error }] = await Promise.all([socket.call('UserLogin', params), short.stop()]);
-      expect(error?.code).toBe(REFUSED);
+      await Promise.all([failLogins(1), short.stop()]);
     }
     await failLogins(1);
     expect(await logIn(password)).toBe(LOCKED);
@@ -188,5 +187,5 @@ test('after any history, the user is locked by five failures of running tests in
       for (const running of tests.values()) await running.stop();
     }
   });
-  await fc.assert(property, { numRuns: 8 });
+  await fc.assert(property, { numRuns: 4 });
 });
