@@ -31,7 +31,7 @@ import {
 } from './requests.js';
 import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
-import { Subscriptions, type EventListener } from './subscriptions.js';
+import { Subscriptions } from './subscriptions.js';
 import { readTlsOptions } from './tls-options.js';
 import { completeOptions, type ClientOptions, type EnvironmentOptions } from './connect-options.js';
 import { isClusterId } from '../core/ids.js';
@@ -188,18 +188,15 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     events: readonly Name[],
     listener: (event: string, data: EventData<Name>) => void,
   ): Promise<AsyncDisposable> {
-    return await this.#subscriptions.add(events, listener as EventListener);
+    return await this.#subscriptions.add(events, listener);
   }
 
-  /**
-   * Closes the client, so that new requests fail. Pending requests fail too, unless you set
-   * `drain`. The client then waits until each is answered or has timed out.
-   */
-  close(options?: { readonly drain?: boolean }): Promise<void>;
-  /** The form without options can be passed as a callback. */
+  /** Closes the client, so that new and pending requests fail. */
   close(): Promise<void>;
-  // The default keeps `close.length` at 0. Mocha and Jest would pass a declared parameter a `done`
-  // callback, and wait for it.
+  /** With `drain`, the client first waits until each pending request is answered or times out. */
+  close(options?: { readonly drain?: boolean }): Promise<void>;
+  // Both the first overload and this default let `close` be a callback. The default keeps
+  // `close.length` at 0, or else Mocha and Jest would pass a `done` callback, and wait for it.
   async close(options: { readonly drain?: boolean } | null = null): Promise<void> {
     if (options?.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
     if (this.#closing.signal.aborted) return;

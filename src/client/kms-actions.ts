@@ -59,7 +59,7 @@ type Method<Request, Response> = object extends Request
  * method treat the value as a number, because TypeScript ignores a branch of `any` there.
  */
 // oxlint-disable-next-line typescript/no-explicit-any
-type Timestamp<Given> = Given & (Given extends Date ? any : number);
+type Timestamp<Given> = number | (Given & (Given extends Date ? any : number));
 
 /** `ValidTo`, the only timestamp in a request, can also be a `Date`. */
 type ImportKeyMaterial = <Given = number>(

@@ -1,5 +1,5 @@
-import { inspect } from 'node:util';
 import type { ErrorDetail } from '../core/errors/detail.js';
+import { defineRequestId, setRequestId } from './calls/request-id.js';
 
 /**
  * An error response from the service. `code` is the error's name, such as `AccessDeniedException`.
@@ -10,7 +10,7 @@ export class ServiceError extends Error {
   readonly code: string;
   /**
    * the request's id in the audit log; absent if the service refused before it assigned one. It is
-   * not enumerable, so errors with the same code and message are equal
+   * not an own property, so errors with the same code and message are equal
    */
   declare readonly requestId?: string;
   /**
@@ -22,36 +22,11 @@ export class ServiceError extends Error {
   constructor(code: string, message: string, requestId?: string) {
     super(message);
     this.code = code;
-    if (requestId === undefined) return;
-    const property = { value: requestId, configurable: true, writable: true };
-    Object.defineProperty(this, 'requestId', property);
+    if (requestId !== undefined) setRequestId(this, requestId);
   }
 }
 
-/** Adds the request's id to what `JSON.stringify` writes. */
-function toJSON(this: ServiceError): object {
-  const { requestId } = this;
-  return { ...(this as object), ...(requestId !== undefined && { requestId }) };
-}
-
-/** Adds the request's id to what `console.log` prints, by returning a copy that lists it. */
-function toInspected(this: ServiceError): Error {
-  const { requestId, stack } = this;
-  if (requestId === undefined) return this;
-  return Object.create(Object.getPrototypeOf(this) as object, {
-    ...Object.getOwnPropertyDescriptors(this),
-    // newer versions of Node.js have a getter here, which works only on the original
-    stack: { value: stack },
-    requestId: { value: requestId, enumerable: true },
-    [inspect.custom]: { value: undefined },
-  }) as Error;
-}
-
-// as methods of the class, these would become part of its type, and typed fakes would lack them
-Object.defineProperties(ServiceError.prototype, {
-  toJSON: { value: toJSON, configurable: true, writable: true },
-  [inspect.custom]: { value: toInspected, configurable: true, writable: true },
-});
+defineRequestId(ServiceError.prototype);
 
 /**
  * A server's HTTP response in place of a WebSocket.

@@ -102,12 +102,13 @@ const PROGRAMS = {
     };
     declare const recorded: Parameters<KmsActions['importKeyMaterial']>[0];
     expiries.push(recorded.ValidTo);
-    declare const either: number | Date | undefined;
+    declare const either: number | Date;
     await client.kms.importKeyMaterial({ ...request, ValidTo: either });
     await client.kms.importKeyMaterial({ ...request, ValidTo: 'tomorrow' });
     const close = client.close.bind(client);
     await Promise.resolve('done').then(close);
-    await close({ drain: true });
+    await Promise.resolve().then(close);
+    await close({ drain: true } satisfies Parameters<typeof close>[0]);
     await close({ drain: 'yes' });
     const closers: Pick<KeyspanClient, 'close'>[] = [
       { close: async () => undefined },
@@ -197,7 +198,7 @@ test('the type declarations reject incorrect code and accept correct code', () =
     actions: ['12', '13', '14', '15'],
     clusters: ['8', '9'],
     events: ['9', '10'],
-    fakes: ['18', '22'],
+    fakes: ['18', '23'],
     forms: [],
     elsewhere: [],
   });

@@ -8,7 +8,8 @@ export interface LegacySignal {
 }
 
 /** Many calls may share a signal, which then needs only one listener. */
-const standardSignals = new WeakMap<LegacySignal, AbortSignal>();
+const controllers = new WeakMap<LegacySignal, AbortController>();
+const ownHandlers = new WeakSet<object>();
 
 /** Either of a call's signals cancels it. */
 export function joinSignals({ signal, abortSignal }: CallOptions): AbortSignal | undefined {
@@ -18,26 +19,28 @@ export function joinSignals({ signal, abortSignal }: CallOptions): AbortSignal |
 
 export function toStandardSignal(signal: AbortSignal | LegacySignal): AbortSignal {
   if ('throwIfAborted' in signal) return signal;
-  const standard = standardSignals.get(signal) ?? follow(signal);
-  standardSignals.set(signal, standard);
-  return standard;
-}
-
-function follow(signal: LegacySignal): AbortSignal {
-  const controller = new AbortController();
-  const abort = (): void => controller.abort();
-  if (signal.aborted) abort();
-  else if (signal.addEventListener) signal.addEventListener('abort', abort);
-  else addHandler(signal, abort);
+  const controller = controllers.get(signal) ?? createController(signal);
+  if (signal.aborted) controller.abort();
+  else if (!signal.addEventListener) ensureHandler(signal, controller);
   return controller.signal;
 }
 
-/** Keeps the application's own handler. */
-function addHandler(signal: LegacySignal, handler: () => void): void {
+function createController(signal: LegacySignal): AbortController {
+  const controller = new AbortController();
+  controllers.set(signal, controller);
+  signal.addEventListener?.('abort', () => controller.abort());
+  return controller;
+}
+
+/** Keeps the signal's present handler. Each call needs this, because the SDK replaces ours. */
+function ensureHandler(signal: LegacySignal, controller: AbortController): void {
   const earlier = signal.onabort;
-  // unlike an assignment, this does not throw for a frozen object, which cannot abort anyway
-  Reflect.set(signal, 'onabort', (...args: []) => {
-    handler();
+  if (earlier && ownHandlers.has(earlier)) return;
+  const handler = (...args: []): void => {
+    controller.abort();
     earlier?.apply(signal, args);
-  });
+  };
+  ownHandlers.add(handler);
+  // unlike an assignment, this does not throw for a frozen object, which cannot abort anyway
+  Reflect.set(signal, 'onabort', handler);
 }

@@ -1,6 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { once } from 'node:events';
 import { inspect } from 'node:util';
+import { stdSerializers } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KeyspanClient, KeyspanError, ServiceError } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -58,6 +59,20 @@ test('a refusal equals an error with its code and message, and still shows its i
   expect(inspect({ nested: error })).toContain(`requestId: '${requestId}'`);
   expect(inspect(error)).toContain(error.stack);
   expect(inspect(expected)).not.toContain('requestId');
+});
+
+test("the usual ways of logging an error show a refusal's message and id", () => {
+  const error = new ServiceError('DisabledException', 'It is disabled.', 'the-request');
+  const logged = { message: 'It is disabled.', requestId: 'the-request' };
+  const replacer = (_: string, value: unknown) =>
+    value instanceof Error ? { message: value.message, requestId: value.requestId } : value;
+  expect(JSON.parse(JSON.stringify(error, replacer))).toMatchObject(logged);
+  expect(JSON.parse(JSON.stringify(error, ['message', 'requestId']))).toEqual(logged);
+  expect(stdSerializers.err(error)).toMatchObject(logged);
+  expect({ ...error.toJSON() }).toMatchObject(logged);
+
+  Object.assign(error, { job: { error } });
+  expect(inspect(error, { depth: null })).toContain('[Circular');
 });
 
 class ProviderError extends ServiceError {}
@@ -153,6 +168,21 @@ describe.each(Object.entries(LEGACY_SIGNALS))('as abortSignal, %s', (_, createSi
     expect(await Promise.all([...pending, call()])).toEqual(Array(3).fill('AbortError'));
   });
 });
+
+test.each([true, false])(
+  'an abortSignal still works after the SDK has replaced its handler (aborted first: %s)',
+  async (isAbortedFirst) => {
+    const { client } = await connect([ignore]);
+    const { abortSignal, abort } = LEGACY_SIGNALS["the SDK's own signal"]();
+    const call = () => client.call('ListKeys', {}, { abortSignal }).catch(({ name }) => name);
+    void call();
+    Object.assign(abortSignal, { onabort: () => undefined });
+    if (isAbortedFirst) abort();
+    const outcome = call();
+    if (!isAbortedFirst) abort();
+    expect(await outcome).toBe('AbortError');
+  },
+);
 
 test("an abortSignal keeps the application's handler, and may be frozen", async () => {
   const { client } = await connect([echo]);
