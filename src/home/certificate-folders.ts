@@ -1,5 +1,6 @@
 // A home keeps a client certificate for each access key of `--as` and of a test's own account.
-import { readdirSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
@@ -9,7 +10,8 @@ export const PRIVATE_KEY_FILE = 'client.key';
 
 /** A folder has the name of its access key. A draft has six more characters. */
 const ROLE_FOLDER = /^AKIAKEYSPAN\d{12}\w+(-[A-Za-z0-9]{6})?$/;
-const ACCOUNT_FOLDER = /^AKIA[A-Z2-7]{16}(-[A-Za-z0-9]{6})?$/;
+const ACCOUNT_FOLDER = /^AKIA[A-Z2-7]{16}$/;
+const ACCOUNT_DRAFT = /^AKIA[A-Z2-7]{16}-[A-Za-z0-9]{6}$/;
 
 export const locateCertificateFolder = (home: Home, accessKeyId: string): string =>
   join(home.secrets, accessKeyId);
@@ -21,8 +23,19 @@ export const locateCertificateFolder = (home: Home, accessKeyId: string): string
 export function isCertificateFolder(path: string): boolean {
   const name = basename(path);
   if (ROLE_FOLDER.test(name)) return true;
-  if (!ACCOUNT_FOLDER.test(name)) return false;
-  const isOwnFile = (file: string): boolean =>
-    file === CERTIFICATE_FILE || file === PRIVATE_KEY_FILE;
-  return tryOr(() => readdirSync(path).every(isOwnFile), false);
+  // a kill may have left a draft without a whole certificate
+  if (ACCOUNT_DRAFT.test(name)) return hasOnlyOwnFiles(path);
+  return ACCOUNT_FOLDER.test(name) && hasOnlyOwnFiles(path) && isIssuedForKey(path, name);
+}
+
+function hasOnlyOwnFiles(folder: string): boolean {
+  const isOwn = (name: string): boolean => name === CERTIFICATE_FILE || name === PRIVATE_KEY_FILE;
+  return tryOr(() => readdirSync(folder).every(isOwn), false);
+}
+
+/** Keyspan names the access key in the subject of such a certificate. */
+function isIssuedForKey(folder: string, accessKeyId: string): boolean {
+  const readSubject = (): string =>
+    new X509Certificate(readFileSync(join(folder, CERTIFICATE_FILE))).subject;
+  return tryOr(readSubject, '').split('\n').includes(`OU=${accessKeyId}`);
 }

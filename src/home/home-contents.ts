@@ -31,8 +31,6 @@ const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 
 const isSecret: Names = (name, folder) =>
   SECRET.test(name) || REPLACED.test(name) || isCertificateFolder(join(folder, name));
-const isBackup: Names = (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name));
-const isObjectFolder = matching(/^[0-9a-f]{32}$/);
 
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
@@ -44,11 +42,8 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
-  ['objects', isObjectFolder],
-  ['backups', isBackup],
-  // a move away from etcd copies the shared folders to these drafts
-  ['objects.new', isObjectFolder],
-  ['backups.new', isBackup],
+  ['objects', matching(/^[0-9a-f]{32}$/)],
+  ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],
   [LOGS, (name) => LOG.test(name) && (stem(name) === 'daemon' || isHsmId(stem(name)))],
 ]);

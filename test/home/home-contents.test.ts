@@ -73,28 +73,27 @@ test("removes every file that a home's layout names", () => {
 });
 
 test.each([
-  `secrets/${ACCESS_KEY}/client.key`,
   `secrets/${ACCESS_KEY}-a1B2c3/client.crt`,
   'secrets/AKIAKEYSPAN123456789012AROAAAAAAAAAAAAAAAAAA/client.key',
   'cloudhsm-cli-history',
   'restart.lock.0123456789ab.0123456789ab',
-  'backups.new/backup-aaaaaaaaaaa.backup',
-  `objects.new/${'a'.repeat(32)}/data`,
 ])('a leftover %s does not prevent a start, and is removed', (path) => {
   const home = write([path]);
   expect(listUnrelatedEntries(home)).toEqual([]);
   expect(removeHome(home)).toEqual([]);
 });
 
-test.each([`secrets/${ACCESS_KEY}`, `secrets/${ACCESS_KEY}/credentials.csv`])(
-  "keeps the user's %s, although it has the name of an access key",
-  (path) => {
-    const home = write([path]);
-    expect(listUnrelatedEntries(home)).toEqual(['secrets']);
-    removeHome(home);
-    expect(files(home.root)).toEqual([path]);
-  },
-);
+test.each([
+  `secrets/${ACCESS_KEY}`,
+  `secrets/${ACCESS_KEY}/client.key`,
+  `secrets/${ACCESS_KEY}/client.crt`,
+  `secrets/${ACCESS_KEY}-before/credentials.csv`,
+])("keeps the user's %s, although it has the name of an access key", (path) => {
+  const home = write([path]);
+  expect(listUnrelatedEntries(home)).toEqual(['secrets']);
+  removeHome(home);
+  expect(files(home.root)).toEqual([path]);
+});
 
 test("keeps the user's files in folders that have the same names as Keyspan's", () => {
   const home = write([...FIRST_RELEASE, ...USERS]);
