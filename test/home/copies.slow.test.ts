@@ -193,7 +193,7 @@ test("a shell with the original's variables can work on a copy", MANY_STEPS, asy
     expect(stdout).toContain('KEYSPAN_HOME=');
     expect(stdout).not.toContain(at('home/public/cloudhsm'));
     const { stderr } = inShell('keyspan run --hsms 1 -- configure-cli --help');
-    expect(stderr).toContain('There is no program configure-cli on the PATH.');
+    expect(stderr).toMatch(/no program configure-cli on the PATH.* Add --cloudhsm/s);
   });
 
   await step("env removes the original's values, and keeps the user's", async () => {

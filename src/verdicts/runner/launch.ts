@@ -2,7 +2,9 @@
 import { spawn, type ChildProcess, type IOType } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { delimiter, dirname } from 'node:path';
+import { rewordError } from '../../core/errors.js';
 import { readVariable } from '../../core/processes/environment.js';
+import { line } from '../../core/text/printable-text.js';
 import { environmentWith } from '../../installation/child.js';
 import { installTemporaryClient } from '../../cloudhsm-client/temporary-client.js';
 import {
@@ -81,7 +83,13 @@ function leaveOtherClient(
   { PATH }: NodeJS.ProcessEnv,
 ): string {
   const isOn = (searchPath = ''): boolean => searchPath.split(delimiter).includes(dirname(path));
-  return isOn(readVariable('PATH')) && !isOn(PATH) ? findProgram(argv0, PATH) : path;
+  if (!isOn(readVariable('PATH')) || isOn(PATH)) return path;
+  try {
+    return findProgram(argv0, PATH);
+  } catch (error) {
+    const advice = line`${path} reaches another home. Add --cloudhsm to get a client for this one.`;
+    throw rewordError(error, (message) => `${message} ${advice}`);
+  }
 }
 
 /** The entries of `stdio` from 3 on, which give each inherited descriptor its own number. */
