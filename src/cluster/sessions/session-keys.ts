@@ -1,3 +1,4 @@
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import type { HsmOperation } from '../../protocol/hsm/frames.js';
 
@@ -58,6 +59,7 @@ interface PinningEvidence {
 /**
  * If an operation uses session keys, returns the only HSM that can run it. Any other operation may
  * fail over, even if its session has session keys.
+ * @throws KeyspanError HsmKeyNotFound if its session keys are on different HSMs
  */
 export function findPinnedHsm(
   sessionKeys: SessionKeys,
@@ -65,11 +67,22 @@ export function findPinnedHsm(
 ): HsmId | undefined {
   // if the HSM with the session keys is not active, any other can search the cluster's keys
   if (operation === 'key-find') return sessionKeys.hsm;
+  let pinned: HsmId | undefined;
   for (const key of keys) {
     const home = key && sessionKeys.get(key);
-    if (home !== undefined) return home;
+    if (home && pinned && home !== pinned) requireTogether(sessionKeys, [pinned, home]);
+    pinned ??= home;
   }
-  return undefined;
+  return pinned;
+}
+
+/** If one of the HSMs is down, the operation goes on, and reports the lost key instead. */
+function requireTogether({ holders }: SessionKeys, hsms: readonly HsmId[]): void {
+  if (!hsms.every((hsm) => holders.includes(hsm))) return;
+  const message =
+    `the session keys are on different HSMs (${hsms.join(' and ')}), for example because one was ` +
+    'full; delete unused session keys and create these again, or use a token key';
+  throw new KeyspanError('HsmKeyNotFound', message);
 }
 
 type CreationFields = { readonly isSession?: boolean } & Partial<

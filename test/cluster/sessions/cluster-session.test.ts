@@ -51,7 +51,7 @@ describe('a new session key', () => {
   }
 
   test.each([0, 1, 2])('goes past %i full HSMs', async (count) => {
-    expect(await create(Array(count).fill(FULL))).toBe(count);
+    expect(await create(Array.from({ length: count }, () => FULL))).toBe(count);
   });
 
   test('goes past an HSM that other logins have filled', async () => {

@@ -123,6 +123,15 @@ describe('over the WebSocket', () => {
       await other.logout();
     });
 
+    await step(
+      'keys on different HSMs cannot be used together, and the error says so',
+      async () => {
+        const wrapped = session.wrapKey({ wrapping: first[0], payload: later.at(-1), mechanism });
+        await expect(wrapped).rejects.toEqual(refused('HsmKeyNotFound'));
+        await expect(wrapped).rejects.toThrow('on different HSMs');
+      },
+    );
+
     await step('each key is found and counted once', async () => {
       const all = [...tokenKeys, ...first, ...later].sort();
       expect(await findAll(session)).toEqual(all);
