@@ -107,29 +107,59 @@ test.each([
   expect(await logIn(password)).toBe('works');
 });
 
-test("a thread's wrong PINs count while the tests of another thread end", async () => {
-  const program = `
-    const { parentPort, workerData } = require('node:worker_threads');
-    const { KeyspanClient } = require(workerData.library);
-    parentPort.on('message', async (user) => {
-      const client = await KeyspanClient.connect();
-      parentPort.postMessage(await client.session(user).catch(({ code }) => code));
+/** A thread that reports the system's id of itself, and then tries a wrong PIN for each message. */
+const THREAD = `
+  const { parentPort, workerData } = require('node:worker_threads');
+  const { spawnSync } = require('node:child_process');
+  const { library, module, username, password } = workerData;
+  const pin = username + ':' + password;
+  const WAYS = {
+    async client() {
+      const client = await require(library).KeyspanClient.connect();
+      await client.session({ username, password }).catch(() => undefined);
       await client.close();
-    });`;
-  const workerData = { library: packageFile('dist/library/client.cjs') };
-  const thread = new Worker(program, { eval: true, workerData, env: keyspan.env });
-  onTestFinished(async () => void (await thread.terminate()));
-  const { pid } = process;
+    },
+    child: () => spawnSync('pkcs11-tool', ['--module', module, '-O', '--pin', pin]),
+  };
+  parentPort.on('message', async (way) => parentPort.postMessage(void (await WAYS[way]())));
+  parentPort.postMessage(require('node:fs').readlinkSync('/proc/thread-self').split('/').pop());`;
 
-  const own = await keyspan.beginTestOf({ pid, thread: thread.threadId }, 'own');
-  for (let failures = 0; failures < FAILURES_MAX; failures += 1) {
-    await using _short = await keyspan.beginTestOf({ pid, thread: thread.threadId + 1 }, 'short');
-    thread.postMessage({ username, password: WRONG });
-    expect(await once(thread, 'message')).toEqual([REFUSED]);
+test.each(['client', 'child'])(
+  "wrong PINs from a thread's %s count while the tests of another thread end",
+  async (way) => {
+    const library = packageFile('dist/library/client.cjs');
+    const workerData = { library, module: keyspan.pkcs11.module, username, password: WRONG };
+    const env = { ...process.env, ...keyspan.env };
+    const thread = new Worker(THREAD, { eval: true, workerData, env });
+    onTestFinished(async () => void (await thread.terminate()));
+    const owner = Number(await once(thread, 'message'));
+    const { pid } = process;
+
+    const own = await keyspan.beginTestOf({ pid, thread: thread.threadId, owner }, 'own');
+    for (let failures = 0; failures < FAILURES_MAX; failures += 1) {
+      await using _short = await keyspan.beginTestOf({ pid, thread: thread.threadId + 1 }, 'short');
+      thread.postMessage(way);
+      await once(thread, 'message');
+    }
+    expect(await logIn(password)).toBe(LOCKED);
+    await own.stop();
+    expect(await logIn(password)).toBe('works');
+  },
+);
+
+test.each([
+  ['wrong', LOCKED],
+  ['right', 'works'],
+])("five %s PINs during another test's lockout decide what follows it", async (kind, outcome) => {
+  const pid = startWorker();
+  const other = await keyspan.beginTestOf({ pid }, 'other');
+  await using _own = await keyspan.beginTest('own');
+  await failLogins(FAILURES_MAX, pid);
+  for (let attempts = 0; attempts < FAILURES_MAX; attempts += 1) {
+    expect(await logIn(kind === 'wrong' ? WRONG : password)).toBe(LOCKED);
   }
-  expect(await logIn(password)).toBe(LOCKED);
-  await own.stop();
-  expect(await logIn(password)).toBe('works');
+  await other.stop();
+  expect(await logIn(password)).toBe(outcome);
 });
 
 test('wrong PINs from an unknown worker count until all tests of that time have ended', async () => {
@@ -178,10 +208,11 @@ test('after any history, the user is locked by five failures of running tests in
           counted = counted.filter((sender) => sender !== pid);
           continue;
         }
-        const isLocked = counted.length === FAILURES_MAX;
+        const isLocked = counted.length >= FAILURES_MAX;
         const [attempt, outcome] = action === 'fail' ? [WRONG, REFUSED] : [password, 'works'];
         expect(await logIn(attempt, pid)).toBe(isLocked ? LOCKED : outcome);
-        if (!isLocked) counted = action === 'fail' ? [...counted, pid] : [];
+        if (action === 'fail') counted.push(pid);
+        else if (!isLocked) counted = [];
       }
     } finally {
       for (const running of tests.values()) await running.stop();

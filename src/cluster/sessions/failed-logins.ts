@@ -13,6 +13,8 @@ export interface FailedLogin {
  */
 type Recount = (counted: readonly boolean[]) => Promise<boolean>;
 
+const FAILURES_MAX = LIMITS.hsm_login_failures_max;
+
 /**
  * The latest failed logins of the default crypto-user. CloudHSM cannot forget one, so `keepOnly` is
  * only for a temporary installation, between tests.
@@ -21,7 +23,7 @@ export class FailedLogins {
   readonly #recount: Recount;
   /** keeps logins and recounts apart, so that `#recent` ends with the HSMs' last failure */
   readonly #gate = new ReadWriteLock();
-  /** oldest first. An HSM never counts more than these */
+  /** oldest first. There are more than an HSM can count only while the user is locked */
   #recent: readonly FailedLogin[] = [];
   /** whether an HSM may count other failures, because it has missed a recount or was restored */
   #mayCountOthers = false;
@@ -42,9 +44,18 @@ export class FailedLogins {
   }
 
   add(sender: Sender | undefined): void {
-    const failure = { sender };
-    this.#recent = [...this.#recent, failure].slice(-LIMITS.hsm_login_failures_max);
-    this.#listener?.(failure);
+    this.#recent = this.#recent.slice(1 - FAILURES_MAX);
+    this.#append({ sender });
+  }
+
+  /**
+   * Notes a login that the HSMs have refused because of the lock, without checking its password.
+   * If that was wrong, it would have counted but for the failures of other tests.
+   */
+  async addWhileLocked(sender: Sender | undefined, isWrong: () => Promise<boolean>): Promise<void> {
+    if (!this.#listener || !(await isWrong())) return;
+    const { length } = this.#recent;
+    if (length >= FAILURES_MAX && length < LIMITS.test_failed_logins_max) this.#append({ sender });
   }
 
   /** A snapshot brings back the counts of its time. */
@@ -52,20 +63,23 @@ export class FailedLogins {
     this.#mayCountOthers = true;
   }
 
-  /** Stops counting all other failures, and lifts a lock that they have helped to cause. */
+  /** Stops counting all other failures, and lifts a lock that depends on them. */
   async keepOnly(stillCounts: (failure: FailedLogin) => boolean): Promise<void> {
-    if (!this.#needsRecount(stillCounts)) return;
+    const isCurrent = (): boolean => !this.#mayCountOthers && this.#recent.every(stillCounts);
+    if (isCurrent()) return;
     await this.#gate.exclusive(async () => {
-      if (!this.#needsRecount(stillCounts)) return;
-      const counted = this.#recent.map(stillCounts);
-      this.#recent = this.#recent.filter(stillCounts);
+      if (isCurrent()) return;
+      const before = this.#recent;
+      this.#recent = before.filter(stillCounts);
+      if (this.#recent.length >= FAILURES_MAX) return;
+      // no login succeeds during a lock, so the places of the forgotten failures do not matter then
+      const counted = (before.length > FAILURES_MAX ? this.#recent : before).map(stillCounts);
       this.#mayCountOthers = !(await this.#recount(counted));
     });
   }
 
-  #needsRecount(stillCounts: (failure: FailedLogin) => boolean): boolean {
-    if (!this.#recent.every(stillCounts)) return true;
-    // a recount would let the user back onto an HSM that has missed a lock that still holds
-    return this.#mayCountOthers && this.#recent.length < LIMITS.hsm_login_failures_max;
+  #append(failure: FailedLogin): void {
+    this.#recent = [...this.#recent, failure];
+    this.#listener?.(failure);
   }
 }

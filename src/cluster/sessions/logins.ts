@@ -124,6 +124,9 @@ export class Logins {
     const refusal = mostDecisive(locked) ?? mostDecisive(outcomes) ?? otherwise;
     const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
     if (isCounted) await users.syncLock(user.username, sender);
+    if (!user.isRepeated && isKeyspanError(refusal, 'HsmUserLocked') && 'failedLogins' in users) {
+      await users.noteLockedLogin(user.username, user.password, sender);
+    }
     throw refusal;
   }
 

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { equalConstantTime } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
@@ -275,6 +276,16 @@ export class UserTable extends UserReader<UserTableOptions> {
     } catch (error) {
       log.warn({ err: error }, 'a locked user may not be locked everywhere');
     }
+  }
+
+  /** Called after the HSMs refused a login because the user is locked. */
+  async noteLockedLogin(name: string, password: string, sender?: Sender): Promise<void> {
+    if (name.toLowerCase() !== USERS.cryptoUser) return;
+    const { secrets, id } = this.options;
+    await this.failedLogins.addWhileLocked(sender, async () => {
+      const known = await secrets.findPassword(id, USERS.cryptoUser);
+      return known !== undefined && !equalConstantTime(Buffer.from(known), Buffer.from(password));
+    });
   }
 
   /** Makes the HSMs count the default crypto-user's failures again, which lifts its lock. */

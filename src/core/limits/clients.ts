@@ -86,6 +86,8 @@ export const CLIENT_LIMITS = {
   test_name_max_chars: 512,
   /** the failed requests in a test's report */
   test_refusals_max: 20,
+  /** wrong PINs of the default user that are attributed to tests during one lockout */
+  test_failed_logins_max: 100,
   /** the refusals of a test's further accounts are also reported to parallel tests */
   test_accounts_max: 100,
   /** what another worker can undo for a test whose worker has died */

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
+import { tryOr } from '../fallback.js';
 import { readVariable } from './environment.js';
 
 /** Identifies a process even if its pid is reused later. */
@@ -47,6 +48,12 @@ export function findParent(pid: number): number | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** The processes that one thread of a process has started. Known only on Linux. */
+export function listChildren(pid: number, threadId: number): number[] {
+  const read = (): string => readFileSync(`/proc/${pid}/task/${threadId}/children`, 'utf8');
+  return tryOr(read, '').split(' ').filter(Boolean).map(Number);
 }
 
 function startTimeFromProc(pid: number): string | undefined {

@@ -1,5 +1,5 @@
 import type { FailedLogin } from '../../cluster/sessions/failed-logins.js';
-import { findParent } from '../../core/processes/process-identity.js';
+import { findParent, listChildren } from '../../core/processes/process-identity.js';
 import type { Sender } from '../../core/processes/sender.js';
 import { isSameWorker, type Worker } from '../../protocol/keyspan/test-actions.js';
 import { findSocketOwner } from './socket-owner.js';
@@ -7,6 +7,8 @@ import { findSocketOwner } from './socket-owner.js';
 interface Test extends Worker {
   readonly name: string;
   readonly isGroup: boolean;
+  /** if the worker is a thread, this has the system's id of that thread */
+  readonly owner: { readonly pid: number };
 }
 
 interface Suspects {
@@ -65,11 +67,14 @@ const isContainer = (test: Test, running: readonly Test[]): boolean =>
  */
 function findSendingWorker(sender: Sender, tests: readonly Test[]): Test[] | undefined {
   const sendingPid = sender.pid ?? (sender.socket && findSocketOwner(sender.socket)?.program);
+  let child: number | undefined;
+  const isSendingThread = ({ pid, thread, owner }: Test): boolean =>
+    child === undefined ? thread === sender.thread : listChildren(pid, owner.pid).includes(child);
   for (const pid of listAncestry(sendingPid)) {
     const ofProcess = tests.filter((test) => test.pid === pid);
-    const ofThread = ofProcess.filter(({ thread }) => thread === sender.thread);
-    if (pid === sendingPid && ofThread.length > 0) return ofThread;
-    if (ofProcess.length > 0) return ofProcess;
+    const ofThread = ofProcess.filter(isSendingThread);
+    if (ofProcess.length > 0) return ofThread.length > 0 ? ofThread : ofProcess;
+    child = pid;
   }
   return undefined;
 }

@@ -1,3 +1,4 @@
+import type { Call } from '../../../core/call.js';
 import type { ActivationEvent } from '../../../audit/events.js';
 import { ClusterUsers } from '../cluster-users.js';
 import { USERS } from '../../records/new-cluster.js';
@@ -54,7 +55,7 @@ export function userActions(options: UserContext) {
       }
       return { users: await getUsers(cluster).userList() };
     },
-    UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }, { sender }) => {
+    UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }, call?: Call) => {
       const cluster = findCluster(id);
       const user = username.toLowerCase();
       const event = { cluster: cluster.id, user, role };
@@ -62,7 +63,8 @@ export function userActions(options: UserContext) {
         await getUsers(cluster).expect(user, role, { allowsUnknown: true });
         const login = { cluster: cluster.id, username: user, password };
         const isRepeated = !mfa && receipt !== undefined && secrets.isReceipt(receipt, login);
-        const session = await sessions.open(cluster, { ...login, mfa, isRepeated, sender });
+        const details = { mfa, isRepeated, sender: call?.sender };
+        const session = await sessions.open(cluster, { ...login, ...details });
         events.loginEvent(event);
         return { session, username: user, role, receipt: secrets.issueReceipt(login) };
       } catch (error) {
