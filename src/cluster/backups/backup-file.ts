@@ -96,6 +96,18 @@ export interface Sealing {
 const refused = (cause?: unknown): KeyspanError =>
   new KeyspanError('KeyspanBackupRefused', undefined, { cause });
 
+/** Where a backup's file is until it is complete. */
+const getDraftPath = (path: string): string => `${path}.new`;
+
+/**
+ * Deletes a backup's file, even if a writer is completing it. The draft goes first, so the writer
+ * has either renamed it already, or can no longer do so.
+ */
+export async function removeBackupFile(path: string): Promise<void> {
+  await rm(getDraftPath(path), { force: true });
+  await rm(path, { force: true });
+}
+
 /** Writes a backup in pieces. The file appears at its path only when it is complete. */
 export class BackupWriter implements AsyncDisposable {
   readonly #path: string;
@@ -126,7 +138,7 @@ export class BackupWriter implements AsyncDisposable {
     what: BackupHead,
     salt: Uint8Array = new Uint8Array(SALT_BYTES),
   ): Promise<BackupWriter> {
-    const file = await open(`${path}.new`, 'w', 0o600);
+    const file = await open(getDraftPath(path), 'w', 0o600);
     const writer = new BackupWriter({ path, file, sealing, salt });
     try {
       await file.writeFile(Buffer.concat([MAGIC, salt]));
@@ -149,7 +161,7 @@ export class BackupWriter implements AsyncDisposable {
     await this.#append({ piece: 'end', keys: this.#keys });
     if (flush) await this.#file.sync();
     await this.#file.close();
-    await rename(`${this.#path}.new`, this.#path);
+    await rename(getDraftPath(this.#path), this.#path);
     this.#isDone = true;
   }
 
@@ -173,7 +185,7 @@ export class BackupWriter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isDone) return;
     await this.#file.close().catch(() => undefined);
-    await rm(`${this.#path}.new`, { force: true });
+    await rm(getDraftPath(this.#path), { force: true });
   }
 }
 

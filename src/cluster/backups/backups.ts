@@ -21,6 +21,7 @@ import {
   readBackupFile,
   readBackupHead,
   readSalt,
+  removeBackupFile,
   type BackupContent,
   type BackupHead,
   type Sealing,
@@ -143,7 +144,19 @@ export class Backups implements AsyncDisposable {
       await this.remove(id);
       throw error;
     }
-    return await this.change(id, (now) => ({ ...now, readyMs: Math.floor(readyMs) }));
+    return await this.#markComplete(id, readyMs);
+  }
+
+  async #markComplete(id: BackupId, readyMs: number): Promise<BackupRecord> {
+    try {
+      return await this.change(id, (now) => ({ ...now, readyMs: Math.floor(readyMs) }));
+    } catch (error) {
+      // the next leader has removed the unfinished backup before its file was created
+      if (isKeyspanError(error, 'CloudHsmResourceNotFoundException')) {
+        await removeBackupFile(this.getPath(id));
+      }
+      throw error;
+    }
   }
 
   async #flushFile(id: BackupId): Promise<void> {
@@ -203,7 +216,7 @@ export class Backups implements AsyncDisposable {
   async remove(id: BackupId): Promise<void> {
     await this.#changeIfPresent(id, { deleteMs: 0 });
     const { home } = this.#options;
-    await rm(this.getPath(id), { force: true });
+    await removeBackupFile(this.getPath(id));
     if (!isEphemeral(home)) await flushPath(home.backups);
     const keys = [KEYSPACE.backup(id), KEYSPACE.resourceTags(id)];
     await this.#commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });

@@ -93,6 +93,7 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
       !given.has(id) && cluster.ledger.get(id)?.state === 'live';
     lost.push(...some.filter(isLost));
   }
+  // a backup that was given up before the writer opened has been removed, and must stay so
   options.signal.throwIfAborted();
   await writer.finish();
   if (lost.length > 0) {
