@@ -17,6 +17,8 @@ import { SYMMETRIC } from '../../../src/core/vault.js';
 const FRIEND = USERS.cryptoUser;
 const DATA = Buffer.from('a secret');
 const NO_AAD = Buffer.alloc(0);
+const ALLOWED = ['allowed', 'allowed', 'allowed'];
+const REFUSED = ['HsmKeyNotFound', 'HsmKeyNotFound', 'HsmKeyNotFound'];
 
 let fixture: ClusterFixture;
 /** the owner of KMS's keys, and another user */
@@ -24,6 +26,7 @@ let owner: ClusterSession;
 let friend: ClusterSession;
 beforeAll(async () => {
   fixture = await ClusterFixture.start(3);
+  fixture.ignoreLateHeartbeats();
   [owner, friend] = await Promise.all([login(USERS.kms), login(FRIEND)]);
 });
 afterAll(() => fixture?.[Symbol.asyncDispose]());
@@ -42,18 +45,19 @@ async function login(username: string): Promise<ClusterSession> {
   return await cluster.login(username, await secrets.getPassword(cluster.id, username));
 }
 
-/** Tries the key on each HSM as the other user, and returns whether each HSM allowed it. */
-async function tryOnEachHsm(key: HsmKeyId): Promise<boolean[]> {
+/**
+ * Tries the key on each HSM as the other user.
+ * @returns for each HSM `allowed`, the error's code, or the HSM that served the request instead
+ */
+async function tryOnEachHsm(key: HsmKeyId): Promise<string[]> {
   return await Promise.all(
     fixture.cluster.members.map(async (one) => {
       const request = call(one);
       const fields = { keyId: key, aad: NO_AAD, data: DATA };
-      try {
-        await friend.run('encrypt', fields, request, key);
-        return request.servedBy === one.id;
-      } catch {
-        return false;
-      }
+      return await friend.run('encrypt', fields, request, key).then(
+        () => (request.servedBy === one.id ? 'allowed' : `served by ${request.servedBy}`),
+        (error) => error.code ?? String(error),
+      );
     }),
   );
 }
@@ -91,13 +95,13 @@ const dropRecordUpdates = (one: Member): (() => void) => dropRequests(one, 'reco
 describe('a change of a record', () => {
   test('takes effect on every HSM before it is acknowledged', async () => {
     const key = await fixture.makeKeyEverywhere();
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
     await change(key, { share: [FRIEND] });
     await fixture.clean();
-    expect(await tryOnEachHsm(key)).toEqual([true, true, true]);
+    expect(await tryOnEachHsm(key)).toEqual(ALLOWED);
     await change(key, { unshare: [FRIEND] });
     // no need to wait: an HSM that does not have the change yet is not used for the key
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
   });
@@ -144,7 +148,7 @@ describe('a change of a record', () => {
     await change(key, { label: 'mine' });
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
-    expect(await tryOnEachHsm(key)).toEqual([true, true, true]);
+    expect(await tryOnEachHsm(key)).toEqual(ALLOWED);
   });
 
   test("is decided again after another daemon's change", async () => {
@@ -159,7 +163,7 @@ describe('a change of a record', () => {
     expect(outcome).toBe(true);
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
-    expect(await tryOnEachHsm(key)).toEqual([true, true, true]);
+    expect(await tryOnEachHsm(key)).toEqual(ALLOWED);
   });
 
   test('of a key that is not live is refused', async () => {
@@ -179,7 +183,7 @@ describe('an HSM that missed a change', () => {
       // now only the ledger can provide the change
       for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'stop');
     });
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
     expect((await revisions(key))[0]).toBe(3);
     for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'run');
     await fixture.clean();
@@ -193,7 +197,7 @@ describe('an HSM that missed a change', () => {
     await change(key, { unshare: [FRIEND] });
     // going by its own record, this HSM would still allow the other user
     expect((await revisions(key))[1]).toBe(2);
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
     const request = call(member(1));
     const input = { aad: NO_AAD, plaintext: DATA };
     const sealed = await fixture.cluster.vault.encrypt(key, input, request);
@@ -235,7 +239,7 @@ describe('an HSM that missed a change', () => {
       });
     });
     onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
   });
 
   test('is not used when it confirms its first copy after the change', async () => {
@@ -255,7 +259,7 @@ describe('an HSM that missed a change', () => {
     await revokeWithoutSecondHsm(key);
     for (const confirm of held) confirm();
     await setImmediate();
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
   });
 
   test('receives it after the key is copied, even if the source HSM lacks it', async () => {
@@ -314,7 +318,7 @@ test("an HSM's newer record replaces the ledger's", async () => {
     expect(hsms.map(({ ahead }) => ahead)).toEqual([1, 1, 1]);
     for (const each of restore) each();
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
-    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual(REFUSED);
     expect(fixture.cluster.ledger.get(key)?.revision).toBe(3);
   }
 });

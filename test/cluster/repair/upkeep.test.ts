@@ -18,6 +18,7 @@ let fixture: ClusterFixture;
 let members: readonly Member[];
 beforeAll(async () => {
   fixture = await ClusterFixture.start(3, { repairsPeriodically: false });
+  fixture.ignoreLateHeartbeats();
 });
 afterAll(async () => {
   await fixture?.[Symbol.asyncDispose]();

@@ -90,6 +90,16 @@ export class ClusterFixture implements AsyncDisposable {
     }
   }
 
+  /**
+   * On a busy machine, an HSM that waits for a CPU counts as late, and requests avoid it. Tests
+   * that check which HSM serves a request switch that off.
+   */
+  ignoreLateHeartbeats(): void {
+    for (const { supervisor } of this.cluster.members) {
+      Object.defineProperty(supervisor, 'isLate', { value: false });
+    }
+  }
+
   /** Creates an HSM key for KMS. */
   async makeKey(): Promise<HsmKeyId> {
     const call = { requestId: 'a-key', deadline: deadlineIn(LIMITS.request_timeout_ms) };
