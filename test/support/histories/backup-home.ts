@@ -9,30 +9,15 @@ import { createUser } from '../../../src/cluster/users/user-changes.js';
 import { DAY_MS } from '../../../src/core/clock.js';
 import type { BackupId, HsmKeyId } from '../../../src/core/ids.js';
 import { OperatorClock } from '../../../src/daemon/operator-clock.js';
-import {
-  InstallationSnapshots,
-  type InstallationSnapshotsOptions,
-} from '../../../src/operator/snapshots/installation-snapshots.js';
+import type { InstallationSnapshots } from '../../../src/operator/snapshots/installation-snapshots.js';
 import type { StoreContent } from '../../../src/store/memory.js';
 import { toUser, trySigning } from '../cluster/cluster-model.js';
 import { newCall, PartsFixture } from '../cluster/parts-fixture.js';
+import { openSnapshots } from '../cluster/snapshot-services.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 
 const PASSPHRASE = 'a long passphrase';
 const OWNER = toUser('alice');
-
-const nothing = (): void => undefined;
-const retainFiles = async (copy: () => Promise<object>) => ({
-  ...(await copy()),
-  releaseFiles: nothing,
-});
-/** Snapshots also involve these services, which do not run here. */
-const ABSENT_SERVICES = {
-  kms: { write: nothing, forget: nothing, settle: nothing },
-  s3: { load: async () => ({ retainFiles, sweep: nothing }) },
-  events: { operatorEvent: nothing },
-  guard: { noteChange: nothing, requireRestorable: nothing },
-};
 
 /** The backup jobs are not started, so backups come and go only when a test says so. */
 export class BackupHome implements AsyncDisposable {
@@ -57,12 +42,11 @@ export class BackupHome implements AsyncDisposable {
   }
 
   async #openOperatorServices(): Promise<void> {
-    const { store, sealer, secrets } = this.#fixture;
+    const { store, sealer } = this.#fixture;
     this.#clock = await OperatorClock.open(store);
     this.#fixture.time = this.#clock;
     const clusters = () => this.parts.control.present();
-    const options = { ...ABSENT_SERVICES, store, sealer, secrets, clusters };
-    this.snapshots = new InstallationSnapshots(options as unknown as InstallationSnapshotsOptions);
+    this.snapshots = openSnapshots({ store, sealer, clusters });
   }
 
   async #stop(): Promise<void> {
