@@ -2,6 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { KeyRestore } from '../../../src/cluster/control-plane/key-restore.js';
+import { StoreAge } from '../../../src/cluster/keys/store-age.js';
 import type { Member } from '../../../src/cluster/records/member.js';
 import { joinParts } from '../../../src/core/commit.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
@@ -9,6 +10,7 @@ import type { HsmKeyId } from '../../../src/core/ids.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 import { copyKeys } from '../../../src/operator/snapshots/saved-cluster.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { HeldCall } from '../../support/held-call.js';
 import { refused } from '../../support/refusal.js';
 
 /** a key object and a sealed key */
@@ -126,6 +128,33 @@ test('a delayed deletion spares a key that has been restored', async () => {
   held.release();
   expect(await cluster.check(false)).toMatchObject({ clean: true });
   expect(held.count).toBe(1);
+});
+
+test.each([1, 2, 5])('the queue stops if the store turns out old during turn %i', async (turn) => {
+  const { cluster } = fixture;
+  const { ids, listLeft } = await createKeysWithFiles();
+  const held = new HeldCall();
+  const [member] = cluster.members;
+  const ask = member.ask.bind(member);
+  let count = 0;
+  vi.spyOn(member, 'ask').mockImplementation(async (...asked) => {
+    if (asked[0] === 'discard' && ++count === turn) await held.wait();
+    return await ask(...asked);
+  });
+  await deleteKeys(ids);
+  await held.reached;
+  const isBehind = vi.spyOn(StoreAge.prototype, 'isBehind', 'get').mockReturnValue(true);
+  held.release();
+  await cluster.waitForDiscards();
+  // nor does a repair take the queue up again
+  await cluster.repair();
+  const waiting = ids.length - turn;
+  expect(ids.filter((id) => cluster.ledger.get(id))).toHaveLength(waiting);
+  expect(listLeft()).toHaveLength(2 * waiting);
+
+  isBehind.mockRestore();
+  await cluster.repair();
+  expect(listLeft()).toEqual([]);
 });
 
 test('a repair copies one key at a time to an HSM in service', async () => {
