@@ -31,6 +31,10 @@ const toPems = ({ certificate, privateKey }: typeof AUTHORITY) => ({
   key: privateKeyPem(privateKey),
 });
 
+type Identity = ReturnType<typeof toPems>;
+
+const certifyHost = (): Identity => toPems(certifyServer({ operator: AUTHORITY, names: [HOST] }));
+
 /** A client certificate for Alice that is valid for one day. */
 export const certify = (changes: Partial<Parameters<typeof certifyClient>[0]> = {}) =>
   toPems(certifyClient({ authority: AUTHORITY, principal: ALICE.arn, days: 1, ...changes }));
@@ -58,7 +62,7 @@ export class InProcessEni {
   readonly endpoint: WebSocketEndpoint;
   readonly listener: EniListener;
 
-  private constructor(port: number, options: object) {
+  private constructor(port: number, options: object, identity: Identity) {
     this.address = { host: HOST, port, ca: AUTHORITY.certificate };
     this.endpoint = new WebSocketEndpoint({
       cluster: this.cluster,
@@ -77,7 +81,6 @@ export class InProcessEni {
       pkcs11: () => undefined,
       ...options,
     } as unknown as WebSocketEndpointOptions);
-    const identity = toPems(certifyServer({ operator: AUTHORITY, names: [HOST] }));
     this.listener = new EniListener({
       ip: HOST,
       port,
@@ -92,9 +95,13 @@ export class InProcessEni {
     });
   }
 
-  /** Listens until the current test ends. `options` replace those of the endpoint. */
-  static async start(options: object = {}): Promise<InProcessEni> {
-    const eni = new InProcessEni(await freePort(), options);
+  /**
+   * Listens until the current test ends.
+   * @param options replace those of the endpoint
+   * @param identity the server's certificate and key
+   */
+  static async start(options: object = {}, identity = certifyHost()): Promise<InProcessEni> {
+    const eni = new InProcessEni(await freePort(), options, identity);
     await eni.listener.listen();
     onTestFinished(async () => {
       eni.listener.destroy();
