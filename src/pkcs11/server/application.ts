@@ -55,6 +55,8 @@ export interface ObservedRequest extends P11Request {
   readonly wasUnanswered?: boolean | undefined;
   /** set for the JCE provider once a handler runs with a session and a login */
   hasStarted?: boolean;
+  /** the HSM user who was logged in when the call's turn came */
+  username?: string | undefined;
   /** the context of its HSM requests, if it made any */
   hsmCall: Call | undefined;
 }
@@ -117,6 +119,8 @@ export class Application implements ObservedApplication {
   readonly budget = new InputBudget();
   readonly sessions = new Map<number, P11Session>();
   readonly #views = new Map<number, TokenView>();
+  /** the views whose ended login is dropped once their calls have finished */
+  readonly #dropping = new Set<TokenView>();
   #mechanisms: readonly MechanismInfo[] | undefined;
   #nextSession: number;
   isInitialized = false;
@@ -262,18 +266,31 @@ export class Application implements ObservedApplication {
   /** Logs out of the clusters that have ended the login, as they do when a password changes. */
   dropEndedLogins(): void {
     for (const [slot, view] of this.#views) {
-      if (!view.hasEndedLogin) continue;
-      for (const session of this.listSessions(slot)) session.cancel();
-      view.logout();
-      view.hasLostLogin = true;
+      if (!view.hasEndedLogin || this.#dropping.has(view)) continue;
+      this.#dropping.add(view);
+      void view.order.betweenCalls(() => {
+        this.#dropping.delete(view);
+        if (!view.hasEndedLogin) return;
+        for (const session of this.listSessions(slot)) session.cancel();
+        view.logout();
+        view.hasLostLogin = true;
+      });
     }
   }
 
-  /** Closes all sessions, after C_Finalize or a disconnect. */
+  /**
+   * Closes all sessions, after C_Finalize or a disconnect. The calls that are under way keep their
+   * login until they have finished, so that none of them takes effect only in part.
+   */
   end(): void {
-    for (const session of this.sessions.values()) session.cancel();
+    for (const [slot, view] of this.#views) {
+      const sessions = this.listSessions(slot);
+      void view.order.betweenCalls(() => {
+        for (const session of sessions) session.cancel();
+        view.close();
+      });
+    }
     this.sessions.clear();
-    for (const view of this.#views.values()) view.close();
     this.#views.clear();
     this.tokens?.end();
     this.tokens = this.#openTokens();

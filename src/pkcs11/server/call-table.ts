@@ -48,6 +48,13 @@ export const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
   'C_HasFaults',
 ]);
 
+/** Calls of a session that change the login, for which their handlers wait until no call runs. */
+export const CHANGES_LOGIN: ReadonlySet<P11CallName> = new Set([
+  'C_Login',
+  'C_LoginUser',
+  'C_Logout',
+]);
+
 /** Calls that read cached objects, so the cache must be up to date first. */
 export const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
   'C_CopyObject',

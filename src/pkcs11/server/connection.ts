@@ -39,8 +39,14 @@ import { ResumableStream } from '../../core/streams/resumable-stream.js';
 import type { TokenSession } from '../softhsm/token-client.js';
 import type { TokenCall } from '../softhsm/token-session.js';
 import { Application, type ObservedRequest, type P11Options } from './application.js';
-import { findHandler, LIBRARY_CALLS, READS_OBJECTS, type AnyHandler } from './call-table.js';
-import { P11Failure, blameLostLogin, fail, returnValue } from './failure.js';
+import {
+  CHANGES_LOGIN,
+  findHandler,
+  LIBRARY_CALLS,
+  READS_OBJECTS,
+  type AnyHandler,
+} from './call-table.js';
+import { P11Failure, blameEndedLogin, blameLostLogin, fail, returnValue } from './failure.js';
 import { isJce, requireUser } from './calls/handlers.js';
 import { JCE_CALLS } from './calls/jce-calls.js';
 import { InjectedFaults } from './injected-faults.js';
@@ -272,16 +278,17 @@ export class P11Connection {
   }
 
   /** Audits a call, whether it succeeds or not. */
-  #audit(request: P11Request, values: Promise<unknown>): void {
+  #audit(request: ObservedRequest, values: Promise<unknown>): void {
     const begin = monotonic();
     const view = this.#findSession(request)?.view;
     const client = this.#findTokenSession(request)?.client;
-    const principal = view?.user === undefined ? 'nobody' : view.session.username;
+    // replaced if the call has yet to get its turn
+    request.username ??= view?.username;
     const record = (code?: string): void =>
       this.#options.events.requestEvent({
         requestId: newRequestId(),
         door: 'pkcs11',
-        principal: client?.login.principal ?? principal,
+        principal: client?.login.principal ?? request.username ?? 'nobody',
         action: request.call ?? 'Unknown',
         resource: view?.cluster.id ?? client?.partition.serial,
         code,
@@ -320,7 +327,18 @@ export class P11Connection {
       throw fail('FUNCTION_NOT_SUPPORTED', `the ${profile} profile does not have this function`);
     }
     if (refusal !== undefined) throw new P11Failure(refusal, UNDECODABLE);
-    const session = READS_OBJECTS.has(call as P11CallName) ? this.#findSession(request) : undefined;
+    const view = this.#findSession(request)?.view;
+    if (!view || CHANGES_LOGIN.has(call as P11CallName)) return this.#start(handler, request);
+    return view.order.run(() => {
+      request.username = view.username;
+      return this.#refreshAndStart(handler, request);
+    });
+  }
+
+  #refreshAndStart(handler: AnyHandler, request: ObservedRequest): unknown {
+    const application = this.#application as Application;
+    const readsObjects = READS_OBJECTS.has(request.call as P11CallName);
+    const session = readsObjects ? this.#findSession(request) : undefined;
     // the JCE provider sees no key without a login, not even a public one
     if (session && isJce(application)) requireUser(session.view);
     const refreshing = session?.view.refresh(application.call());
@@ -367,9 +385,9 @@ export class P11Connection {
 
   /** Returns the error that the application gets. */
   #explain(request: ObservedRequest, cause: unknown): unknown {
-    const hasLostLogin =
-      this.#findSession(request)?.view.hasLostLogin ??
-      this.#findTokenSession(request)?.client.login.isLost;
+    const view = this.#findSession(request)?.view;
+    if (view?.hasEndedLogin) return blameEndedLogin(cause);
+    const hasLostLogin = view?.hasLostLogin ?? this.#findTokenSession(request)?.client.login.isLost;
     return hasLostLogin ? blameLostLogin(cause) : cause;
   }
 

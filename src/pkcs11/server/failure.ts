@@ -59,14 +59,26 @@ const AFTER_LOGOUT: ReadonlySet<number | undefined> = new Set([
   CKR.WRAPPING_KEY_HANDLE_INVALID,
 ]);
 
+export const loginEnded = (): P11Failure =>
+  fail(
+    'USER_NOT_LOGGED_IN',
+    'the login has ended, as it does when its PIN or user changes; log in again',
+  );
+
 /** Replaces an error that results from a lost login with its cause. */
 export const blameLostLogin = (error: unknown): unknown =>
   AFTER_LOGOUT.has(returnValue(error)) && !(error instanceof InjectedFailure)
-    ? fail(
-        'USER_NOT_LOGGED_IN',
-        'the login has ended, as it does when its PIN or user changes; log in again',
-      )
+    ? loginEnded()
     : error;
+
+/**
+ * Like `blameLostLogin`, for a call during which the login ended. It finds the HSM with its session
+ * keys or streams out of reach.
+ */
+export function blameEndedLogin(error: unknown): unknown {
+  const isOutOfReach = returnValue(error) === CKR.DEVICE_REMOVED;
+  return isOutOfReach && !(error instanceof InjectedFailure) ? loginEnded() : blameLostLogin(error);
+}
 
 /** Maps the errors of `work` to this operation's specific return values. */
 export async function withReturnValues<T>(

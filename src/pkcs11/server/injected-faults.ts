@@ -146,7 +146,12 @@ export class InjectedFaults {
     const { tokens } = this.#application;
     const { id } = P11_CALLS[call];
     if (tokens) await tokens.perform({ call, id, args: [handle], body: encodeCall(call) });
-    else await SESSION_CALLS[call]?.(this.#application, [handle]);
+    else if (call === 'C_Logout') await SESSION_CALLS.C_Logout?.(this.#application, [handle]);
+    else {
+      // unlike the application's own C_CloseSession, this may meet a call of that session
+      const session = this.#application.session(handle);
+      await session.view.order.betweenCalls(() => this.#application.close(session));
+    }
   }
 
   /** The HSM that holds a session's token or session keys, or else the first of its cluster. */

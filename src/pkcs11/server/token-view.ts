@@ -5,7 +5,9 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { formatHex, parseHex } from '../../core/bytes.js';
 import type { Call } from '../../core/call.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
 import { CKA, CKO } from '../../core/pkcs11.js';
+import { TaskQueue } from '../../core/tasks/queue.js';
 import { hasFlag, type ObjectClass } from '../../protocol/hsm/objects.js';
 import {
   CKA_KEY_REFERENCE,
@@ -13,6 +15,7 @@ import {
 } from '../../protocol/keyspan/cloudhsm-client.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import { KeyAvailability } from './availability.js';
+import { CallOrder } from './call-order.js';
 import {
   getAttribute,
   sameValue,
@@ -71,6 +74,14 @@ export class TokenView {
   readonly availability: KeyAvailability | undefined;
   /** whether the last login ended without the application's doing */
   hasLostLogin = false;
+  /** `loggedIn`, `logout` and `close` may run only between its calls */
+  readonly order = new CallOrder();
+  /** one at a time, because each must check its old PIN against the result of the one before */
+  readonly pinChanges = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.p11_sessions_max,
+    refusal: 'HsmBusy',
+  });
   readonly #catalogs: Catalogs;
   readonly #public: PublicSession;
   readonly #publicCatalog: Catalog;
@@ -117,6 +128,10 @@ export class TokenView {
 
   get user(): P11User | undefined {
     return this.#login?.user;
+  }
+
+  get username(): string | undefined {
+    return this.#login?.session.username;
   }
 
   /** Whether the cluster has ended a login that this view still holds. */
@@ -220,7 +235,9 @@ export class TokenView {
 
   #refreshCatalog(call: Call): Promise<void> | undefined {
     this.cluster.requireCurrent();
-    return this.#catalog.refresh((ids, own) => this.objects(ids, own), call);
+    // other applications share the catalog, so it is read only as the user whom it belongs to
+    const reader = this.#login?.user === 'user' ? this.#login.session : this.#public;
+    return this.#catalog.refresh((ids, own) => this.cluster.objects.find(reader, ids, own), call);
   }
 
   /** AWS's library has certificates only if certificate storage is enabled. */
@@ -240,9 +257,13 @@ export class TokenView {
     return { isSession: !isToken, hasQuotas, ...(isUnchecked && { oneCopyIsEnough: true }) };
   }
 
-  /** Reads objects from the HSMs. */
-  objects(ids: readonly HsmKeyId[] | undefined, call: Call): Promise<KeyInfo[]> {
-    return this.cluster.objects.find(this.#login?.session ?? this.#public, ids, call);
+  /**
+   * Reads a session object from its HSM.
+   * @returns undefined if it no longer exists
+   */
+  async readSessionObject(id: HsmKeyId, call: Call): Promise<KeyInfo | undefined> {
+    const [info] = await this.cluster.objects.find(this.session, [id], call);
+    return info;
   }
 
   /**

@@ -180,6 +180,28 @@ describe('every daemon serves every endpoint', () => {
     expect((await b.run('hsm', 'audit', 'c')).stdout.toString()).toContain('bob');
   });
 
+  test('of two changes from one PIN on different machines, one ends the other login', async () => {
+    const { admin } = await b.operate('Credentials');
+    const { session } = await b.operate('UserLogin', { ...admin, role: 'admin' });
+    const carol = { username: 'carol', role: 'crypto-user', password: 'first-password' };
+    await c.operate('UserCreate', { session, ...carol });
+    const both = await Promise.all([b, c].map((on) => openApplication(on, 'carol:first-password')));
+    const results = await Promise.all(
+      both.map(({ client, session }, at) =>
+        client.code('C_SetPIN', [
+          session,
+          Buffer.from(carol.password),
+          Buffer.from(`password-${at}`),
+        ]),
+      ),
+    );
+    expect(results.filter((result) => result === CKR.OK)).toHaveLength(1);
+    const winner = results.indexOf(CKR.OK);
+    const loser = both[1 - winner];
+    await loser.client.login(loser.session, `carol:password-${winner}`);
+    await both[winner].generate('of-carol');
+  });
+
   test('one machine’s XKS proxy serves the others’ KMS until it is revoked', async () => {
     await (await openApplication(b)).generate('external');
     const made = await b.operate('XksCredentialCreate', { path: '/kms/xks/v1' });

@@ -158,11 +158,19 @@ async function generatePair(
     const there = isElsewhere
       ? await cluster.objects.copyObject(clusterSession, half, asked, call)
       : id;
-    if (isElsewhere) await cluster.objects.delete(clusterSession, id, call);
+    // the copy is committed, and an original that stays behind is hidden and ends with the login
+    if (isElsewhere) await cluster.objects.delete(clusterSession, id, call).catch(() => undefined);
     return (await registerObjects(session, [there], { isToken: token }, call))[0] as number;
   };
-  const first = await place(ids.publicKey, named.publicKey, onToken.open);
-  return [first, await place(ids.privateKey, named.privateKey, onToken.secret)];
+  const placePublic = (): Promise<number> => place(ids.publicKey, named.publicKey, onToken.open);
+  const placePrivate = (): Promise<number> =>
+    place(ids.privateKey, named.privateKey, onToken.secret);
+  // the token's half comes last, because the call must not fail once that half exists
+  if (onToken.open && !onToken.secret) {
+    const privateHandle = await placePrivate();
+    return [await placePublic(), privateHandle];
+  }
+  return [await placePublic(), await placePrivate()];
 }
 
 type PairSpec = HsmFields<'key-pair-generate'>['spec'];

@@ -1,5 +1,6 @@
 import type { RecordChange } from '../../../protocol/hsm/key-frames.js';
 import { withEcParams } from '../../../core/cryptography/curves.js';
+import { isKeyspanError } from '../../../core/errors.js';
 import { splitLabel } from '../../../protocol/hsm/labels.js';
 import { CKA, CKR } from '../../../core/pkcs11.js';
 import type { Call } from '../../../core/call.js';
@@ -26,7 +27,7 @@ import {
   supportsAttribute,
   sameValue,
 } from '../../../cluster/objects/attribute-values.js';
-import { fail, withReturnValues } from '../failure.js';
+import { fail, loginEnded, withReturnValues } from '../failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
 import { KnownObject } from '../../../cluster/objects/known-object.js';
 import { readKemAttribute } from '../kem-attributes.js';
@@ -88,15 +89,31 @@ export async function registerObjects(
   const { view } = session;
   if (as.isToken) {
     view.changed(...ids);
-    await view.refresh(call);
+    try {
+      await view.refresh(call);
+    } catch (error) {
+      // the objects are committed, so the call has succeeded; their first use reads them again
+      if (!isKeyspanError(error)) throw error;
+    }
   } else {
     for (const id of ids) {
-      const [info] = await view.objects([id], call);
+      const info = await view.readSessionObject(id, call);
+      if (view.hasEndedLogin) throw loginEnded();
       if (!info) throw fail('DEVICE_ERROR', 'the new session object was lost with its HSM');
       view.keep(new KnownObject(info, session.handle));
     }
   }
   return ids.map((id) => view.getHandle(id));
+}
+
+async function rereadSessionObject(
+  view: TokenView,
+  { id, session }: KnownObject,
+  call: Call,
+): Promise<void> {
+  const info = await view.readSessionObject(id, call);
+  // it may have been destroyed since, or its own session closed
+  if (info && view.object(id)) view.keep(new KnownObject(info, session));
 }
 
 /** Calls that manage objects. */
@@ -189,7 +206,7 @@ export const OBJECT_CALLS: Handlers = {
       await withReturnValues(CHANGE_ERRORS, changing);
     }
     if (object.session === 0) view.changed(object.id);
-    else await registerObjects(session, [object.id], { isToken: false }, call);
+    else await rereadSessionObject(view, object, call);
     return [];
   },
   C_FindObjectsInit: (application, [handle, attributes]) => {

@@ -1,12 +1,12 @@
 import { changePassword } from '../../../cluster/users/user-changes.js';
-import { KeyspanError } from '../../../core/errors.js';
+import { KeyspanError, isKeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKF, CKR, CKU } from '../../../core/pkcs11.js';
 import type { Application } from '../application.js';
-import { fail, P11Failure, withReturnValues, returnValue } from '../failure.js';
+import { fail, loginEnded, P11Failure, withReturnValues, returnValue } from '../failure.js';
 import type { Handlers } from './handlers.js';
 import type { P11Session } from '../session.js';
-import type { P11User } from '../token-view.js';
+import type { P11User, TokenView } from '../token-view.js';
 
 const CKS_LAST_VALIDATION_OK = 1;
 
@@ -50,6 +50,14 @@ const IMPOSSIBLE_PIN = {
 
 const ROLES = { user: 'crypto-user', so: 'admin' } as const;
 
+function requireLoginAllowed(application: Application, session: P11Session, user: P11User): void {
+  const { view } = session;
+  if (view.user === user) throw fail('USER_ALREADY_LOGGED_IN');
+  if (view.user) throw fail('USER_ANOTHER_ALREADY_LOGGED_IN');
+  const reading = application.listSessions(session.slot).some(({ isReadWrite }) => !isReadWrite);
+  if (user === 'so' && reading) throw fail('SESSION_READ_ONLY_EXISTS');
+}
+
 async function login(
   application: Application,
   session: P11Session,
@@ -77,12 +85,17 @@ async function login(
         `this user type needs the PIN of an HSM user whose role is ${ROLES[user]}`,
       );
     }
-    // in the meantime the application may have disconnected, or logged in through another session
-    if (application.sessions.get(session.handle) !== session || view.user) {
-      cluster.logout(opened);
-      throw fail(view.user ? 'USER_ALREADY_LOGGED_IN' : 'SESSION_CLOSED');
-    }
-    view.loggedIn(user, opened);
+    await view.order.betweenCalls(() => {
+      try {
+        // in the meantime the application may have disconnected, logged in, or opened a session
+        if (application.sessions.get(session.handle) !== session) throw fail('SESSION_CLOSED');
+        requireLoginAllowed(application, session, user);
+        view.loggedIn(user, opened);
+      } catch (error) {
+        cluster.logout(opened);
+        throw error;
+      }
+    });
     audit();
   } catch (error) {
     const code = error instanceof KeyspanError ? error.code : 'HsmCredentialsRefused';
@@ -118,8 +131,12 @@ export const SESSION_CALLS: Handlers = {
   },
   C_CloseAllSessions: (application, [id]) => {
     application.slot(id);
-    for (const session of application.listSessions(id)) application.close(session);
-    return [];
+    const [first] = application.listSessions(id);
+    if (!first) return [];
+    return first.view.order.betweenCalls((): [] => {
+      for (const session of application.listSessions(id)) application.close(session);
+      return [];
+    });
   },
   C_GetSessionInfo: (application, [handle]) => {
     const session = application.session(handle);
@@ -148,10 +165,14 @@ export const SESSION_CALLS: Handlers = {
   },
   C_Logout: (application, [handle]) => {
     const { view, slot } = application.session(handle);
-    if (!view.user) throw fail('USER_NOT_LOGGED_IN');
-    for (const session of application.listSessions(slot)) session.cancel();
-    view.logout();
-    return [];
+    return view.order.betweenCalls((): [] => {
+      // an earlier call may have closed the session
+      application.session(handle);
+      if (!view.user) throw fail('USER_NOT_LOGGED_IN');
+      for (const session of application.listSessions(slot)) session.cancel();
+      view.logout();
+      return [];
+    });
   },
   C_SetPIN: async (application, [handle, before, after]) => {
     const session = application.session(handle);
@@ -163,18 +184,45 @@ export const SESSION_CALLS: Handlers = {
     const next = readPin(after, username);
     if (old.username !== username || next.username !== username)
       throw fail('PIN_INCORRECT', 'both PINs must belong to the user who is logged in');
-    // verify the old PIN with a separate login
-    const proof = view.cluster.login(username, old.password, { sender: application.program });
-    view.cluster.logout(await withReturnValues(IMPOSSIBLE_PIN, proof));
-    const fields = { username, role: ROLES[view.user], password: next.password };
-    await withReturnValues(
-      { HsmBadFrame: 'PIN_LEN_RANGE', ValidationException: 'PIN_LEN_RANGE' },
-      changePassword(view.session, fields),
-    );
-    await application.options.passwordChanged(application.slot(id), username, next.password);
+    const role = ROLES[view.user];
+    await view.pinChanges.run(async () => {
+      await verifyPin(application, view, old);
+      await changeOwnPassword(view, { username, role, password: next.password });
+      await application.options.passwordChanged(application.slot(id), username, next.password);
+    });
     return [];
   },
 };
+
+/** Verifies the PIN of the user who is logged in, with a separate login. */
+async function verifyPin({ program }: Application, view: TokenView, pin: Pin): Promise<void> {
+  if (view.hasEndedLogin) throw loginEnded();
+  const proof = view.cluster.login(pin.username, pin.password, { sender: program });
+  try {
+    view.cluster.logout(await withReturnValues(IMPOSSIBLE_PIN, proof));
+  } catch (error) {
+    throw view.hasEndedLogin ? loginEnded() : error;
+  }
+}
+
+async function changeOwnPassword(
+  { session }: TokenView,
+  fields: Parameters<typeof changePassword>[1],
+): Promise<void> {
+  try {
+    await withReturnValues(
+      { HsmBadFrame: 'PIN_LEN_RANGE', ValidationException: 'PIN_LEN_RANGE' },
+      changePassword(session, fields),
+    );
+  } catch (error) {
+    const wasOvertaken =
+      isKeyspanError(error, 'HsmCredentialsRefused') || isKeyspanError(error, 'HsmNotLoggedIn');
+    if (!wasOvertaken) throw error;
+    // a follower has spared this login, because it took the other change for this one
+    session.logout();
+    throw loginEnded();
+  }
+}
 
 const EMPTY = new Uint8Array(0);
 
@@ -193,10 +241,8 @@ async function logIn(
     );
   if (userType !== CKU.USER && userType !== CKU.SO) throw fail('USER_TYPE_INVALID');
   const user: P11User = userType === CKU.SO ? 'so' : 'user';
-  if (view.user === user) throw fail('USER_ALREADY_LOGGED_IN');
-  if (view.user) throw fail('USER_ANOTHER_ALREADY_LOGGED_IN');
-  const reading = application.listSessions(session.slot).some(({ isReadWrite }) => !isReadWrite);
-  if (user === 'so' && reading) throw fail('SESSION_READ_ONLY_EXISTS');
+  // after a logout that is waiting for its turn
+  await view.order.run(() => requireLoginAllowed(application, session, user));
   const { wrongPins } = application.slot(session.slot);
   try {
     await login(application, session, user, read);

@@ -1,0 +1,98 @@
+import { duplexPair } from 'node:stream';
+import { assert, onTestFinished, vi } from 'vitest';
+import type { ServedCluster } from '../../../src/cluster/served-cluster.js';
+import { Channel } from '../../../src/cluster/supervision/channel.js';
+import { P11Server, type P11ServerOptions } from '../../../src/pkcs11/server/server.js';
+import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
+import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { silentLog } from '../silent-log.js';
+import { P11Client } from './p11-client.js';
+import type { OpenedSession } from './p11-fixture.js';
+
+export const CLUSTER_SLOT = 1;
+
+/** A PKCS #11 server in the test's own process, which ends with the test. */
+export class InProcessServer {
+  /** the audit records of the calls */
+  readonly audited: { readonly action: string; readonly principal: string }[] = [];
+  readonly #server: P11Server;
+
+  constructor(cluster: ServedCluster, profile: P11ServerOptions['profile'] = 'pkcs11') {
+    const events = {
+      loginEvent: () => undefined,
+      requestEvent: (event: never) => void this.audited.push(event),
+    };
+    this.#server = new P11Server({
+      clusters: () => [{ id: CLUSTER_SLOT, cluster }],
+      observer: { needsEveryCall: false, observe: () => undefined },
+      events: events as never,
+      log: silentLog(),
+      version: '1.0',
+      profile,
+      defaultUser: () => undefined,
+      passwordChanged: () => Promise.resolve(),
+    });
+    onTestFinished(() => this.#server[Symbol.dispose]());
+  }
+
+  connect(): Promise<P11Client> {
+    const [near, far] = duplexPair();
+    near.once('close', () => far.destroy());
+    this.#server.accept(far);
+    return P11Client.over(near, { offer: P11_DIALECT });
+  }
+
+  /** A new application with one session, which is logged in if there is a PIN. */
+  async open(pin?: string, { slot = CLUSTER_SLOT, user }: LoginPlace = {}): Promise<OpenedSession> {
+    const client = await this.connect();
+    const session = await client.open(slot);
+    if (pin !== undefined) await client.login(session, pin, user);
+    return { client, slot, session };
+  }
+}
+
+interface LoginPlace {
+  readonly slot?: number;
+  /** CKU_USER or CKU_SO */
+  readonly user?: number;
+}
+
+/** Resolves once the server has begun or queued every call that the client has sent. */
+export async function waitUntilReceived(client: P11Client): Promise<void> {
+  await client.slots();
+}
+
+function newSignal(): { readonly promise: Promise<void>; readonly resolve: () => void } {
+  let resolve!: () => void;
+  const promise = new Promise<void>((settle) => (resolve = settle));
+  return { promise, resolve };
+}
+
+export interface HeldAnswer {
+  /** resolves when the HSM has answered */
+  readonly reached: Promise<void>;
+  readonly release: () => void;
+}
+
+/** Holds back the next answer that any HSM gives to this operation. */
+export function holdAnswer(operation: HsmOperation): HeldAnswer {
+  const reached = newSignal();
+  const released = newSignal();
+  const send = Reflect.get(Channel.prototype, 'request');
+  assert(!vi.isMockFunction(send), 'only one answer is awaited at a time');
+  const spy = vi.spyOn(Channel.prototype, 'request');
+  spy.mockImplementation(function (this: Channel, request) {
+    const answer = send.call(this, request);
+    if (request.operation !== operation) return answer;
+    spy.mockRestore();
+    return answer.finally(() => {
+      reached.resolve();
+      return released.promise;
+    });
+  });
+  onTestFinished(() => {
+    spy.mockRestore();
+    released.resolve();
+  });
+  return { reached: reached.promise, release: released.resolve };
+}
