@@ -26,7 +26,7 @@ export class DigestOperation {
     this.#type = info.type;
     this.length = info.hash === undefined ? 0 : HASHES[info.hash].bytes;
     const open = { purpose: 'digest', mechanism: { type: info.type } } as const;
-    this.#stream = new HsmStream(() => view.runner, open, budget);
+    this.#stream = new HsmStream(view, open, budget);
   }
 
   async update(data: Uint8Array, call: Call): Promise<void> {

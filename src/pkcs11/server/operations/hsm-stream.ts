@@ -1,12 +1,14 @@
 import type { OperationRunner } from '../../../cluster/sessions/public-session.js';
 import type { Call } from '../../../core/call.js';
 import { deadlineIn } from '../../../core/deadline.js';
+import { KeyspanError } from '../../../core/errors.js';
 import { isStreamLost } from '../../../core/errors/retryable.js';
-import type { HsmId } from '../../../core/ids.js';
+import type { BootId, HsmId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { retry } from '../../../core/tasks/retry.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { fail } from '../failure.js';
+import type { TokenView } from '../token-view.js';
 
 /** Limits the total bytes of input that the operations of one connection may buffer. */
 export class InputBudget {
@@ -26,6 +28,14 @@ export class InputBudget {
 
 type Open = HsmFields<'stream-open'>;
 
+/** A stream on an HSM. Its number means something only to that process and that login. */
+interface OpenedStream {
+  readonly runner: OperationRunner;
+  readonly hsm: HsmId;
+  readonly boot: BootId | undefined;
+  readonly stream: number;
+}
+
 /**
  * A multi-part digest, MAC or EdDSA signature. Input that fits in one frame, as EdDSA's must, is
  * buffered and sent as a single operation.
@@ -34,7 +44,7 @@ type Open = HsmFields<'stream-open'>;
  * fail over.
  */
 export class HsmStream {
-  readonly #runner: () => OperationRunner;
+  readonly #view: TokenView;
   readonly #open: Open;
   readonly #budget: InputBudget;
   /** all input so far, up to the replay limit */
@@ -44,10 +54,10 @@ export class HsmStream {
   /** input that has not been sent to the HSM yet */
   #unsent: Uint8Array[] = [];
   #unsentBytes = 0;
-  #at: { readonly hsm: HsmId; readonly stream: number } | undefined;
+  #at: OpenedStream | undefined;
 
-  constructor(runner: () => OperationRunner, open: Open, budget: InputBudget) {
-    this.#runner = runner;
+  constructor(view: TokenView, open: Open, budget: InputBudget) {
+    this.#view = view;
     this.#open = open;
     this.#budget = budget;
   }
@@ -71,9 +81,9 @@ export class HsmStream {
   async finish(call: Call, signature?: Uint8Array): Promise<HsmResults['stream-final']> {
     const result = await this.#withFailover(async () => {
       await this.#send(call);
-      const { hsm, stream } = this.#at as { hsm: HsmId; stream: number };
+      const { runner, hsm, stream } = this.#requireStream();
       const fields = { stream, ...(signature && { signature }) };
-      return await this.#runner().runOn(hsm, 'stream-final', fields, call);
+      return await runner.runOn(hsm, 'stream-final', fields, call);
     }, call);
     this.#at = undefined;
     this.close();
@@ -86,12 +96,10 @@ export class HsmStream {
     this.#forget();
     this.#unsent = [];
     this.#unsentBytes = 0;
-    if (!at) return;
+    if (!at || this.#findBoot(at.hsm) !== at.boot) return;
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const call: Call = { requestId: 'stream-close', deadline };
-    this.#runner()
-      .runOn(at.hsm, 'stream-close', { stream: at.stream }, call)
-      .catch(() => undefined);
+    at.runner.runOn(at.hsm, 'stream-close', { stream: at.stream }, call).catch(() => undefined);
   }
 
   #keep(data: Uint8Array): void {
@@ -115,20 +123,36 @@ export class HsmStream {
   /** Sends the unsent input. */
   async #send(call: Call): Promise<void> {
     if (!this.#at) await this.#begin(call);
-    const { hsm, stream } = this.#at as { hsm: HsmId; stream: number };
     const chunks = this.#unsent;
     this.#unsent = [];
     this.#unsentBytes = 0;
     for (const data of inChunks(chunks)) {
-      await this.#runner().runOn(hsm, 'stream-update', { stream, data }, call);
+      const { runner, hsm, stream } = this.#requireStream();
+      await runner.runOn(hsm, 'stream-update', { stream, data }, call);
     }
   }
 
   async #begin(call: Call): Promise<void> {
     const { keyId } = this.#open;
-    const { stream } = await this.#runner().run('stream-open', this.#open, call, keyId);
-    if (call.servedBy === undefined) throw fail('DEVICE_ERROR', 'no HSM took the operation');
-    this.#at = { hsm: call.servedBy, stream };
+    const { runner } = this.#view;
+    const { stream } = await runner.run('stream-open', this.#open, call, keyId);
+    const hsm = call.servedBy;
+    if (hsm === undefined) throw fail('DEVICE_ERROR', 'no HSM took the operation');
+    this.#at = { runner, hsm, boot: this.#findBoot(hsm), stream };
+  }
+
+  /**
+   * @throws KeyspanError VaultKeyMissing if the HSM has restarted, and so may have given the
+   * stream's number to another operation
+   */
+  #requireStream(): OpenedStream {
+    const at = this.#at as OpenedStream;
+    if (this.#findBoot(at.hsm) === at.boot) return at;
+    throw new KeyspanError('VaultKeyMissing', `${at.hsm} no longer has the operation`);
+  }
+
+  #findBoot(hsm: HsmId): BootId | undefined {
+    return this.#view.cluster.members.find(({ id }) => id === hsm)?.boot;
   }
 
   async #withFailover<T>(work: () => Promise<T>, call: Call): Promise<T> {

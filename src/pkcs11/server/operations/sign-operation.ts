@@ -187,7 +187,7 @@ export class SignOperation {
   #getStream(): HsmStream {
     const { view, key, mechanism, purpose, budget } = this.#options;
     const open = { purpose, mechanism, keyId: key.id };
-    return (this.#stream ??= new HsmStream(() => view.runner, open, budget));
+    return (this.#stream ??= new HsmStream(view, open, budget));
   }
 
   #getMu(): MessageRepresentative {
