@@ -154,10 +154,12 @@ export abstract class Partition<O extends PartitionOptions = PartitionOptions> {
 
   /**
    * Initializes the token, or erases and reinitializes it.
+   * @param check may refuse by throwing, once the calls that came earlier have ended
    * @returns the return value of C_InitToken
    */
-  initialize(settings: TokenSettings): Promise<number> {
+  initialize(settings: TokenSettings, check?: () => void): Promise<number> {
     return this.alone(async () => {
+      check?.();
       const rv = await this.initializeToken(settings);
       if (rv === CKR.PIN_INCORRECT) this.wrongPinFlags |= CKF.SO_PIN_COUNT_LOW;
       return rv;

@@ -17,6 +17,27 @@ export function encodeCall(call: P11CallName, writeRest?: (writer: P11Writer) =>
   return writer.end().subarray(FRAME_HEAD_BYTES);
 }
 
+function writePin(writer: P11Writer, pin: Uint8Array): void {
+  writer.u8(1);
+  writer.array(pin);
+}
+
+/** Encodes a C_Login, which the caller must wipe. */
+export const encodeLogin = (user: number, pin: Uint8Array): Buffer =>
+  encodeCall('C_Login', (writer) => {
+    writer.u64(user);
+    writePin(writer, pin);
+  });
+
+/** Encodes a call whose arguments are these PINs. The caller must wipe it. */
+export const encodePinChange = (
+  call: 'C_InitPIN' | 'C_SetPIN',
+  pins: readonly Uint8Array[],
+): Buffer =>
+  encodeCall(call, (writer) => {
+    for (const pin of pins) writePin(writer, pin);
+  });
+
 /** Encodes a C_GetAttributeValue with a buffer of `capacity` bytes for each attribute. */
 export const encodeRead = (types: readonly number[], capacity: number): Buffer =>
   encodeCall('C_GetAttributeValue', (writer) => {

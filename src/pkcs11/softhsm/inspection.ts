@@ -9,7 +9,7 @@ import { readRequest } from '../../protocol/p11/codec.js';
 import { nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
 import { RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
 import { P11Failure } from '../failure.js';
-import { encodeCall, encodeRead } from './encode-call.js';
+import { encodeCall, encodeLogin, encodePinChange, encodeRead } from './encode-call.js';
 import { TokenClient, type TokenSession } from './token-client.js';
 import type { TokenCall } from './token-session.js';
 
@@ -93,15 +93,20 @@ export function changeUserPin(
 ): Promise<boolean> {
   const change = async (session: TokenSession): Promise<boolean> => {
     if (!(await logIn(session, login.pin, login.user))) return false;
-    const isReset = login.user === CKU.SO;
-    const body = encodeCall(isReset ? 'C_InitPIN' : 'C_SetPIN', (writer) => {
-      for (const pin of isReset ? [newPin] : [login.pin, newPin]) {
-        writer.u8(1);
-        writer.array(pin);
-      }
-    });
-    await relay(session, body).finally(() => body.fill(0));
-    return true;
+    const body =
+      login.user === CKU.SO
+        ? encodePinChange('C_InitPIN', [newPin])
+        : encodePinChange('C_SetPIN', [login.pin, newPin]);
+    try {
+      await relay(session, body);
+      return true;
+    } catch (error) {
+      // the PIN has changed since the login
+      if (error instanceof P11Failure && REFUSED.has(error.rv)) return false;
+      throw error;
+    } finally {
+      body.fill(0);
+    }
   };
   return withSession(partition, change, CKF.SERIAL_SESSION | CKF.RW_SESSION);
 }
@@ -161,11 +166,7 @@ async function logIn(
   user: number = CKU.USER,
 ): Promise<boolean> {
   const { partition } = session.client;
-  const body = encodeCall('C_Login', (writer) => {
-    writer.u64(user);
-    writer.u8(1);
-    writer.array(pin);
-  });
+  const body = encodeLogin(user, pin);
   // this is not an application's attempt, so it must not show in the token's flags
   const { wrongPinFlags } = partition;
   try {

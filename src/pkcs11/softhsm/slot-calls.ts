@@ -93,12 +93,15 @@ async function initToken(
   [id, soPin, label]: P11Args<'C_InitToken'>,
 ): Promise<[]> {
   const partition = application.slots.find(id);
-  if (partition && application.hasSessions(partition)) throw fail('SESSION_EXISTS');
+  const requireNoSessions = (): void => {
+    if (partition && application.hasSessions(partition)) throw fail('SESSION_EXISTS');
+  };
+  requireNoSessions();
   if (soPin === null) throw fail('ARGUMENTS_BAD');
   const { partition_pin_min_bytes: min, partition_pin_max_bytes: max } = LIMITS;
   if (soPin.length < min || soPin.length > max) throw fail('PIN_INCORRECT');
   if (partition) {
-    const rv = await partition.initialize({ label, soPin });
+    const rv = await partition.initialize({ label, soPin }, requireNoSessions);
     if (rv !== CKR.OK) throw new P11Failure(rv);
     return [];
   }

@@ -148,9 +148,15 @@ export class TokenApplication {
     const client = this.#clients.get(partition) ?? new TokenClient(partition, this.#context);
     this.#clients.set(partition, client);
     this.#opening += 1;
-    const session = await client.open(request).finally(() => (this.#opening -= 1));
-    this.sessions.set(session.handle, session);
-    return [session.handle];
+    try {
+      const session = await client.open(request).finally(() => (this.#opening -= 1));
+      this.sessions.set(session.handle, session);
+      return [session.handle];
+    } catch (error) {
+      // the token was reinitialized while the call waited, so the session is one of the new token
+      if (client.isOver && partition.info) return await this.#open(request);
+      throw error;
+    }
   }
 
   async #close(session: TokenSession): Promise<[]> {

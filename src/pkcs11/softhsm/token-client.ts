@@ -152,6 +152,8 @@ export class TokenClient {
       if (request.wasUnanswered) await this.#checkDirectCrash();
       if (this.#needsNewPins(request)) await this.#stopInstance();
       const instance = await this.#enter(mount);
+      // without the security officer's login, SoftHSM2 would change the user's PIN instead
+      if (call === 'C_SetPIN' && this.login.lostUser === CKU.SO) throw fail('USER_NOT_LOGGED_IN');
       const { sizes, bytes } = this.#measure(request, { effect, objects, writes });
       const relay = { session, request, effect, objects, writes, sizes };
       this.#reservedBytes += bytes;
@@ -242,7 +244,9 @@ export class TokenClient {
     if (version) return await instance.read(request, handles, version);
     const timeoutMs = effect === 'create' ? creationTimeoutMs(request.call) : undefined;
     try {
-      const outcome = await instance.call(request.body, handles, { timeoutMs });
+      const outcome = await (request.call === 'C_SetPIN'
+        ? instance.setPin(request, handles, this.login)
+        : instance.call(request.body, handles, { timeoutMs }));
       if (!outcome.changes) return outcome;
       const knowsPins = !instance.hasOldPins;
       await this.partition.commit(mount, outcome.changes);

@@ -1,15 +1,19 @@
 import type { CallOptions, Mount } from '../../cluster/partitions/mount.js';
 import type { HsmKeyId } from '../../core/ids.js';
-import { CKR } from '../../core/pkcs11.js';
+import { CKF, CKR, CKU } from '../../core/pkcs11.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
 import type { P11AttributeBuffer } from '../../protocol/p11/attributes.js';
+import type { P11Args } from '../../protocol/p11/calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { P11Failure } from '../failure.js';
 import { AttributeRun } from './attribute-run.js';
-import { encodeCall } from './encode-call.js';
+import { encodeCall, encodeLogin, encodePinChange } from './encode-call.js';
 import type { ObjectHandles } from './object-handles.js';
 import type { TokenLogin } from './token-login.js';
 import type { RelayedSession, TokenCall } from './token-session.js';
+
+/** shorter than any PIN can be */
+const WRONG_PIN = Uint8Array.of(0);
 
 /** The application's state in an instance, which must be restored when a new instance starts. */
 export interface InstanceState {
@@ -43,8 +47,7 @@ export class TokenInstance {
     version: P11Version,
     state: InstanceState,
   ): Promise<TokenInstance> {
-    const { instance: id } = await mount.ask('partition-attach', { mount: mount.id });
-    const instance = new TokenInstance(mount, id, version);
+    const instance = await TokenInstance.#attach(mount, version);
     try {
       await instance.#restore(state);
       return instance;
@@ -52,6 +55,11 @@ export class TokenInstance {
       await instance.stop();
       throw error;
     }
+  }
+
+  static async #attach(mount: Mount, version: P11Version): Promise<TokenInstance> {
+    const { instance: id } = await mount.ask('partition-attach', { mount: mount.id });
+    return new TokenInstance(mount, id, version);
   }
 
   /**
@@ -66,6 +74,40 @@ export class TokenInstance {
   call(body: Uint8Array, handles: readonly number[], options?: CallOptions): Promise<CallOutcome> {
     this.#run = undefined;
     return this.#send(body, handles, options);
+  }
+
+  /**
+   * Makes a C_SetPIN, and checks its old PIN against the token's current PIN. SoftHSM2 alone would
+   * check it against the PIN that it read at startup, and overwrite another application's change.
+   */
+  async setPin(
+    { args, body }: TokenCall,
+    handles: readonly number[],
+    login: TokenLogin,
+  ): Promise<CallOutcome> {
+    const [, before, after] = args as P11Args<'C_SetPIN'>;
+    if (!this.hasOldPins || !before || !after) return await this.call(body, handles);
+    const isCurrent = await this.#isCurrentPin(login.user ?? CKU.USER, before);
+    // SoftHSM2 also gets a call that must fail, because it may have another reason to refuse it
+    const known = isCurrent ? (login.pin ?? before) : WRONG_PIN;
+    const request = encodePinChange('C_SetPIN', [known, after]);
+    return await this.call(request, handles).finally(() => request.fill(0));
+  }
+
+  /** Tries a PIN in a new instance, which reads the token file as it is now. */
+  async #isCurrentPin(user: number, pin: Uint8Array): Promise<boolean> {
+    const instance = await TokenInstance.#attach(this.mount, this.#version);
+    const request = encodeLogin(user, pin);
+    try {
+      const flags = CKF.SERIAL_SESSION | CKF.RW_SESSION;
+      const session = await instance.#open(
+        encodeCall('C_OpenSession', (writer) => writer.u64(flags)),
+      );
+      return (await instance.call(request, [session])).rv === CKR.OK;
+    } finally {
+      request.fill(0);
+      await instance.stop();
+    }
   }
 
   /** Makes a C_GetAttributeValue of a token object whose file has this version. */
@@ -110,9 +152,14 @@ export class TokenInstance {
   }
 
   async #reopen(session: RelayedSession): Promise<void> {
-    const { rv, values } = await this.call(session.opening.body, [0]);
+    session.native = await this.#open(session.opening.body);
+  }
+
+  /** Makes a C_OpenSession, and returns the session's handle in this instance. */
+  async #open(request: Uint8Array): Promise<number> {
+    const { rv, values } = await this.call(request, [0]);
     if (rv !== CKR.OK) throw new P11Failure(rv);
-    session.native = values[0] as number;
+    return values[0] as number;
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { Partition } from '../../cluster/partitions/partition.js';
 import { CKF, CKR, CKU } from '../../core/pkcs11.js';
-import { encodeCall } from './encode-call.js';
+import { encodeLogin } from './encode-call.js';
 import type { TokenCall } from './token-session.js';
 
 /**
@@ -11,6 +11,7 @@ export class TokenLogin {
   readonly #partition: Pick<Partition, 'wrongPinFlags'>;
   #login: { readonly user: number; readonly pin: Buffer } | undefined;
   #isLost = false;
+  #lostUser: number | undefined;
 
   constructor(partition: Pick<Partition, 'wrongPinFlags'>) {
     this.#partition = partition;
@@ -26,6 +27,16 @@ export class TokenLogin {
     return this.#isLost;
   }
 
+  /** CKU_SO or CKU_USER, if that user's login could not be repeated */
+  get lostUser(): number | undefined {
+    return this.#lostUser;
+  }
+
+  /** the PIN that the application's instance has for the user who is logged in */
+  get pin(): Uint8Array | undefined {
+    return this.#login?.pin;
+  }
+
   /** who is logged in, for the audit log */
   get principal(): string | undefined {
     return this.#login && (this.#login.user === CKU.SO ? 'token-so' : 'token-user');
@@ -35,13 +46,7 @@ export class TokenLogin {
    * Encodes the request that repeats the login. It contains the PIN, so the caller must wipe it.
    */
   encode(): Buffer | undefined {
-    if (!this.#login) return undefined;
-    const { user, pin } = this.#login;
-    return encodeCall('C_Login', (writer) => {
-      writer.u64(user);
-      writer.u8(1);
-      writer.array(pin);
-    });
+    return this.#login && encodeLogin(this.#login.user, this.#login.pin);
   }
 
   /** Updates the login and the wrong-PIN flags after SoftHSM2 has handled a call. */
@@ -63,12 +68,15 @@ export class TokenLogin {
     this.#login?.pin.fill(0);
     this.#login = undefined;
     this.#isLost = false;
+    this.#lostUser = undefined;
   }
 
   /** Ends a login that could not be repeated. */
   lose(): void {
+    const { user } = this;
     this.end();
     this.#isLost = true;
+    this.#lostUser = user;
   }
 
   #remember(user: number, pin: Uint8Array): void {
