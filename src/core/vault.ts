@@ -94,6 +94,12 @@ export interface Vault {
   /** the id of the cluster or of the external key store */
   readonly id: string;
 
+  /**
+   * Keeps an external key store's client open, even if the store is updated or disconnected. Each
+   * operation does this itself, so it is needed only to keep the vault across an `await`.
+   */
+  hold?(): Disposable;
+
   /** AES-256-GCM with an IV from the token; `plaintext` is 1 to 4096 bytes. */
   encrypt(key: HsmKeyId, input: EncryptInput, call: Call): Promise<Sealed>;
   /** @throws VaultDataInvalid when the tag does not match the data, the IV, the AAD or the key */

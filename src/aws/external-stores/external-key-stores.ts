@@ -146,13 +146,13 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     const health = monitors.find(id).watch(client);
     const end = (): void => {
       health[Symbol.dispose]();
-      client[Symbol.dispose]();
+      client.uses.retire();
     };
     this.#open.set(vault, { [Symbol.dispose]: end });
     return vault;
   }
 
-  /** Closes all connections. */
+  /** Closes each connection once its requests have ended. */
   [Symbol.dispose](): void {
     for (const vault of this.#open.keys()) this.disconnect(vault);
   }

@@ -59,8 +59,13 @@ export class ExternalVault implements Vault, CreatingVault {
     this.#parts = parts;
   }
 
+  hold(): Disposable {
+    return this.#parts.client.uses.hold();
+  }
+
   /** @throws XksKeyAlreadyInUseException, and AWS's other exceptions for CreateKey */
   async createKey({ spec, purpose, inKeyStore }: VaultKeyKind, call: Call): Promise<PreparedKey> {
+    using _held = this.hold();
     const { xksKey: externalKey, label: kmsKey } = inKeyStore ?? {};
     if (spec !== SYMMETRIC.spec || purpose !== SYMMETRIC.purpose || !kmsKey || !externalKey) {
       throw new KeyspanError('VaultUnsupported');
@@ -95,6 +100,7 @@ export class ExternalVault implements Vault, CreatingVault {
   }
 
   async encrypt(key: HsmKeyId, input: EncryptInput, call: Call): Promise<Sealed> {
+    using _held = this.hold();
     const external = await this.#parts.keys.get(key);
     const inner = await this.#parts.vaults.byId(external.vault).encrypt(key, input, call);
     try {
@@ -125,6 +131,7 @@ export class ExternalVault implements Vault, CreatingVault {
 
   /** @throws VaultDataInvalid for a ciphertext that no proxy could have produced */
   async decrypt(key: HsmKeyId, input: DecryptInput, call: Call): Promise<Uint8Array> {
+    using _held = this.hold();
     const external = await this.#parts.keys.get(key);
     const request = buildDecrypt(buildRequestMetadata(call, external.kmsKey), {
       ...decodeOuter(input.ciphertext),
@@ -147,6 +154,7 @@ export class ExternalVault implements Vault, CreatingVault {
   }
 
   async reencrypt(from: OpenStep, to: SealStep, call: Call): Promise<Sealed> {
+    using _held = this.hold();
     const plaintext = await this.decrypt(from.key, from.input, call);
     try {
       return await this.encrypt(to.key, { plaintext, aad: to.aad }, call);
@@ -156,6 +164,7 @@ export class ExternalVault implements Vault, CreatingVault {
   }
 
   async dataKey(key: HsmKeyId, input: DataKeyInput, call: Call): Promise<DataKey> {
+    using _held = this.hold();
     const { length, aad, withPlaintext } = input;
     const { vault } = await this.#parts.keys.get(key);
     const plaintext = await this.#parts.vaults.byId(vault).random(length, call);

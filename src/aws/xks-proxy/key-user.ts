@@ -4,6 +4,7 @@ import type { Call } from '../../core/call.js';
 import { within } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
+import { UseCount } from '../../core/tasks/use-count.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { TenantKeys } from './tenant-keys.js';
@@ -18,6 +19,8 @@ export interface KeyUserOptions {
 
 /** The crypto-user behind one or more tenants: its long-lived login and its keys. */
 export class KeyUser implements Disposable {
+  /** Retiring the user logs it out after its last request. */
+  readonly uses = new UseCount(() => this[Symbol.dispose]());
   readonly #options: KeyUserOptions;
   readonly #keys: TenantKeys;
   readonly #unwatch: () => void;

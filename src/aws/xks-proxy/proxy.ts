@@ -80,7 +80,7 @@ export class XksProxy implements Disposable {
     const wanted = new Map(this.#options.tenants.all().map((one) => [nameUser(one), one]));
     for (const [name, { user }] of this.#users) {
       if (wanted.has(name)) continue;
-      user[Symbol.dispose]();
+      user.uses.retire();
       this.#users.delete(name);
     }
     for (const [name, tenant] of wanted) {
@@ -92,7 +92,9 @@ export class XksProxy implements Disposable {
 
   async #prepareUser(tenant: XksTenant): Promise<void> {
     const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
-    await this.#getUser(tenant).user.prepare(call);
+    const { user } = this.#getUser(tenant);
+    using _held = user.uses.hold();
+    await user.prepare(call);
   }
 
   /** @throws XksRefusal */
@@ -142,6 +144,7 @@ export class XksProxy implements Disposable {
 
   async #answer({ tenant, target, params }: VerifiedRequest, call: Call): Promise<Answer> {
     const { user, check } = this.#getUser(tenant);
+    using _held = user.uses.hold();
     if (target.operation === 'GetHealthStatus') return await check.health(await user.session(call));
     const { operation, keyId } = target;
     const { requestMetadata: metadata } = params as XksRequests['GetKeyMetadata'];
@@ -184,7 +187,9 @@ export class XksProxy implements Disposable {
   /** Returns the most recent password that any tenant has for this user. */
   async #getPassword(tenant: XksTenant): Promise<string> {
     const { tenants, secrets, cluster } = this.#options;
-    const given = tenants.all().find((one) => nameUser(one) === nameUser(tenant) && one.password);
+    const present = tenants.all().filter((one) => nameUser(one) === nameUser(tenant));
+    // a request that is in progress may outlive its tenant
+    const given = (present.length > 0 ? present : [tenant]).find(({ password }) => password);
     if (given?.password) return asBuffer(given.password).toString('utf8');
     return await secrets.getPassword(cluster.id, tenant.user);
   }

@@ -70,7 +70,10 @@ export interface KeyStoreOpener<P extends KeyStoreLocation = KeyStoreLocation> {
    * the background, and its operations fail until it has.
    */
   resume(store: KeyStore<P>, secret: Uint8Array): Vault;
-  /** Disconnects a vault returned by `connect` or `resume`. Operations in progress fail. */
+  /**
+   * Disconnects a vault returned by `connect` or `resume`. Operations in progress complete in an
+   * external key store. In a CloudHSM key store they may fail, because `kmsuser` logs out at once.
+   */
   disconnect(vault: Vault): void;
 }
 

@@ -2,6 +2,7 @@ import { wipe } from '../../core/bytes.js';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
+import { UseCount } from '../../core/tasks/use-count.js';
 import { SchemaError, type Schema } from '../schema.js';
 import { XKS_RESPONSES, type XksResponses } from './responses.js';
 import { writeXksBody } from './body.js';
@@ -47,6 +48,8 @@ interface Demands<O extends XksOperation, T> {
 
 /** Calls a proxy of an external key store as KMS does. */
 export class ProxyClient implements Disposable {
+  /** Retiring the client disposes of it after its last request. */
+  readonly uses = new UseCount(() => this[Symbol.dispose]());
   readonly #access: ProxyAccess;
   readonly #connection: HttpsConnection;
   readonly #answerMs: number;
@@ -84,6 +87,7 @@ export class ProxyClient implements Disposable {
     request: XksRequests[O],
     demands: Demands<O, T> = {},
   ): Promise<T> {
+    using _held = this.uses.hold();
     try {
       const result = await this.#repeatIfLate({ operation, keyId, request }, demands);
       if (operation !== 'GetHealthStatus') this.#isReliable = true;

@@ -167,6 +167,7 @@ export async function reencryptData(
 ): Promise<Uint8Array> {
   const { material, vault, step } = to;
   if (from.vault.id !== vault.id) {
+    using _held = vault.hold?.();
     const plaintext = await open(from, call);
     try {
       requirePlaintextFits(to, plaintext.length);

@@ -145,11 +145,15 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   async delete(id: string): Promise<boolean> {
     const tenant = this.find(id)?.tenant;
     if (!tenant) return false;
+    let isFound = false;
     await this.#change(tenant.uriPath, (present) => {
-      const credentials = (present?.credentials ?? []).filter((one) => one.id !== id);
+      const before = present?.credentials ?? [];
+      const credentials = before.filter((one) => one.id !== id);
+      // another request may have deleted it while this one waited for its turn
+      isFound = credentials.length < before.length;
       return present && credentials.length > 0 ? { ...present, credentials } : undefined;
     });
-    return true;
+    return isFound;
   }
 
   /**

@@ -95,3 +95,8 @@ test('secrets are stored only in encrypted form, and survive a restart', async (
   await using again = await XksTenants.open(store, sealer);
   expect(Buffer.from(again.find(id)?.secret ?? [])).toEqual(Buffer.from(secret));
 });
+
+test('of two requests to delete a credential, only one finds it', async () => {
+  const { id } = await create();
+  expect(await Promise.all([tenants.delete(id), tenants.delete(id)])).toEqual([true, false]);
+});
