@@ -1,8 +1,7 @@
 import type { Events } from '../../audit/events.js';
-import { wipe } from '../../core/bytes.js';
+import { equalConstantTime, wipe } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
-import type { KeyStoreId } from '../../core/ids.js';
 import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import type {
   KeyStoreConnector,
@@ -20,6 +19,7 @@ import type { Sealer } from '../../store/sealed.js';
 import { unsupported } from './formats/key-spec.js';
 import {
   changeKeyStorePart,
+  isSamePlace,
   type StoredKeyStore,
   type KeyStoreRecord,
 } from './records/key-store-records.js';
@@ -59,13 +59,28 @@ export interface ConnectionsOptions {
   readonly step?: ((name: KeyStoreStep) => Promise<void>) | undefined;
 }
 
+type KeyStoreChange = (store: KeyStoreRecord) => Partial<KeyStoreRecord>;
+type KeyStoreName = Pick<StoredKeyStore, 'account' | 'region' | 'id'>;
+
+interface OpenConnection {
+  readonly vault: Vault;
+  /** the record with whose location and secret it was opened */
+  readonly store: StoredKeyStore;
+}
+
+/** One attempt to connect a key store. */
+interface Attempt {
+  /** the record as the attempt has read or written it. Any other change abandons the attempt */
+  store: StoredKeyStore;
+}
+
 /**
  * The connections to custom key stores. Their state is kept in the store, so a restarted daemon
  * resumes whatever was requested.
  */
 export class Connections implements AsyncDisposable {
   readonly #options: ConnectionsOptions;
-  readonly #vaults = new Map<string, Vault>();
+  readonly #open = new Map<string, OpenConnection>();
   /** serializes connection attempts per key store, and changes across all key stores */
   readonly #queue = new KeyedQueue();
   readonly #work = new Set<Promise<void>>();
@@ -82,7 +97,7 @@ export class Connections implements AsyncDisposable {
    */
   start(): void {
     for (const store of this.#options.records.keyStores()) {
-      if (store.connection === 'CONNECTING') this.begin(store.id, store);
+      if (store.connection === 'CONNECTING') this.begin(store);
       if (store.connection === 'CONNECTED') this.#resume(store);
     }
   }
@@ -95,10 +110,10 @@ export class Connections implements AsyncDisposable {
       const connectedNow = stores.filter(({ connection }) => connection === 'CONNECTED');
       for (const store of followed.values()) {
         const now = connectedNow.find(({ id }) => id === store.id);
-        if (now?.modRevision === store.modRevision) continue;
+        if (now && isSameConnection(now, store)) continue;
         followed.delete(store.id);
         this.#unopened.delete(store.id);
-        this.end(store);
+        this.#end(store);
       }
       for (const store of connectedNow.filter(({ id }) => !followed.has(id))) {
         followed.set(store.id, store);
@@ -123,19 +138,19 @@ export class Connections implements AsyncDisposable {
     if (!store) return undefined;
     this.#resume(store);
     if (this.isOpen(id)) this.#unopened.delete(id);
-    return this.#vaults.get(id);
+    return this.#open.get(id)?.vault;
   }
 
   /** Extends a vault directory with the vaults of connected key stores, by key store id. */
   directory(vaults: VaultDirectory): VaultDirectory {
     return {
       own: (region) => vaults.own(region),
-      byId: (id) => this.#vaults.get(id) ?? this.#openFollowed(id) ?? vaults.byId(id),
+      byId: (id) => this.#open.get(id)?.vault ?? this.#openFollowed(id) ?? vaults.byId(id),
     };
   }
 
   isOpen(store: string): boolean {
-    return this.#vaults.has(store);
+    return this.#open.has(store);
   }
 
   /** @throws UnsupportedOperationException */
@@ -192,9 +207,10 @@ export class Connections implements AsyncDisposable {
   }
 
   /** Connects a store in the background. */
-  begin(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): void {
+  begin(name: KeyStoreName): void {
+    const { id } = name;
     const work = this.#queue
-      .run(id, () => this.#connect(id, place))
+      .run(id, () => this.#connect(name))
       .catch((error: unknown) => {
         this.#options.log.error(
           { err: error, store: id },
@@ -205,26 +221,38 @@ export class Connections implements AsyncDisposable {
     this.#work.add(work);
   }
 
-  /** Closes a key store's connection, if it has one. */
-  end({ id, place }: Pick<StoredKeyStore, 'id' | 'place'>): void {
-    const vault = this.#vaults.get(id);
-    this.#vaults.delete(id);
-    if (vault) this.#opener(place.type).disconnect(vault);
+  /**
+   * Closes or reopens a key store's connection after a change. It goes by the present record,
+   * because later changes may have overtaken the caller's.
+   */
+  refresh(name: KeyStoreName): void {
+    const store = this.#read(name);
+    // the connection attempt is in charge
+    if (store?.connection === 'CONNECTING') return;
+    const isConnected = store?.connection === 'CONNECTED';
+    const open = this.#open.get(name.id);
+    if (isConnected && open && isSameConnection(open.store, store)) return;
+    this.#end(name);
+    if (isConnected) this.#resume(store);
   }
 
-  /** Applies changed settings to a connected key store. */
-  renew({ account, region, id }: Pick<StoredKeyStore, 'account' | 'region' | 'id'>): void {
-    const store = this.#options.records.keyStore(account, region, id);
-    if (store?.connection !== 'CONNECTED') return;
-    this.end(store);
-    this.#resume(store);
+  #read({ account, region, id }: KeyStoreName): StoredKeyStore | undefined {
+    return this.#options.records.keyStore(account, region, id);
+  }
+
+  /** Closes a key store's connection, if it has one. */
+  #end({ id }: KeyStoreName): void {
+    const open = this.#open.get(id);
+    this.#open.delete(id);
+    if (open) this.#opener(open.store.place.type).disconnect(open.vault);
   }
 
   #resume(store: StoredKeyStore): void {
     const secrets = this.decryptSecrets(store);
     try {
       const [secret = new Uint8Array()] = secrets;
-      this.#vaults.set(store.id, this.#opener(store.place.type).resume(store, secret));
+      const vault = this.#opener(store.place.type).resume(store, secret);
+      this.#open.set(store.id, { vault, store });
     } catch (error) {
       this.#options.log.warn({ err: error, store: store.id }, 'a key store cannot be used');
     } finally {
@@ -232,39 +260,49 @@ export class Connections implements AsyncDisposable {
     }
   }
 
-  async #connect(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): Promise<void> {
-    const current = (): StoredKeyStore | undefined => {
-      const store = this.#options.records.keyStore(place.account, place.region, id);
+  /** Makes a new attempt for as long as the last one was abandoned and a connection is wanted. */
+  async #connect(name: KeyStoreName): Promise<void> {
+    const connecting = (): StoredKeyStore | undefined => {
+      const store = this.#read(name);
       return store?.connection === 'CONNECTING' ? store : undefined;
     };
-    if (!(await this.#waitUntilDue(current))) return;
-    const store = current();
-    if (!store) return;
+    while (await this.#waitUntilDue(connecting)) {
+      const store = connecting();
+      if (store) await this.#attempt({ store });
+    }
+    this.refresh(name);
+  }
+
+  async #attempt(attempt: Attempt): Promise<void> {
+    const { id, name } = attempt.store;
+    // the request that disconnected the key store may not have closed its connection yet
+    this.#end(attempt.store);
     try {
-      this.#vaults.set(id, await this.#open(store, current));
+      const vault = await this.#openVault(attempt);
+      this.#open.set(id, { vault, store: attempt.store });
       await this.#options.step?.('key-store.opened');
-      // a request may have disconnected it meanwhile
-      if (!(await this.#change(current, connected))) this.end(store);
+      if (!(await this.#advance(attempt, connected))) this.#end(attempt.store);
       await this.#options.step?.('key-store.connected');
     } catch (error) {
-      this.end(store);
+      this.#end(attempt.store);
       const failure = error instanceof ConnectionFailure ? error.code : 'INTERNAL_ERROR';
       this.#options.log.warn({ err: error, store: id, failure }, 'could not connect a key store');
       const reason = error instanceof ConnectionFailure ? error.message : undefined;
-      const event = { target: id, name: store.name, code: failure, reason };
-      if (current()) this.#options.events.keyStoreFailureEvent(event);
-      await this.#change(current, () => ({ connection: 'FAILED', dueMs: undefined, failure }));
+      const event = { target: id, name, code: failure, reason };
+      if (this.#readOwn(attempt)) this.#options.events.keyStoreFailureEvent(event);
+      await this.#advance(attempt, () => ({ connection: 'FAILED', dueMs: undefined, failure }));
     }
   }
 
-  async #open(store: StoredKeyStore, current: () => StoredKeyStore | undefined): Promise<Vault> {
+  async #openVault(attempt: Attempt): Promise<Vault> {
+    const { store } = attempt;
     const known = this.decryptSecrets(store);
     const replace: KeyStoreSecrets['replace'] = async (secret) => {
       const sealed = this.seal(secret, store);
       const kept = ({ secrets }: KeyStoreRecord): Partial<KeyStoreRecord> => ({
         secrets: [sealed, ...secrets.slice(0, 1)],
       });
-      if (!(await this.#change(current, kept))) throw disconnected();
+      if (!(await this.#advance(attempt, kept))) throw disconnected();
       await this.#options.step?.('key-store.secret');
     };
     try {
@@ -274,23 +312,38 @@ export class Connections implements AsyncDisposable {
     }
   }
 
+  /** @returns undefined if the attempt has ended or was abandoned */
+  #readOwn({ store }: Attempt): StoredKeyStore | undefined {
+    const now = this.#read(store);
+    const isOwn = now?.modRevision === store.modRevision && now.connection === 'CONNECTING';
+    return isOwn ? now : undefined;
+  }
+
+  /** @returns false, without changing the key store, if the attempt was abandoned */
+  async #advance(attempt: Attempt, change: KeyStoreChange): Promise<boolean> {
+    const changed = await this.#change(() => this.#readOwn(attempt), change);
+    if (changed) attempt.store = changed;
+    return changed !== undefined;
+  }
+
   /**
    * Changes a key store, as long as `current` still finds it.
-   * @returns whether it was changed
+   * @returns the record that was written, if any
    */
   async #change(
     current: () => StoredKeyStore | undefined,
-    change: (store: KeyStoreRecord) => Partial<KeyStoreRecord>,
-  ): Promise<boolean> {
+    change: KeyStoreChange,
+  ): Promise<StoredKeyStore | undefined> {
     const { records } = this.#options;
     return await retryOnConflict(async () => {
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
       await records.catchUp(deadline);
       const store = current();
-      if (!store) return false;
-      const revision = await records.commit(changeKeyStorePart(store, change(store)));
-      await records.waitFor(revision, deadline);
-      return true;
+      if (!store) return undefined;
+      const changes = change(store);
+      const modRevision = await records.commit(changeKeyStorePart(store, changes));
+      await records.waitFor(modRevision, deadline);
+      return { ...store, ...changes, modRevision };
     });
   }
 
@@ -310,6 +363,14 @@ export class Connections implements AsyncDisposable {
     this.#closing.abort();
     await Promise.all(this.#work);
   }
+}
+
+/** Whether two records have the same location and the same encrypted secret. */
+function isSameConnection(one: KeyStoreRecord, other: KeyStoreRecord): boolean {
+  const [secret] = one.secrets;
+  const [otherSecret] = other.secrets;
+  if (!secret || !otherSecret) return false;
+  return isSamePlace(one.place, other.place) && equalConstantTime(secret, otherSecret);
 }
 
 const disconnected = (): ConnectionFailure =>

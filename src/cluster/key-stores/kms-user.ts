@@ -204,7 +204,7 @@ async function renewPassword(
   await secrets.replace(Buffer.from(password));
   // the HSMs may already have the new password, so a failure must not lead to the old one
   await keepTrying(
-    (error) => !isKeyspanError(error, 'VaultUnavailable'),
+    (error) => !isKeyspanError(error, 'VaultUnavailable') && !session.isLoggedOut,
     () => setPassword(cluster, session, password),
   );
   keepPassword(cluster, session, password);

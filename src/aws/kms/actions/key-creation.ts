@@ -27,13 +27,14 @@ import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import {
   findBackingKeyId,
   findKeyStore,
+  isInterrupted,
   requireConnection,
   unknownKeyStore,
 } from '../key-stores/key-store-lookup.js';
 import { withKeyStore, toKeyMetadata } from '../keys/key-metadata.js';
 import { addMaterial, commitPrepared, NOTHING } from '../keys/materials.js';
 import { createKeyPart } from '../records/due-keys.js';
-import { keyStoreUnchanged } from '../records/key-store-records.js';
+import { keyStoreUnchanged, type StoredKeyStore } from '../records/key-store-records.js';
 import { simulatedSeconds, type KeyRecord } from '../records/records.js';
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { bypassCondition, checkPolicy, defaultPolicy } from './policies.js';
@@ -91,7 +92,8 @@ async function commitKey(
   key: KeyRecord,
   given?: Uint8Array,
 ): Promise<KmsResponse> {
-  const inKeyStore = requireKeyStore(kms, request);
+  const store = requireKeyStore(kms, request);
+  const inKeyStore = store ? keyStoreUnchanged(store) : NOTHING;
   if (key.origin === 'EXTERNAL' && !given) return await createEmptyKey(kms, request, key);
   let created: KeyRecord | undefined;
   const complete = (material: { readonly id: MaterialId }): { part: CommitPart } => {
@@ -101,7 +103,14 @@ async function commitKey(
     const creation = joinParts(createKeyPart(created), inKeyStore);
     return { part: joinParts(creation, completionPart(request.call, kept)) };
   };
-  await addMaterial(kms, { call: request.call, given }, key, complete, keyQuota(kms.records, key));
+  const quota = keyQuota(kms.records, key);
+  try {
+    await addMaterial(kms, { call: request.call, given }, key, complete, quota);
+  } catch (error) {
+    if (!store || !isInterrupted(kms.records, store, error)) throw error;
+    // the request is repeated, and then sees the key store's new state
+    throw new KeyspanError('StoreConflict', undefined, { cause: error });
+  }
   assert(created, 'the commit has included the key');
   return reportCreation(kms, request, created);
 }
@@ -124,13 +133,15 @@ const withMaterial = (key: KeyRecord, currentMaterial: MaterialId): KeyRecord =>
 });
 
 /**
- * Checks the custom key store of a new key.
- * @returns the part of a commit that requires the store to be unchanged
+ * Finds and checks the custom key store of a new key, if it has one.
  * @throws CustomKeyStoreNotFoundException, CustomKeyStoreInvalidStateException,
  * UnsupportedOperationException
  */
-function requireKeyStore(kms: KmsContext, { caller, params }: KmsRequest<'CreateKey'>): CommitPart {
-  if (params.CustomKeyStoreId === undefined) return NOTHING;
+function requireKeyStore(
+  kms: KmsContext,
+  { caller, params }: KmsRequest<'CreateKey'>,
+): StoredKeyStore | undefined {
+  if (params.CustomKeyStoreId === undefined) return undefined;
   const store = findKeyStore(kms.records, caller, params.CustomKeyStoreId);
   if (store.place.type !== params.Origin) {
     const { id, place } = store;
@@ -138,7 +149,7 @@ function requireKeyStore(kms: KmsContext, { caller, params }: KmsRequest<'Create
     throw new KeyspanError('UnsupportedOperationException', message);
   }
   requireConnection(kms, store, 'CONNECTED');
-  return keyStoreUnchanged(store);
+  return store;
 }
 
 /** Creates a key without material, which its owner will import. */

@@ -308,7 +308,7 @@ async function update(
     const turn = await kms.records.quotas.guard();
     await kms.records.change(call, joinParts(changeKeyStorePart(store, changes), turn));
     call.eventData = buildKeyStoreEventData(changes);
-    if (isMoved && store.connection === 'CONNECTED') kms.connections.renew(store);
+    if (isMoved) kms.connections.refresh(store);
     return {};
   } finally {
     wipe(secret, ...known);
@@ -347,7 +347,7 @@ async function connectCustomKeyStore(
   const connecting = { connection: 'CONNECTING', dueMs: connections.dueMs('connect') } as const;
   await records.change(request.call, changeKeyStorePart(store, connecting));
   await kms.step?.('key-store.connecting');
-  connections.begin(store.id, store);
+  connections.begin(store);
   return {};
 }
 
@@ -366,7 +366,7 @@ async function disconnectCustomKeyStore(
   } as const;
   await records.change(request.call, changeKeyStorePart(store, disconnecting));
   await kms.step?.('key-store.disconnected');
-  connections.end(store);
+  connections.refresh(store);
   return {};
 }
 

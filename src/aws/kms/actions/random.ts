@@ -1,15 +1,8 @@
 import { authorizeAccount } from '../access/authorize.js';
 import { KeyspanError } from '../../../core/errors.js';
-import type { Vault } from '../../../core/vault.js';
 import { invalid } from '../formats/key-spec.js';
-import type {
-  KmsActions,
-  KmsResponse,
-  KmsCaller,
-  KmsContext,
-  KmsRequest,
-} from '../requests/request.js';
-import { findKeyStore, requireConnection } from '../key-stores/key-store-lookup.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { findKeyStore, isInterrupted, requireConnection } from '../key-stores/key-store-lookup.js';
 import { verifyRecipient, secretField, withRecipient } from '../recipients/recipient.js';
 
 export const RANDOM_ACTIONS = {
@@ -24,16 +17,20 @@ async function generateRandom(
   if (NumberOfBytes === undefined) throw invalid('NumberOfBytes is required.');
   const recipient = verifyRecipient(kms, request);
   authorizeAccount(kms, request, '*', { keys: () => withRecipient(recipient, []) });
-  const vault =
+  const random =
     CustomKeyStoreId === undefined
-      ? kms.vaults.own(request.caller.region)
-      : randomSource(kms, request.caller, CustomKeyStoreId);
-  const random = await vault.random(NumberOfBytes, request.call);
+      ? await kms.vaults.own(request.caller.region).random(NumberOfBytes, request.call)
+      : await generateInKeyStore(kms, request, CustomKeyStoreId, NumberOfBytes);
   return secretField(recipient, 'Plaintext', random);
 }
 
 /** @throws CustomKeyStoreNotFoundException, CustomKeyStoreInvalidStateException */
-function randomSource(kms: KmsContext, caller: KmsCaller, id: string): Vault {
+async function generateInKeyStore(
+  kms: KmsContext,
+  { caller, call }: KmsRequest<'GenerateRandom'>,
+  id: string,
+  length: number,
+): Promise<Uint8Array> {
   const store = findKeyStore(kms.records, caller, id);
   if (store.place.type !== 'AWS_CLOUDHSM') {
     const message = 'GenerateRandom does not support external key stores.';
@@ -41,5 +38,12 @@ function randomSource(kms: KmsContext, caller: KmsCaller, id: string): Vault {
   }
   requireConnection(kms, store, 'CONNECTED');
   kms.requestQuotas?.takeForKeyStore(store.id, 'GenerateRandom');
-  return kms.vaults.byId(store.id);
+  try {
+    return await kms.vaults.byId(store.id).random(length, call);
+  } catch (error) {
+    if (isInterrupted(kms.records, store, error)) {
+      requireConnection(kms, findKeyStore(kms.records, caller, id), 'CONNECTED');
+    }
+    throw error;
+  }
 }

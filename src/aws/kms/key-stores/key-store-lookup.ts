@@ -1,4 +1,4 @@
-import { KeyspanError } from '../../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { isKeyStoreId, type HsmKeyId } from '../../../core/ids.js';
 import { markPremature } from '../../../core/tasks/required-waits.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -47,6 +47,20 @@ export function requireConnection(
   const error = new KeyspanError('CustomKeyStoreInvalidStateException', message);
   const outcome = OUTCOMES[state];
   throw outcome && allowed.includes(outcome) ? markPremature(error) : error;
+}
+
+/**
+ * Whether a request has failed because its CloudHSM key store was disconnected meanwhile, which
+ * logs `kmsuser` out.
+ * @param store the record as the request has read it
+ */
+export function isInterrupted(
+  records: RecordCache,
+  { account, region, id, modRevision }: StoredKeyStore,
+  error: unknown,
+): boolean {
+  if (!isKeyspanError(error, 'KMSInvalidStateException')) return false;
+  return records.keyStore(account, region, id)?.modRevision !== modRevision;
 }
 
 function findNextCall(state: ConnectionState, allowed: readonly ConnectionState[]): string {
