@@ -118,7 +118,8 @@ async function initialize(steps: AwsSteps, id: string, chosen: string | undefine
 /** Waits until the cluster is ready for a step, and shows the commands that `status` has for it. */
 async function showNextStep(steps: AwsSteps, id: string, step: NextStep['step']): Promise<void> {
   const { commands } = await steps.waitFor(`${id} to be ready to ${step}`, async () => {
-    const { nextStep } = await fetchCluster(steps.home, id);
+    const { nextStep, hsms } = await fetchCluster(steps.home, id);
+    if (hsms.length === 0) throw steps.refusal(`The HSM of ${id} was deleted meanwhile.`);
     return nextStep?.step === step && nextStep;
   });
   steps.show(...commands);

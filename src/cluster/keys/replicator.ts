@@ -192,20 +192,38 @@ export class Replicator {
   }
 
   /**
-   * Waits briefly until enough HSMs are active, for example after one was killed.
+   * Waits briefly until enough HSMs are active, for example after one was killed. It also waits for
+   * the end of a removal, after which either the HSM counts again or fewer copies may be needed.
    * @throws VaultNotDurable, VaultUnavailable
    */
   async waitForEnough(call: Call, wanted: WantedCopies = 'rule'): Promise<void> {
-    const until = Math.min(call.deadline, deadlineIn(LIMITS.create_wait_ms));
+    let until = deadlineIn(LIMITS.create_wait_ms);
     for (;;) {
-      const staying = this.#staying();
-      const active = this.#count(staying.filter((member) => member.channel));
+      const active = this.#countActive();
       const needed = this.#needed(wanted);
       if (active >= needed) return;
-      const expected = this.#count(staying.filter(({ supervisor }) => supervisor.isExpected));
-      if (expected < needed || hasPassed(until)) throw this.#tooFew(active, needed);
+      if (this.#isHeldByRemoval(wanted)) until = deadlineIn(LIMITS.create_wait_ms);
+      else if (this.#countExpected() < needed) throw this.#tooFew(active, needed);
+      if (hasPassed(Math.min(until, call.deadline))) throw this.#tooFew(active, needed);
       await pause(20);
     }
+  }
+
+  /**
+   * Whether too few HSMs count while one is leaving. The last HSM is an exception, because its
+   * removal waits for the creates inside the write gate.
+   */
+  #isHeldByRemoval(wanted: WantedCopies): boolean {
+    if (!this.#options.members().some(({ isLeaving }) => isLeaving)) return false;
+    return this.#countExpected() > 0 && this.#countActive() < this.#needed(wanted);
+  }
+
+  #countActive(): number {
+    return this.#count(this.#staying().filter(({ channel }) => channel));
+  }
+
+  #countExpected(): number {
+    return this.#count(this.#staying().filter(({ supervisor }) => supervisor.isExpected));
   }
 
   /** How many HSMs must have a new key. */
@@ -223,7 +241,8 @@ export class Replicator {
     generate: GenerateAll,
     call: Call,
   ): Promise<PreparedKeys> {
-    const { epoch, ledger } = this.#options;
+    const { epoch, ledger, members } = this.#options;
+    const counted = members();
     const making = generate(ids);
     // prevents an unhandled rejection while the intents are written
     making.catch(() => undefined);
@@ -232,6 +251,14 @@ export class Replicator {
       if (!entry) return ledger.createIntent(id, { epoch: epoch(), purpose });
       return ledger.createRestoreIntent(id, { epoch: epoch(), purpose: entry.purpose });
     });
+    try {
+      // a removal that has begun in the meantime does not wait for this create
+      if (counted.some(({ isLeaving }) => isLeaving)) await this.waitForEnough(call, wanted);
+      while (this.#isHeldByRemoval(wanted)) await this.waitForEnough(call, wanted);
+    } catch (error) {
+      await Promise.all(ids.map((id) => ledger.abandon(id)));
+      throw error;
+    }
     const getRevision = (id: HsmKeyId): number => returning?.get(id)?.revision ?? 1;
     const creates = ids.map((id) => this.#begin(id, getRevision(id), wanted));
     try {

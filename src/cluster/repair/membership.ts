@@ -66,6 +66,8 @@ export class Membership {
   readonly #turns = new TaskQueue({ concurrent: 1, waiting: 64, refusal: 'KeyspanRefused' });
   /** the new HSMs that are being waited for */
   readonly #joining = new Set<HsmId>();
+  /** the HSMs whose removal or replacement is running, or waiting for its turn */
+  readonly #unwanted = new Set<HsmId>();
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -125,6 +127,7 @@ export class Membership {
         return hsm.record.id;
       });
       this.#completeJoin(id).catch((error: unknown) => {
+        if (this.#isBeingDeleted(id)) return;
         this.#options.log.warn({ err: error, hsm: id }, 'a new HSM is not active yet');
       });
       return id;
@@ -209,9 +212,23 @@ export class Membership {
    * @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user
    */
   remove(id: HsmId, together: readonly Member[] = []): Promise<void> {
-    return this.#turns.run(async () => {
-      await this.#leaveGracefully(this.#find(id), together);
-    });
+    return this.#takeOut(id, (member) => this.#leaveGracefully(member, together));
+  }
+
+  /** Removes or replaces an HSM in its turn, and ends the wait for it if it is still joining. */
+  async #takeOut<T>(id: HsmId, change: (member: Member) => Promise<T>): Promise<T> {
+    this.#unwanted.add(id);
+    try {
+      return await this.#turns.run(async () => await change(this.#find(id)));
+    } finally {
+      this.#unwanted.delete(id);
+    }
+  }
+
+  /** Whether an HSM is gone, or has been asked to go. */
+  #isBeingDeleted(id: HsmId): boolean {
+    const member = this.#options.members().find((one) => one.id === id);
+    return !member || member.record.leaveMs !== null || this.#unwanted.has(id);
   }
 
   #leaveGracefully(member: Member, together?: readonly Member[]): Promise<void> {
@@ -220,8 +237,7 @@ export class Membership {
 
   /** Replaces an HSM once its keys have been copied. The new HSM has a new id and the same ENI. */
   replace(id: HsmId): Promise<Member> {
-    return this.#turns.run(async () => {
-      const member = this.#find(id);
+    return this.#takeOut(id, async (member) => {
       const newHsmRecord = replacementFor(member);
       await this.#leave(member, () => this.#change({ join: newHsmRecord, leave: member }));
       return await this.#completeJoin(newHsmRecord.id);
@@ -230,8 +246,7 @@ export class Membership {
 
   /** Destroys an HSM and its token, as if its hardware had failed, and replaces it. */
   wipe(id: HsmId): Promise<Member> {
-    return this.#turns.run(async () => {
-      const member = this.#find(id);
+    return this.#takeOut(id, async (member) => {
       this.#requireSource(member);
       const newHsmRecord = replacementFor(member);
       await this.#change({ join: newHsmRecord, leave: member, lost: true });
@@ -366,6 +381,7 @@ export class Membership {
     });
     await this.#options.step?.('member.committed');
     if (leave) {
+      leave.isLeaving = true;
       if (!change.lost) await endAudit(leave);
       // no need for a graceful stop, because its token is about to be deleted
       leave.supervisor.setIntent('kill');
@@ -403,11 +419,14 @@ export class Membership {
   /**
    * Waits until a new HSM is active. The deadline is extended for as long as it keeps receiving
    * keys.
+   * @throws KeyspanError KeyspanRefused if the HSM is deleted first; KeyspanDeadlineExceeded
    */
   async waitUntilActive(id: HsmId): Promise<Member> {
     let deadline = deadlineIn(LIMITS.work_timeout_ms);
-    const member = this.#find(id);
+    const member = this.#options.members().find((one) => one.id === id);
+    if (!member) throw deletedWhileJoining(id);
     for (let copied = 0; !member.channel;) {
+      if (this.#isBeingDeleted(id)) throw deletedWhileJoining(id);
       if (member.copied > copied) deadline = deadlineIn(LIMITS.work_timeout_ms);
       copied = member.copied;
       if (hasPassed(deadline)) {
@@ -428,6 +447,11 @@ export class Membership {
     const raise = (now: ClusterRecord): ClusterRecord => ({ ...now, availability: AVAILABILITY });
     adopt({ record: await clusterRecords.changeCluster(raise) });
   }
+}
+
+function deletedWhileJoining(id: HsmId): KeyspanError {
+  const message = `Another request asked to delete ${id} before it had finished joining.`;
+  return new KeyspanError('KeyspanRefused', message);
 }
 
 /** Writes the final entry of an HSM's audit log, if the HSM responds. */

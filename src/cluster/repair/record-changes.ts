@@ -113,12 +113,13 @@ export class RecordChanges {
     request: { readonly change: RecordChange; readonly approval: Approval | undefined },
     call: Call,
   ): Promise<void> {
-    const { ledger, replicator, age, step } = this.#options;
+    const { ledger, replicator, members, age, step } = this.#options;
     await age.settled();
     await retryOnConflict(async () => {
       if (hasPassed(call.deadline)) throw new KeyspanError('VaultTimeout');
       age.requireCurrent();
       await replicator.waitForEnough(call);
+      const counted = members();
       const from = await ledger.liveEntry(id);
       // the commit will have a higher revision than the current one
       const fields = { keyId: id, ...request, stamp: age.watermarkAt(ledger.revision + 1) };
@@ -128,7 +129,12 @@ export class RecordChanges {
         await this.#reconcile(call.servedBy);
       } else if (await ledger.updateRecord(from, prepared, completionPart(call))) {
         await step?.('change.committed');
-        await this.#distribute(id, prepared, call);
+        await this.#distribute(id, prepared, call).catch(async (error: unknown) => {
+          if (!counted.some(({ isLeaving }) => isLeaving)) throw error;
+          // an HSM has left in the meantime, so fewer copies are needed or another one replaces it
+          await replicator.waitForEnough(call).catch(() => Promise.reject(error));
+          await this.#distribute(id, prepared, call);
+        });
         await step?.('change.spread');
         return;
       }

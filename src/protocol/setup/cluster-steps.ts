@@ -42,9 +42,17 @@ export async function requestCluster(
   return { id: Cluster.ClusterId ?? '', zones: Object.keys(Cluster.SubnetMapping ?? {}).sort() };
 }
 
+/** @throws the steps' refusal if the state can no longer be reached */
 export async function waitForState(steps: ClusterSteps, id: string, state: string): Promise<void> {
-  const hasState = async (): Promise<boolean> => (await steps.describeCluster(id))?.State === state;
-  await steps.waitFor(`${id} to be ${state}`, hasState);
+  await steps.waitFor(`${id} to be ${state}`, async () => {
+    const cluster = await steps.describeCluster(id);
+    if (!cluster) throw steps.refusal(`${id} was deleted meanwhile.`);
+    // deleting the first HSM before the activation undoes the initialization
+    if (state !== 'UNINITIALIZED' && cluster.State === 'UNINITIALIZED' && !cluster.Hsms?.length) {
+      throw steps.refusal(`The HSM of ${id} was deleted meanwhile.`);
+    }
+    return cluster.State === state;
+  });
 }
 
 /** Creates an HSM, and waits until it is active. */
