@@ -234,6 +234,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   }
 
   protected override changed(member: Member, state: HsmState): void {
+    if (state === 'ACTIVE' || !member.supervisor.isExpected) member.isStartingWithDaemon = false;
     super.changed(member, state);
     if (state === 'ACTIVE') {
       this.#upkeep.repairMissing();
@@ -288,6 +289,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   /** Starts the HSMs and their repair, and kills leftover processes of those that should rest. */
   override async start(): Promise<void> {
     const starting = this.members.filter(({ supervisor }) => supervisor.isExpected);
+    for (const member of starting) member.isStartingWithDaemon = member.record.joined;
     this.#age.expect(starting.map(({ id }) => id));
     this.#upkeep.start();
     const resting = this.members.filter(({ supervisor }) => supervisor.intent !== 'run');

@@ -1,4 +1,6 @@
 import { X509Certificate } from 'node:crypto';
+import type { Call } from '../../core/call.js';
+import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { unavailableError } from '../../core/errors/unavailable.js';
 import { parsePem } from '../../core/text/input-pem.js';
@@ -11,18 +13,21 @@ import type {
   KeyStoreOpener,
   KeyStoreSecrets,
 } from '../../core/key-stores/connector.js';
+import { LIMITS } from '../../core/limits.js';
 import { markPremature } from '../../core/tasks/required-waits.js';
 import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import { isActivated, shownState } from '../records/cluster-states.js';
+import type { Member } from '../records/member.js';
 import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
 import { ClusterVault } from '../sessions/cluster-vault.js';
 import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
+import { isExpected, waitWhileExpected } from '../sessions/wait-for-hsm.js';
 import { explainEnforcement, tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
@@ -117,6 +122,7 @@ export class CloudHsmConnector
       if (cluster.members.length === 0) throw tooFewHsms(cluster.id, 1);
       return;
     }
+    await this.#waitForStartingHsms(cluster, deadlineIn(LIMITS.request_timeout_ms));
     this.#requireZones(cluster);
     if (former && !(await this.#isRelated(cluster, { ...store, place: former }))) {
       throw refusal('NotRelated', `${cluster.id} shares no backups with ${former.cluster}.`);
@@ -142,7 +148,8 @@ export class CloudHsmConnector
 
   protected override createVault(options: VaultReaderOptions, cluster: RunningCluster): Vault {
     const { id, replicator, watermarkAt } = cluster;
-    const checkCreate = (): void => {
+    const checkCreate = async ({ deadline }: Call): Promise<void> => {
+      await this.#waitForStartingHsms(cluster, deadline);
       const state = shownState(cluster.record, this.#options.steady());
       if (isChangingType(state) || cluster.gate.isClosed) {
         const when = isChangingType(state) ? `in the state ${state}` : 'until its backup is taken';
@@ -160,18 +167,33 @@ export class CloudHsmConnector
     return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate, checkDestroy });
   }
 
-  /** Requires enough zones that have an active HSM according to DescribeClusters. */
+  /**
+   * Waits for the HSMs that start with the daemon, until enough zones have an active one.
+   * @throws KeyspanError VaultTimeout, which clients retry, if they are still starting
+   */
+  async #waitForStartingHsms(cluster: RunningCluster, deadline: Deadline): Promise<void> {
+    const listStarting = (): Member[] =>
+      cluster.members.filter((member) => member.isStartingWithDaemon && isExpected(member));
+    const isDecided = (): boolean =>
+      listStarting().length === 0 || this.#hasZones(cluster, 'ACTIVE');
+    if (await waitWhileExpected(listStarting, isDecided, deadline)) return;
+    throw new KeyspanError('VaultTimeout', `the HSMs of ${cluster.id} are still starting`);
+  }
+
+  /** Requires enough zones that have an active HSM. */
   #requireZones(cluster: RunningCluster): void {
+    if (this.#hasZones(cluster, 'ACTIVE')) return;
+    const error = tooFewHsms(cluster.id, ZONES_MIN);
+    throw this.#hasZones(cluster, 'ACTIVE', 'CREATE_IN_PROGRESS') ? markPremature(error) : error;
+  }
+
+  /** Whether enough zones have an HSM in one of these states, according to DescribeClusters. */
+  #hasZones(cluster: RunningCluster, ...states: string[]): boolean {
     const { record, members } = toClusterView(cluster);
     const nowMs = this.#options.steady();
     const hsms = members.map((member) => describeHsm(record, member, nowMs));
-    const hasZones = (...states: string[]): boolean => {
-      const counted = hsms.filter(({ State = '' }) => states.includes(State));
-      return new Set(counted.map(({ AvailabilityZone }) => AvailabilityZone)).size >= ZONES_MIN;
-    };
-    if (hasZones('ACTIVE')) return;
-    const error = tooFewHsms(cluster.id, ZONES_MIN);
-    throw hasZones('ACTIVE', 'CREATE_IN_PROGRESS') ? markPremature(error) : error;
+    const counted = hsms.filter(({ State = '' }) => states.includes(State));
+    return new Set(counted.map(({ AvailabilityZone }) => AvailabilityZone)).size >= ZONES_MIN;
   }
 
   /** Whether a cluster shares a backup history with a key store's cluster. */

@@ -32,6 +32,8 @@ export class Member {
   isLeaving = false;
   /** whether the HSM has joined but has never been active */
   isNew = false;
+  /** whether the HSM was started with the daemon, and has neither been active nor failed since */
+  isStartingWithDaemon = false;
   /** the number of keys copied to the HSM while joining and during repairs */
   copied = 0;
   /** the last known number of keys on the token */

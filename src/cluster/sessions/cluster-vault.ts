@@ -54,8 +54,8 @@ interface ClusterVaultOptions extends VaultReaderOptions {
   readonly missingCopies?: Pick<MissingCopies, 'hsmsWithout'>;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
-  /** throws if no key may be created at the moment */
-  readonly checkCreate?: () => void;
+  /** rejects if no key may be created at the moment */
+  readonly checkCreate?: (call: Call) => Promise<void>;
   /** throws if no key can be destroyed any more */
   readonly checkDestroy?: () => void;
 }
@@ -66,7 +66,7 @@ export class ClusterVault
   implements CreatingVault, ImportingVault, UnwrappingVault, CopyingVault
 {
   async createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey> {
-    this.options.checkCreate?.();
+    if (this.options.checkCreate) await this.options.checkCreate(call);
     return await this.#prepare((named) => this.#generate(kind, named, call), call);
   }
 
