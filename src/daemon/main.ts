@@ -73,7 +73,8 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   const log = openLog({ name: 'daemon', path: config.home.daemonLog });
   const ending = new AbortController();
   const end = (): void => ending.abort();
-  process.once('SIGTERM', end).once('SIGINT', end);
+  // each `keyspan down` may send SIGTERM, and a later one must not cut the shutdown short
+  process.on('SIGTERM', end).once('SIGINT', end);
   watchLifeline(end);
   const opened = await opening;
   const failed = 'store' in opened.parts ? opened.parts.store.failed : undefined;

@@ -51,7 +51,9 @@ export async function collectStatus(
   // HSMs are expected to be down while the daemon starts or stops
   const troubles = kms && state === 'READY' ? await searchTroubles(kms, hsms) : NO_TROUBLES;
   const { keyTroubles } = troubles;
-  const keyStores = kms ? summarizeKeyStores(kms, hsms, context, troubles) : [];
+  // KMS closes before the operator socket does
+  const isKmsOpen = kms && context.state() !== 'STOPPING';
+  const keyStores = isKmsOpen ? summarizeKeyStores(kms, hsms, context, troubles) : [];
   const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,

@@ -112,7 +112,7 @@ export function removeHome(home: Home): string[] {
   if (exists(home.machine)) unlinkShared(home);
   for (const [folder, names] of FOLDERS) clear(join(home.root, folder), names);
   for (const name of list(home.root)) {
-    if (isOwnFile(home, name)) rmSync(join(home.root, name));
+    if (isOwnFile(home, name)) rmSync(join(home.root, name), { force: true });
   }
   removeEmpty(home.root);
   return list(home.root);

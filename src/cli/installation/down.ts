@@ -10,12 +10,7 @@ import { findService } from '../../home/service.js';
 import { signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
-import {
-  callOperator,
-  findStatus,
-  isDaemonGone,
-  whyUnreachable,
-} from '../../installation/operator-client.js';
+import { callOperator, isDaemonGone, whyUnreachable } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import { waitForExit } from '../../installation/daemon-process.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
@@ -110,14 +105,16 @@ export async function stop(home: Home, options: DownOptions): Promise<boolean> {
 /** @returns the pid of the process that was told to stop */
 async function requestShutdown(home: Home, timeoutMs: number): Promise<number | undefined> {
   try {
-    if (existsSync(home.operatorSocket) && (await findStatus(home))) {
-      const { pid, leniencies } = await callOperator(home, 'Shutdown', {}, timeoutMs);
+    if (existsSync(home.operatorSocket)) {
+      const answerMs = Math.min(timeoutMs, LIMITS.operator_timeout_ms);
+      const { pid, leniencies } = await callOperator(home, 'Shutdown', {}, answerMs);
       const closingLine = formatClosingLine(leniencies);
       if (closingLine !== undefined) note(closingLine);
       return pid;
     }
   } catch (error) {
-    if (!isDaemonGone(error)) throw error;
+    // a daemon that another command is stopping removes its socket before it exits
+    if (!isDaemonGone(error) && existsSync(home.operatorSocket)) throw error;
   }
   // the daemon is starting or already stopping, or its socket was deleted
   const running = findDaemon(home);
