@@ -16,8 +16,8 @@ import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
 import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome, UserTable } from './user-table.js';
-import { isRefusal, isUnanswered } from './failures.js';
-import type { Approval } from '../../protocol/hsm/user-schemas.js';
+import { ignoreLogout, isAlreadyDone, isRefusal, isUnanswered } from './failures.js';
+import { Approvals, isApproved, listApprovals } from './approvals.js';
 import { findNewSessionKeys, findPinnedHsm } from './session-keys.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 
@@ -61,15 +61,6 @@ export interface UserChangeRequest {
 /** The same fields for all HSMs, or a function that returns the fields for each. */
 type FieldsOrFactory<Op extends HsmOperation> = HsmFields<Op> | ((hsm: HsmId) => HsmFields<Op>);
 
-/** The request fields that carry approvals. */
-const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'] as const;
-type Approved = { readonly [Name in (typeof APPROVALS)[number]]?: Approval | undefined };
-
-function isApproved(fields: object): boolean {
-  const { approval, payloadApproval, wrappingApproval }: Approved = fields;
-  return (approval ?? payloadApproval ?? wrappingApproval) !== undefined;
-}
-
 /** Errors that indicate a defective HSM. */
 const REPORTED = new Set(['HsmDeviceError', 'HsmKeyUnproven']);
 
@@ -102,6 +93,7 @@ const ENDS_LOGINS: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
  */
 export class ClusterSession extends SessionLogins {
   readonly #options: ClusterSessionOptions;
+  readonly #approvals = new Approvals();
   #changesSent = 0;
   /** a cache of key ids by reference */
   readonly cachedIds = new BoundedMap<HsmKeyId>(LIMITS.key_names_max);
@@ -117,7 +109,24 @@ export class ClusterSession extends SessionLogins {
    * @param second a second key that it uses
    * @throws KeyspanError an HSM's error; VaultUnavailable if no HSM is active; VaultTimeout
    */
-  async run<Op extends HsmOperation>(
+  run<Op extends HsmOperation>(
+    operation: Op,
+    fields: HsmFields<Op>,
+    call: Call,
+    key?: HsmKeyId,
+    second?: HsmKeyId,
+  ): Promise<HsmResults[Op]> {
+    // not async, because an extra promise would slow down every request
+    if (!isApproved(fields)) return this.#runWithFailover(operation, fields, call, key, second);
+    return this.#approvals.inTurn(fields, async () => {
+      const checked = this.#approvals.invalidateUsed(fields);
+      const result = await this.#runWithFailover(operation, checked, call, key, second);
+      await this.#useUpApprovals(fields);
+      return result;
+    });
+  }
+
+  async #runWithFailover<Op extends HsmOperation>(
     operation: Op,
     fields: HsmFields<Op>,
     call: Call,
@@ -143,8 +152,6 @@ export class ClusterSession extends SessionLogins {
         const result = await (newKeys ? this.sessionKeys.track(sent, login.id, newKeys) : sent);
         call.servedBy = login.id;
         if (failed.count > 0) this.#noteFailover(failed, login, call, begin);
-        // check before awaiting, because an extra promise would slow down every request
-        if (isApproved(fields)) await this.#deleteTokens(fields);
         return result;
       } catch (error) {
         call.refusedBy = login.id;
@@ -293,13 +300,11 @@ export class ClusterSession extends SessionLogins {
     return findPinnedHsm(this.sessionKeys, { operation, keys: [key, second] });
   }
 
-  /** Deletes the approval's tokens on the other HSMs, so that it cannot be used again. */
-  async #deleteTokens(fields: object): Promise<void> {
-    const approved: Approved = fields;
-    for (const name of APPROVALS) {
-      const among = approved[name]?.data;
-      if (among && !this.isLoggedOut)
-        await this.runOnEach('token-delete', { scope: 'user', among });
+  /** Ends an approval on all HSMs. The request has succeeded, so this must not fail it. */
+  async #useUpApprovals(fields: object): Promise<void> {
+    this.#approvals.markUsed(fields);
+    for (const { data: among } of listApprovals(fields)) {
+      await this.runOnEach('token-delete', { scope: 'user', among }).catch(ignoreLogout);
     }
   }
 
@@ -346,9 +351,12 @@ export class ClusterSession extends SessionLogins {
     if (operation === 'user-change-quorum') affected.username = this.username;
     const logins = this.serving();
     const hung = new Set<MemberLogin>();
+    let approved: object | undefined;
     const send = async (login: MemberLogin): Promise<HsmResults[Op]> => {
-      const fields =
+      const given =
         typeof fieldsOrFactory === 'function' ? fieldsOrFactory(login.id) : fieldsOrFactory;
+      if (isApproved(given)) approved = given;
+      const fields = approved ? this.#approvals.invalidateUsed(given) : given;
       if ('username' in fields) affected.username = fields.username.toLowerCase();
       return await login.request(operation, fields, { deadline }).catch(async (error: unknown) => {
         if (login.member.supervisor.state === 'HUNG') hung.add(login);
@@ -360,6 +368,10 @@ export class ClusterSession extends SessionLogins {
     const isOutdated = ({ id }: MemberLogin): boolean => table?.lacksPolicies(id) === true;
     const outcomes = await sendToCurrentFirst(logins, isOutdated, send);
     const done = outcomes.find((outcome) => outcome.status === 'fulfilled');
+    // an HSM that already had the change keeps its token, and the next change may be waiting
+    const failures = outcomes.filter(({ status }) => status === 'rejected');
+    const hasTokensLeft = done && failures.length > 0 && failures.every(isAlreadyDone);
+    if (approved && hasTokensLeft) this.#approvals.markUsed(approved);
     // the request names the user only in encrypted form
     if (done && operation === 'user-insert') {
       affected.username = (done.value as HsmResults['user-insert']).username;

@@ -39,3 +39,14 @@ export const mostDecisive = (outcomes: readonly PromiseSettledResult<unknown>[])
 /** Whether no HSM has responded. */
 export const isUnanswered = (failure: unknown): boolean =>
   failure === undefined || isKeyspanError(failure, 'KeyspanConnection');
+
+/** Whether an HSM failed only because it already had the change. */
+export const isAlreadyDone = (outcome: PromiseSettledResult<unknown>): boolean =>
+  outcome.status === 'rejected' &&
+  (isKeyspanError(outcome.reason, 'HsmAlreadyExists') ||
+    isKeyspanError(outcome.reason, 'HsmUserNotFound'));
+
+/** For cleaning up what a logout removes anyway. Rethrows any other error. */
+export function ignoreLogout(error: unknown): void {
+  if (!isKeyspanError(error, 'HsmNotLoggedIn')) throw error;
+}

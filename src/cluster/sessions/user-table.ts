@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { equalConstantTime } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Sender } from '../../core/processes/sender.js';
@@ -15,6 +15,7 @@ import { retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { FailedLogins } from './failed-logins.js';
+import { isAlreadyDone } from './failures.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
 import {
   encodeTable,
@@ -467,9 +468,3 @@ function hasPolicies(member: Member, { quorum, mtls }: Policies): Promise<boolea
     () => false,
   );
 }
-
-/** Whether an HSM failed only because it already had the change. */
-const isAlreadyDone = (outcome: PromiseSettledResult<unknown>): boolean =>
-  outcome.status === 'rejected' &&
-  (isKeyspanError(outcome.reason, 'HsmAlreadyExists') ||
-    isKeyspanError(outcome.reason, 'HsmUserNotFound'));

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { KeyspanError, isErrorCode, isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
+import { ignoreLogout } from '../sessions/failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 /** A session that changes users. */
@@ -61,7 +62,8 @@ export async function deleteUnusedTokens(
   outcomes: readonly PromiseSettledResult<unknown>[],
 ): Promise<void> {
   if (!approval || outcomes.every(isDone)) return;
-  await session.runOnEach('token-delete', { scope: 'user', among: approval.data });
+  const fields = { scope: 'user', among: approval.data } as const;
+  await session.runOnEach('token-delete', fields).catch(ignoreLogout);
 }
 
 export const isDone = ({ status }: PromiseSettledResult<unknown>): boolean =>

@@ -46,6 +46,8 @@ export const HSM_LIMITS = {
   mtls_close_delay_ms: 100,
   /** quorum tokens per HSM; expired ones are removed when the limit is reached */
   quorum_tokens_max: 1_024,
+  /** requests that wait for another one with the same approval */
+  approval_waiting_max: 256,
   quorum_token_ttl_ms: 600_000,
   /** used MFA tokens that are remembered to prevent replay */
   mfa_tokens_used_max: 4_096,

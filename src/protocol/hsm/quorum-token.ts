@@ -117,6 +117,13 @@ export function parseToken(token: Uint8Array): ParsedToken | undefined {
 /** The HSM id in a token. Undefined for other data. */
 export const readTokenHsmId = (token: Uint8Array): string | undefined => parseToken(token)?.hsm;
 
+/** Returns a copy without the MAC, which its HSM refuses like a token that has been used. */
+export function invalidateToken(token: Uint8Array): Uint8Array {
+  const copy = Buffer.from(token);
+  getPart(copy, 'mac').fill(0);
+  return copy;
+}
+
 /** Splits concatenated tokens. Undefined for other data. */
 export function splitTokens(data: Uint8Array): Uint8Array[] | undefined {
   if (data.length % TOKEN_BYTES !== 0) return undefined;
