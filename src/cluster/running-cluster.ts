@@ -12,6 +12,7 @@ import { RestoreSource, type OpenedBackup } from './backups/restoring.js';
 import { makeClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';
 import type { ClusterState } from './keys/cluster-state.js';
 import { CopyDiscarder } from './keys/copy-discarder.js';
+import { KeysInFlight } from './keys/keys-in-flight.js';
 import { Replicator } from './keys/replicator.js';
 import { StoreAge } from './keys/store-age.js';
 import { LeaderPartitions } from './partitions/leader-partitions.js';
@@ -99,6 +100,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   readonly #host: HsmHost;
   readonly #discarder: CopyDiscarder;
   readonly #upkeep: Upkeep;
+  readonly #inFlight = new KeysInFlight();
   readonly #age = new StoreAge(this.state);
   readonly #startup: MemberStartup;
   /** notified when an HSM changes state or becomes able to hand over the masking keys */
@@ -140,7 +142,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     const records = new RecordChanges({ ...state, replicator, copier, settled });
     this.records = records;
     this.objects = new LeaderObjects({ ...state, replicator, records, requireWritable });
-    this.keys = new UserKeys({ ...this.state, replicator, objects: this.objects });
+    this.keys = new UserKeys({ ...state, replicator, objects: this.objects });
     this.partitions = new LeaderPartitions({ ...this.state, replicator, repair, step });
 
     const isLoggedIn = (username: string): boolean => this.logins.has(username);
@@ -182,10 +184,12 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     // a cycle: the parts report faulty copies to the upkeep, which uses the parts to repair them
     const repair = (member: Member, reason: string): void => this.#upkeep.report(member, reason);
     const isStoreBehind = (): boolean => this.isStoreBehind;
+    const inFlight = this.#inFlight;
     return {
       ...this.state,
+      inFlight,
       clusterRecords: this.clusterRecords,
-      discarder: new CopyDiscarder({ ledger, members, log, isStoreBehind, repair, step }),
+      discarder: new CopyDiscarder({ ledger, members, log, isStoreBehind, repair, inFlight, step }),
       age: this.#age,
       gate: this.gate,
       epoch: () => this.record.epoch,

@@ -9,6 +9,7 @@ import type { Secrets } from '../records/secrets.js';
 import type { WriteGate } from '../write-gate.js';
 import type { CopyDiscarder } from './copy-discarder.js';
 import type { KeyLedger } from './key-ledger.js';
+import type { KeysInFlight } from './keys-in-flight.js';
 import type { MissingCopies } from './missing-copies.js';
 import type { StoreAge } from './store-age.js';
 
@@ -32,6 +33,7 @@ export interface ServedState {
 export interface ClusterState extends ServedState {
   readonly clusterRecords: ClusterRecords;
   readonly discarder: CopyDiscarder;
+  readonly inFlight: KeysInFlight;
   readonly age: StoreAge;
   readonly gate: WriteGate;
   readonly epoch: () => number;

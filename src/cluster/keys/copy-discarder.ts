@@ -6,6 +6,7 @@ import type { Logger } from '../../core/logs/log.js';
 import { inBatches } from '../../core/tasks/batch.js';
 import type { Step } from '../fault-injector.js';
 import type { KeyLedger } from './key-ledger.js';
+import type { KeysInFlight } from './keys-in-flight.js';
 import type { Member } from '../records/member.js';
 
 export interface CopyDiscarderOptions {
@@ -15,6 +16,7 @@ export interface CopyDiscarderOptions {
   readonly isStoreBehind: () => boolean;
   /** requests a repair of an HSM */
   readonly repair: (member: Member, reason: string) => void;
+  readonly inFlight?: KeysInFlight | undefined;
   /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
@@ -67,16 +69,17 @@ export class CopyDiscarder implements AsyncDisposable {
    * waits for at most one of these deletions.
    */
   enqueue(ids: readonly HsmKeyId[]): void {
-    const { members, repair } = this.#options;
+    const { members, repair, inFlight } = this.#options;
     const due = ids.filter((id) => this.#mayDiscard(id));
     for (const id of due) if (!this.#waiting.has(id)) this.#addTurn(id);
     const delayed = due.filter((id) => this.#waiting.has(id));
-    for (const member of members()) {
+    const hide = (member: Member): Promise<void> =>
       hideCopies(member, delayed).catch(() => {
         // any other HSM is repaired before it returns to service
         if (member.isReachable) repair(member, 'did not hide deleted keys');
       });
-    }
+    const hidden = Promise.all(members().map(hide));
+    for (const id of delayed) inFlight?.track(id, hidden);
   }
 
   get isBusy(): boolean {
@@ -139,9 +142,11 @@ export class CopyDiscarder implements AsyncDisposable {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const withhold = this.isWithheld(id);
     const fields = { keyId: id, ...(withhold && { withhold }) };
-    const confirmed = await Promise.allSettled(
+    const answers = Promise.allSettled(
       members.map((member) => member.ask('discard', fields, deadline)),
     );
+    this.#options.inFlight?.track(id, answers);
+    const confirmed = await answers;
     await this.#options.step?.('bury.discarded');
     // keep the entry, so that the copies are destroyed once the snapshot is gone
     if (withhold) return;

@@ -15,10 +15,12 @@ export interface KeyView {
  * Merges the key lists of several HSMs, sorted by reference. Values that differ between HSMs are
  * shown as `inconsistent`.
  * @param isOwn whether a key is a session key, which exists on only one HSM
+ * @param inFlight keys that the HSMs were busy with. They are shown with their newest record
  */
 export function mergeKeys(
   lists: readonly (readonly KeyInfo[])[],
   isOwn: (id: HsmKeyId) => boolean,
+  inFlight?: ReadonlySet<HsmKeyId>,
 ): readonly KeyView[] {
   const byId = new Map<HsmKeyId, KeyInfo[]>();
   for (const key of lists.flat()) {
@@ -28,12 +30,18 @@ export function mergeKeys(
   }
   const merged = [...byId.values()].map((copies) => {
     const [first] = copies as [KeyInfo];
+    if (inFlight?.has(first.id)) return toKeyView(copies.reduce(selectNewer));
     return describeKey(copies, isOwn(first.id) ? 1 : lists.length);
   });
   return merged.sort((a, b) =>
     a.described['key-reference'] < b.described['key-reference'] ? -1 : 1,
   );
 }
+
+/** Describes a key on which the HSMs agree. */
+export const toKeyView = (key: KeyInfo): KeyView => describeKey([key], 1);
+
+const selectNewer = (a: KeyInfo, b: KeyInfo): KeyInfo => (b.revision > a.revision ? b : a);
 
 const coverage = (isFull: boolean): 'full' | 'inconsistent' => (isFull ? 'full' : 'inconsistent');
 

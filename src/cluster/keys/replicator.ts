@@ -334,6 +334,7 @@ export class Replicator {
       end,
     };
     this.#pending.set(id, create);
+    this.#options.inFlight.trackCreate(id, ended);
     this.#options.missingCopies.beginCreate(id, [...reachable, ...leaving]);
     return create;
   }
@@ -366,6 +367,7 @@ export class Replicator {
       for (const member of targets) {
         const copy = this.#insert(create, member, made, call);
         create.copies.push(copy);
+        this.#options.inFlight.track(create.id, copy);
         copy
           .then((how) => settle(member, how === 'held' && !member.channel ? 'lost' : how))
           .catch(() => settle(member, 'refused'));
@@ -422,13 +424,16 @@ export class Replicator {
 
   #end(create: PendingCreate, outcome: 'committed' | 'abandoned'): void {
     this.#options.missingCopies.endCreate(create.id, outcome);
+    if (outcome === 'committed') this.#options.inFlight.markCommitted(create.id);
     this.#pending.delete(create.id);
     create.end();
   }
 
   #abandon(create: PendingCreate): void {
     this.#end(create, 'abandoned');
-    this.#options.discarder.abandon(create.id, create.copies).catch((error: unknown) => {
+    const discarded = this.#options.discarder.abandon(create.id, create.copies);
+    this.#options.inFlight.track(create.id, discarded);
+    discarded.catch((error: unknown) => {
       this.#options.log.warn({ err: error, key: create.id }, 'a key could not be abandoned');
     });
   }

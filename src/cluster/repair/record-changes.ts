@@ -150,7 +150,7 @@ export class RecordChanges {
   }
 
   async #distribute(id: HsmKeyId, record: AuthenticatedRecord, call: Call): Promise<void> {
-    const { ledger, members, missingCopies, needed } = this.#options;
+    const { ledger, members, missingCopies, needed, inFlight } = this.#options;
     const having = new Set<HsmId>();
     const countActive = (): number =>
       countCopies(
@@ -167,6 +167,7 @@ export class RecordChanges {
       having.add(member.id);
       if (countActive() >= needed()) enough();
     });
+    inFlight.track(id, Promise.all(all));
     const settled = Promise.race([reached, Promise.all(all)]);
     await within(settled, call.deadline, 'a record change').catch(() => undefined);
     // a restore has deleted the key since the commit, so no HSM needs the record

@@ -1,4 +1,5 @@
-import { deadlineIn } from '../../core/deadline.js';
+import { isDeepStrictEqual } from 'node:util';
+import { deadlineIn, within } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Channel } from '../supervision/channel.js';
@@ -41,6 +42,29 @@ export async function queryAllHsms<Op extends HsmOperation>(
   );
   if (answers.length > 0) return answers;
   throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
+}
+
+/** Makes the changes to a cluster's users and policies, one at a time. */
+export interface ChangeTurns {
+  betweenChanges<T>(work: () => Promise<T>): Promise<T>;
+}
+
+/**
+ * Like `queryAllHsms`, for users and policies. If the HSMs disagree, a change may be under way, so
+ * it asks again between two changes. If that fails or takes too long, the first answers stand.
+ */
+export async function compareAllHsms<Op extends 'user-list' | 'quorum-values' | 'mtls-policy'>(
+  members: readonly QueriedMember[],
+  operation: Op,
+  changes: ChangeTurns | undefined,
+): Promise<readonly Answer<HsmResults[Op]>[]> {
+  const query = (): Promise<readonly Answer<HsmResults[Op]>[]> =>
+    queryAllHsms(members, operation, {} as HsmFields<Op>);
+  const answers = await query();
+  const isAgreed = answers.every(({ result }) => isDeepStrictEqual(result, answers[0]?.result));
+  if (isAgreed || !changes) return answers;
+  const deadline = deadlineIn(LIMITS.request_timeout_ms);
+  return await within(changes.betweenChanges(query), deadline, operation).catch(() => answers);
 }
 
 /** Returns the value if all are equal, and `inconsistent` otherwise. */

@@ -7,6 +7,7 @@ import { FIPS_STATES } from '../../protocol/rules/fips.js';
 import type { HsmInfo, ListedUser, UserStrategy } from '../../protocol/hsm/session-results.js';
 import type { HsmResults, HsmRole, HsmUser } from '../../protocol/hsm/frames.js';
 import {
+  compareAllHsms,
   queryAllHsms,
   commonValue,
   type Answer,
@@ -28,7 +29,7 @@ export interface UsersCluster {
   >;
   readonly members: readonly QueriedMember[];
   /** distributes the activation to offline HSMs */
-  readonly users?: Pick<UserTable, 'storeChange' | 'missedBy'> | undefined;
+  readonly users?: Pick<UserTable, 'storeChange' | 'missedBy' | 'betweenChanges'> | undefined;
   /** throws if the client has yet to wait for the initialization */
   requireInitialized?(): Promise<void>;
 }
@@ -66,9 +67,10 @@ export class ClusterUsers {
    * @throws KeyspanError VaultUnavailable when none is active
    */
   async userList(): Promise<readonly ListedUser[]> {
-    const answers = await queryAllHsms(this.#options.cluster.members, 'user-list', {});
+    const { members, users } = this.#options.cluster;
+    const answers = await compareAllHsms(members, 'user-list', users);
     return mergeUsers(answers.map(({ result }) => result.users)).map((user) => {
-      const missedBy = this.#options.cluster.users?.missedBy(user.username) ?? [];
+      const missedBy = users?.missedBy(user.username) ?? [];
       return missedBy.length > 0 ? { ...user, 'missed-by': missedBy } : user;
     });
   }

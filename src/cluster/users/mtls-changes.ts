@@ -5,7 +5,7 @@ import { formatAnchorReference } from '../../protocol/hsm/mtls-frames.js';
 import type { ListedAnchor } from '../../protocol/hsm/session-results.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 import type { ClusterRecord } from '../records/cluster.js';
-import { queryAllHsms, type QueriedMember } from '../sessions/hsm-queries.js';
+import { compareAllHsms, type ChangeTurns, type QueriedMember } from '../sessions/hsm-queries.js';
 import type { Mtls } from '../trust/mtls.js';
 import { checkOutcomes, type UserSession } from './user-changes.js';
 
@@ -15,6 +15,7 @@ interface MtlsCluster {
   readonly members: readonly QueriedMember[];
   readonly holdsKmsKeys: boolean;
   readonly mtls: Mtls;
+  readonly users?: ChangeTurns;
 }
 
 /** An admin's login. */
@@ -26,8 +27,11 @@ export interface MtlsAdmin {
 const refusal = (message: string): KeyspanError => new KeyspanError('HsmMtlsRefused', message);
 
 /** Merges the trust anchors of all active HSMs. */
-export async function listAnchors(members: readonly QueriedMember[]): Promise<ListedAnchor[]> {
-  const answers = await queryAllHsms(members, 'mtls-policy', {});
+export async function listAnchors(
+  members: readonly QueriedMember[],
+  changes?: ChangeTurns,
+): Promise<ListedAnchor[]> {
+  const answers = await compareAllHsms(members, 'mtls-policy', changes);
   const copies = answers.flatMap(({ result }) => result.anchors);
   const distinct = new Map(copies.map((anchor) => [JSON.stringify(anchor), anchor]));
   return [...distinct]
@@ -51,7 +55,7 @@ export async function registerAnchor(
   admin: MtlsAdmin,
   { pem, approval }: { readonly pem: string; readonly approval?: Approval | undefined },
 ): Promise<ListedAnchor> {
-  const { mtls, members } = admin.cluster;
+  const { mtls, members, users } = admin.cluster;
   const certificate = await readAnchor(pem);
   const { reference } = mtls.policy.anchors.find((one) => one.certificate === certificate) ?? {};
   const changed = await change(admin, 'mtls-register', { certificate, reference, approval });
@@ -59,7 +63,7 @@ export async function registerAnchor(
   if (changed.includes(false)) {
     throw refusal('Certificate error received from Hsm. Trust anchor is already installed in Hsm.');
   }
-  const listed = (await listAnchors(members)).find((one) => one.certificate === certificate);
+  const listed = (await listAnchors(members, users)).find((one) => one.certificate === certificate);
   if (!listed) throw refusal('The trust anchor was deregistered in the meantime.');
   return listed;
 }

@@ -8,7 +8,13 @@ import type {
 } from '../../protocol/hsm/session-results.js';
 import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
 import type { HsmToken } from '../../protocol/hsm/quorum-frames.js';
-import { queryAllHsms, commonValue, type QueriedMember } from '../sessions/hsm-queries.js';
+import {
+  compareAllHsms,
+  queryAllHsms,
+  commonValue,
+  type ChangeTurns,
+  type QueriedMember,
+} from '../sessions/hsm-queries.js';
 import { checkOutcomes, type UserSession } from './user-changes.js';
 import { ADMIN_SERVICES } from '../../protocol/hsm/user-schemas.js';
 
@@ -52,8 +58,11 @@ export async function setQuorumValue(
   checkOutcomes('Quorum set-quorum-value', await session.runOnEach('quorum-set', fields));
 }
 
-export async function quorumValues(members: readonly QueriedMember[]): Promise<QuorumValues> {
-  const answers = await queryAllHsms(members, 'quorum-values', {});
+export async function quorumValues(
+  members: readonly QueriedMember[],
+  changes?: ChangeTurns,
+): Promise<QuorumValues> {
+  const answers = await compareAllHsms(members, 'quorum-values', changes);
   return mergeValues(answers.map(({ result }) => result));
 }
 

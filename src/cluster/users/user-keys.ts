@@ -1,12 +1,14 @@
 import type { Call } from '../../core/call.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import { alignPages, inClientAnswer, takePage } from '../../protocol/hsm/paging.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
+import type { KeysInFlight } from '../keys/keys-in-flight.js';
 import type { Replicator } from '../keys/replicator.js';
 import { mostDecisive } from '../sessions/failures.js';
 import type { LeaderObjects } from './leader-objects.js';
@@ -35,8 +37,13 @@ function countKeys(answers: readonly HsmResults['key-find'][]): number {
   return answers.reduce((count, { sessionTotal = 0 }) => count + sessionTotal, onToken);
 }
 
+interface KeyFinderOptions extends ServedState {
+  /** absent on a follower, which leaves lists of keys to the leader */
+  readonly inFlight?: KeysInFlight;
+}
+
 /** Finds and uses the keys of a cluster's HSM users, by reference. The HSMs check permissions. */
-export class KeyFinder<O extends ServedState = ServedState> {
+export class KeyFinder<O extends KeyFinderOptions = KeyFinderOptions> {
   protected readonly options: O;
 
   constructor(options: O) {
@@ -51,7 +58,7 @@ export class KeyFinder<O extends ServedState = ServedState> {
   ): Promise<HsmResults['key-find']> {
     const [home, second] = session.sessionKeys.holders;
     if (!home || (!second && !this.options.missingCopies.missingKeys().has(home))) {
-      return await session.run('key-find', { ...page, verbose: false }, call);
+      return await session.run('key-find', { ...page, ...this.#skipped(), verbose: false }, call);
     }
     // the HSM with the first session keys lacks keys that the others have
     const { keys, total, more } = await this.compare(session, page);
@@ -63,17 +70,26 @@ export class KeyFinder<O extends ServedState = ServedState> {
     return { keys: brief, total: Math.max(total, brief.length), more };
   }
 
+  /** The HSMs get a new key before its commit, which may still fail. */
+  #skipped(): Pick<HsmFields<'key-find'>, 'skip'> {
+    const ids = this.options.inFlight?.uncommitted ?? [];
+    return ids.length > 0 ? { skip: ids.slice(0, LIMITS.key_find_skipped_max) } : {};
+  }
+
   /** Like `find`, but compares all HSMs and shows differences. */
   async compare(
     session: ClusterSession,
     page: { readonly filter: Filter; readonly after?: string | undefined; readonly limit: number },
   ): Promise<FoundKeys> {
-    const outcomes = await session.runOnEach('key-find', { ...page, verbose: true });
+    const read = (): Promise<readonly PromiseSettledResult<HsmResults['key-find']>[]> =>
+      session.runOnEach('key-find', { ...page, ...this.#skipped(), verbose: true });
+    const watched = await this.options.inFlight?.watch(read);
+    const outcomes = watched?.result ?? (await read());
     const answers = outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     if (answers.length === 0) throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
     const pages = answers.map(({ keys, more }) => ({ items: keys.filter(hasAllAttributes), more }));
     const lists = alignPages(pages, ({ object }) => object.reference);
-    const merged = mergeKeys(lists, (id) => session.sessionKeys.has(id));
+    const merged = mergeKeys(lists, (id) => session.sessionKeys.has(id), watched?.ids);
     const fitting = takePage(
       merged.map(({ described }) => described),
       page.limit,
@@ -81,7 +97,7 @@ export class KeyFinder<O extends ServedState = ServedState> {
     );
     return {
       keys: merged.slice(0, fitting.items.length),
-      total: countKeys(answers),
+      total: Math.max(countKeys(answers), merged.length),
       more: fitting.more || answers.some(({ more }) => more),
     };
   }
@@ -148,7 +164,7 @@ export class KeyFinder<O extends ServedState = ServedState> {
   }
 }
 
-interface UserKeysOptions extends ServedState {
+interface UserKeysOptions extends KeyFinderOptions {
   readonly replicator: Replicator;
   readonly objects: LeaderObjects;
 }

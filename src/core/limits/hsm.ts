@@ -67,6 +67,8 @@ export const HSM_LIMITS = {
   attribute_value_max_chars: 1_024,
   wrap_aad_max_bytes: 1_024,
   key_page_max: 1_000,
+  /** uncommitted keys that a search leaves out */
+  key_find_skipped_max: 1_000,
   /** recent searches whose number of matches an HSM keeps up to date */
   hsm_search_totals_max: 16,
   token_disk_reserve_bytes: 1 << 20,

@@ -107,13 +107,13 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
 
 /** It asks the HSMs directly, so that it needs neither a login nor a client certificate. */
 async function describeOnHsms({ secrets }: AwsOptions, cluster: RunningCluster): Promise<Fields> {
-  const { members, mtls, record } = cluster;
+  const { members, mtls, record, users } = cluster;
   if (record.trustAnchor === null || members.length === 0) return {};
   try {
     const data = {
       users: { users: await new ClusterUsers({ cluster, secrets }).userList() },
-      'quorum-values': await quorumValues(members),
-      'trust-anchors': { trust_anchors: await listAnchors(members) },
+      'quorum-values': await quorumValues(members, users),
+      'trust-anchors': { trust_anchors: await listAnchors(members, users) },
       enforcement: { 'mtls-enforcement-level': mtls.policy.level },
     };
     return Object.fromEntries(

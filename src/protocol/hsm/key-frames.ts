@@ -8,6 +8,7 @@ import {
   bytes,
   flag,
   int,
+  list,
   mapOf,
   object,
   oneOf,
@@ -170,6 +171,8 @@ export const keyFields = {
     after: optional(keyReference),
     limit: int({ min: 1, max: LIMITS.key_page_max }),
     verbose: flag,
+    /** keys that are neither listed nor counted, because they have not been committed */
+    skip: optional(list(keyId, { max: LIMITS.key_find_skipped_max })),
   }),
   keyDestroyable: object({ keyId }),
   keyExport: object({

@@ -1,5 +1,5 @@
 import { USERS } from '../../records/new-cluster.js';
-import { commonValue, queryAllHsms } from '../../sessions/hsm-queries.js';
+import { commonValue, compareAllHsms } from '../../sessions/hsm-queries.js';
 import {
   deregisterAnchor,
   listAnchors,
@@ -23,11 +23,13 @@ export function mtlsActions({ findCluster, sessions, events }: UserContext) {
   return {
     MtlsListTrustAnchors: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      return { anchors: await listAnchors(findCluster(cluster).members) };
+      const { members, users } = findCluster(cluster);
+      return { anchors: await listAnchors(members, users) };
     },
     MtlsGetEnforcement: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      const answers = await queryAllHsms(findCluster(cluster).members, 'mtls-policy', {});
+      const { members, users } = findCluster(cluster);
+      const answers = await compareAllHsms(members, 'mtls-policy', users);
       return { level: commonValue(answers.map(({ result }) => result.level)) };
     },
     MtlsRegisterTrustAnchor: ({ session, certificate: pem, approval }) =>

@@ -38,7 +38,8 @@ function approvals({ findCluster, sessions, events }: UserContext) {
     },
     QuorumListValues: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      return await quorumValues(findCluster(cluster).members);
+      const { members, users } = findCluster(cluster);
+      return await quorumValues(members, users);
     },
     QuorumGenerate: ({ session, service, key: reference }, call) =>
       auditedAction(`quorum generate ${service}`, session, async (login) => {

@@ -1,3 +1,4 @@
+import type { HsmKeyId } from '../../../core/ids.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import type { KeySummary, HsmKeyFilter, KeyInfo } from '../../../protocol/hsm/key-frames.js';
 import { describeAttributes } from '../../../protocol/hsm/key-description.js';
@@ -6,6 +7,7 @@ import { isFlagName, isKeyClass, withFlag } from '../../../protocol/hsm/objects.
 import { takePage } from '../../../protocol/hsm/paging.js';
 import type { Session } from '../../authority/authority.js';
 import { maySee, getKeyObject } from '../../authority/key-authority.js';
+import { findHeld } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import type { RecordTest } from '../../state/reference-index.js';
 import type { KeyObject, KeyRecord } from '../../authority/records.js';
@@ -92,18 +94,22 @@ function nameSearch({ username, role }: Session, { attributes }: HsmKeyFilter): 
 export function findKeys(
   hsm: Hsm,
   session: Session,
-  { filter, after = '', limit, verbose }: HsmFields<'key-find'>,
+  { filter, after = '', limit, verbose, skip }: HsmFields<'key-find'>,
 ): HsmResults['key-find'] {
   const { references } = hsm.member;
   const { reference } = filter;
   const test = compileSearch(session, filter);
   const inSession = listSessionRecords(hsm, session).filter(test);
+  const skipped = new Set(skip);
+  const isListed: RecordTest = (record) => test(record) && !skipped.has(record.id);
   const onToken =
     reference === undefined
-      ? references.after(after, limit + 1, test)
-      : references.withReference(reference).filter(test);
+      ? references.after(after, limit + 1, isListed)
+      : references.withReference(reference).filter(isListed);
   const hasAll = reference !== undefined || (after === '' && onToken.length <= limit);
-  const count = hasAll ? onToken.length : references.count(nameSearch(session, filter), test);
+  const count = hasAll
+    ? onToken.length
+    : references.count(nameSearch(session, filter), test) - countMatches(hsm, skipped, test);
   // when listing, an admin sees only references and labels
   const isBrief = !verbose || (session.role === 'admin' && reference === undefined);
   const found = sortAfter([...onToken, ...inSession], after);
@@ -117,6 +123,9 @@ export function findKeys(
     more,
   };
 }
+
+const countMatches = (hsm: Hsm, ids: ReadonlySet<HsmKeyId>, test: RecordTest): number =>
+  [...ids].flatMap((id) => findHeld(hsm, undefined, id)?.record ?? []).filter(test).length;
 
 const summarizeKey = ({ record, object }: FoundKey): KeySummary => ({
   id: record.id,
