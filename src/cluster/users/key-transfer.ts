@@ -51,7 +51,7 @@ export async function replicateKey(
   const isMaterial = from.cluster.ledger.get(known.id)?.purpose === KMS_PURPOSE;
   const purpose = isMaterial ? KMS_PURPOSE : USER_PURPOSE;
   if (!isHere) await to.cluster.objects.importKey({ id: known.id, purpose }, made, call);
-  return await to.cluster.keys.describe(to.session, reference);
+  return await to.cluster.keys.describeNew(to.session, reference, known);
 }
 
 /**

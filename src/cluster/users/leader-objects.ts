@@ -3,6 +3,7 @@ import { joinParts, type CommitPart } from '../../core/commit.js';
 import { completionPart, type CompletionResult } from '../../core/completion.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { hasCode } from '../../core/errors/retryable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
@@ -55,7 +56,9 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
       return [await session.run('key-keep', fields, call, fromId)];
     };
     await this.#create({ count: 1, hasQuotas: true }, make, call);
-    await session.run('key-drop', { keyId: fromId }, call, fromId);
+    await session.run('key-drop', { keyId: fromId }, call, fromId).catch((error: unknown) => {
+      if (!isSessionKeyGone(error)) throw error;
+    });
     session.sessionKeys.delete(fromId);
   }
 
@@ -155,6 +158,14 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
   }
 }
+
+/** A session key goes with its login and its HSM, and another request may delete it. */
+const isSessionKeyGone = hasCode(
+  'HsmKeyNotFound',
+  'HsmNotLoggedIn',
+  'KeyspanConnection',
+  'VaultKeyMissing',
+);
 
 /** Reports a key that another request has just deleted as if it had never existed. */
 function asKeyNotFound(error: unknown): never {

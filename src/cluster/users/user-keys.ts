@@ -2,12 +2,13 @@ import type { Call } from '../../core/call.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import { alignPages, inClientAnswer, takePage } from '../../protocol/hsm/paging.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import { mergeKeys, type KeyView } from '../keys/key-views.js';
+import { mergeKeys, toKeyView, type KeyView } from '../keys/key-views.js';
 import type { KeysInFlight } from '../keys/keys-in-flight.js';
 import type { Replicator } from '../keys/replicator.js';
 import { mostDecisive } from '../sessions/failures.js';
@@ -16,6 +17,7 @@ import {
   planObject,
   planPair,
   type CreateFields,
+  type ObjectIds,
   type ObjectPlan,
   type ObjectRequest,
   type UnnamedPair,
@@ -171,6 +173,9 @@ interface UserKeysOptions extends KeyFinderOptions {
 
 /** Also creates, changes and deletes the keys, which only the leader may do. */
 export class UserKeys extends KeyFinder<UserKeysOptions> {
+  /** by reference, so that one session key never becomes two keys of the cluster */
+  readonly #keeps = new KeyedQueue({ waiting: LIMITS.create_concurrent_max, refusal: 'VaultBusy' });
+
   /**
    * @throws KeyspanError VaultNotDurable if fewer HSMs are active than the key-availability rule
    * requires
@@ -200,15 +205,43 @@ export class UserKeys extends KeyFinder<UserKeysOptions> {
   }
 
   async #createAll(session: ClusterSession, plan: ObjectPlan, call: Call): Promise<KeyView[]> {
-    const made = await this.options.objects.createAll({ ...plan, hasQuotas: true }, call);
-    return await Promise.all(made.map(({ reference }) => this.describe(session, reference)));
+    const asCreated = new Map<HsmKeyId, KeyView>();
+    const make: ObjectPlan['make'] = async (attempt, own) => {
+      const keys = await plan.make(attempt, own);
+      for (const { info } of keys) if (info) asCreated.set(info.id, toKeyView(info));
+      return keys;
+    };
+    const made = await this.options.objects.createAll({ ...plan, make, hasQuotas: true }, call);
+    const describe = ({ keyId, reference }: ObjectIds): Promise<KeyView> =>
+      this.describeNew(session, reference, asCreated.get(keyId));
+    return await Promise.all(made.map(describe));
+  }
+
+  /**
+   * Describes a key that a request has just committed. That request has succeeded, even if its
+   * login has ended or the key has been deleted since.
+   * @param asCreated the answer in those cases; undefined if an earlier request created the key
+   */
+  async describeNew(
+    session: ClusterSession,
+    reference: string,
+    asCreated: KeyView | undefined,
+  ): Promise<KeyView> {
+    try {
+      return await this.describe(session, reference);
+    } catch (error) {
+      if (!asCreated || !isKeyspanError(error)) throw error;
+      return asCreated;
+    }
   }
 
   /** Turns a session key into a persistent key of the cluster. */
   async keepSessionKey(session: ClusterSession, reference: string, call: Call): Promise<void> {
     if (call.completion?.result) return;
-    await this.options.objects.keep(session, await this.resolve(session, reference, call), call);
-    session.cachedIds.delete(reference);
+    await this.#keeps.run(reference, async () => {
+      await this.options.objects.keep(session, await this.resolve(session, reference, call), call);
+      session.cachedIds.delete(reference);
+    });
   }
 
   /** Deletes a key on all HSMs. */

@@ -193,6 +193,8 @@ export interface CreatedKey {
   readonly proof: Uint8Array;
   /** the public key of a pair: SubjectPublicKeyInfo, DER */
   readonly public?: Uint8Array | undefined;
+  /** absent for KMS keys that have no attributes */
+  readonly info?: KeyInfo | undefined;
 }
 
 export interface UnwrappedKey extends CreatedKey {

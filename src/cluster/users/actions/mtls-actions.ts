@@ -43,8 +43,8 @@ export function mtlsActions({ findCluster, sessions, events }: UserContext) {
       }),
     MtlsSetEnforcement: ({ session, ...fields }, _call, chain) =>
       change(`set-enforcement ${fields.level}`, session, async (admin) => {
-        await setEnforcement(admin, { ...fields, isMutual: admin.cluster.mtls.trusts(chain) });
         const { record, logins } = findCluster(sessions.use(session).cluster.id);
+        await setEnforcement(admin, { ...fields, isMutual: admin.cluster.mtls.trusts(chain) });
         const hasKeyStore = record.origin !== 'installation' && logins.has(USERS.kms);
         return fields.level === 'cluster' && hasKeyStore ? { cutsOffKms: true } : {};
       }),

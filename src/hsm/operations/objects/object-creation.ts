@@ -43,6 +43,7 @@ import {
   type KeyRecord,
 } from '../../authority/records.js';
 import { isSealed } from '../../state/sealed-keys.js';
+import { toKeyInfo } from './key-search.js';
 
 /** A new key, certificate or data object, before it has a record. */
 export interface NewObject {
@@ -99,12 +100,14 @@ export function planObject(
   return { flags, sharedWith };
 }
 
+type ObjectRecord = KeyRecord & { readonly object: KeyObject };
+
 function buildRecord(
   session: Session,
   attributes: NewKeyAttributes,
   key: NewObject,
   as: { readonly plan: ObjectPlan; readonly common: CreationOptions },
-): KeyRecord {
+): ObjectRecord {
   const { common, plan } = as;
   const object: KeyObject = {
     class: key.class,
@@ -123,7 +126,7 @@ function buildRecord(
     ...(attributes.unwrapTemplate && { unwrapTemplate: attributes.unwrapTemplate }),
     ...mergeExtra(undefined, attributes.extra),
   };
-  const record: KeyRecord = {
+  const record: ObjectRecord = {
     version: getRecordVersion(object),
     id: attributes.keyId,
     revision: 1,
@@ -150,7 +153,8 @@ export function finishObject(
 ): CreatedKey {
   const record = buildRecord(session, attributes, key, as);
   const { proof, blob, spki } = key;
-  const created = { proof, ...(spki && { public: spki }) };
+  const info = toKeyInfo({ record, object: record.object });
+  const created = { proof, info, ...(spki && { public: spki }) };
   if (!as.common.isSession) return { masked: mask(hsm.masking, record, blob), ...created };
   // the session may have closed while the key was being generated
   if (!hsm.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');

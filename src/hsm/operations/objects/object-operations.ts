@@ -16,6 +16,7 @@ import { findHeld, heldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import type { Hsm } from '../../state/hsm.js';
 import { mask } from '../../state/masking.js';
+import { toKeyInfo } from './key-search.js';
 import { readContent, copyContent, objectFromContent, readPublic } from './object-content.js';
 import {
   finishObject,
@@ -115,15 +116,17 @@ export function keepSessionKey(
   const { object } = record;
   if (!sessionKey || !object)
     throw new KeyspanError('HsmUsageRefused', 'the key is not a session key');
+  const onToken = { ...object, flags: withFlag(object.flags, 'token', true) };
   const kept: KeyRecord = {
     ...record,
     id: keyId,
     revision: 1,
-    object: { ...object, flags: withFlag(object.flags, 'token', true) },
+    object: onToken,
     ...(stamp !== undefined && { stamp }),
   };
   const { proof, blob } = copyContent(hsm, held, kept);
-  return { masked: mask(hsm.masking, { ...kept, proof }, blob), proof };
+  const info = toKeyInfo({ record: kept, object: onToken });
+  return { masked: mask(hsm.masking, { ...kept, proof }, blob), proof, info };
 }
 
 /** Creates an object from given bytes. */
