@@ -48,6 +48,7 @@ import {
 import { prepareLaunch } from './startup/launch.js';
 import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
 import { Mtls } from './trust/mtls.js';
+import { KeyUsers } from './users/key-users.js';
 import { LeaderObjects } from './users/leader-objects.js';
 import { UserKeys } from './users/user-keys.js';
 import { WriteGate } from './write-gate.js';
@@ -101,6 +102,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   readonly #discarder: CopyDiscarder;
   readonly #upkeep: Upkeep;
   readonly #inFlight = new KeysInFlight();
+  readonly keyUsers = new KeyUsers(this.#inFlight);
   readonly #age = new StoreAge(this.state);
   readonly #startup: MemberStartup;
   /** notified when an HSM changes state or becomes able to hand over the masking keys */
@@ -188,6 +190,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     return {
       ...this.state,
       inFlight,
+      keyUsers: this.keyUsers,
       clusterRecords: this.clusterRecords,
       discarder: new CopyDiscarder({ ledger, members, log, isStoreBehind, repair, inFlight, step }),
       age: this.#age,
@@ -208,6 +211,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
       missingCopies,
       watermarkAt,
       replicator,
+      keyUsers: this.keyUsers,
       session: this.openKmsSession(stored),
     });
   }

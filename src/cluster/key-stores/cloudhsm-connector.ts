@@ -147,7 +147,7 @@ export class CloudHsmConnector
   }
 
   protected override createVault(options: VaultReaderOptions, cluster: RunningCluster): Vault {
-    const { id, replicator, watermarkAt } = cluster;
+    const { id, replicator, keyUsers, watermarkAt } = cluster;
     const checkCreate = async ({ deadline }: Call): Promise<void> => {
       await this.#waitForStartingHsms(cluster, deadline);
       const state = shownState(cluster.record, this.#options.steady());
@@ -164,7 +164,14 @@ export class CloudHsmConnector
     const checkDestroy = (): void => {
       if (!this.#options.clusters().includes(cluster)) throw unavailableError('cluster-gone');
     };
-    return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate, checkDestroy });
+    return new ClusterVault({
+      ...options,
+      replicator,
+      keyUsers,
+      watermarkAt,
+      checkCreate,
+      checkDestroy,
+    });
   }
 
   /**

@@ -113,7 +113,8 @@ export class RecordChanges {
     request: { readonly change: RecordChange; readonly approval: Approval | undefined },
     call: Call,
   ): Promise<void> {
-    const { ledger, replicator, members, age, step } = this.#options;
+    const { ledger, replicator, members, age, keyUsers, step } = this.#options;
+    const sharedWith = (request.change.share ?? []).map((name) => name.toLowerCase());
     await age.settled();
     await retryOnConflict(async () => {
       if (hasPassed(call.deadline)) throw new KeyspanError('VaultTimeout');
@@ -123,11 +124,15 @@ export class RecordChanges {
       const from = await ledger.liveEntry(id);
       // the commit will have a higher revision than the current one
       const fields = { keyId: id, ...request, stamp: age.watermarkAt(ledger.revision + 1) };
+      using claim = keyUsers.claim(call.deadline);
+      await claim.declare({ sharedWith });
       const prepared = await session.run('record-prepare', fields, call, id);
+      const commit = (): Promise<boolean> =>
+        ledger.updateRecord(from, prepared, completionPart(call));
       await step?.('change.prepared');
       if (prepared.revision !== from.entry.revision + 1) {
         await this.#reconcile(call.servedBy);
-      } else if (await ledger.updateRecord(from, prepared, completionPart(call))) {
+      } else if (await claim.commit(commit)) {
         await step?.('change.committed');
         await this.#distribute(id, prepared, call).catch(async (error: unknown) => {
           if (!counted.some(({ isLeaving }) => isLeaving)) throw error;

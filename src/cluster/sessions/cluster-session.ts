@@ -330,6 +330,9 @@ export class ClusterSession extends SessionLogins {
       return outcomes as PromiseSettledResult<HsmResults[Op]>[];
     }
     const affected: AffectedUser = { isPolicy: POLICY_CHANGES.has(operation) };
+    if (operation === 'user-delete' && 'username' in fieldsOrFactory) {
+      affected.deletes = fieldsOrFactory.username.toLowerCase();
+    }
     const table = users && 'change' in users ? users : undefined;
     const push = (): Promise<ChangeOutcome<Op>[]> =>
       this.#runOnActive(operation, fieldsOrFactory, affected, table);

@@ -22,6 +22,8 @@ import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import { KMS_PURPOSE } from '../keys/key-ledger.js';
 import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
+import { USERS } from '../records/new-cluster.js';
+import type { KeyUsers } from '../users/key-users.js';
 import {
   buildKeyAttributes,
   isHmac,
@@ -50,6 +52,7 @@ interface NamedKey {
 
 interface ClusterVaultOptions extends VaultReaderOptions {
   readonly replicator: Replicator;
+  readonly keyUsers: KeyUsers;
   /** absent for a key store, which has no wrapping keys */
   readonly missingCopies?: Pick<MissingCopies, 'hsmsWithout'>;
   /** converts a store revision to a watermark, for key records */
@@ -176,11 +179,14 @@ export class ClusterVault
 
   async #prepare(make: (named: NamedKey) => Promise<CreatedKey>, call: Call): Promise<PreparedKey> {
     let publicKey: Uint8Array | undefined;
+    // a customer may delete kmsuser, but no restore removes it, so the caller's commit is safe
+    using claim = this.options.keyUsers.claim(call.deadline);
     const generate = async (keyId: HsmKeyId): Promise<HsmResults['generate']> => {
       // the intent will have a higher revision than the current one
       const stamp = this.options.watermarkAt(this.options.ledger.revision + 1);
       const { masked, proof, public: spki } = await make({ keyId, stamp });
       if (!masked) throw new KeyspanError('HsmDeviceError');
+      await claim.declare({ owner: USERS.kms, sharedWith: [] }, [keyId]);
       publicKey = spki;
       return { masked, proof };
     };

@@ -1,7 +1,7 @@
 // The store's record of a cluster's users and policies, and of what each HSM has missed.
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { HsmFields } from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import { mtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { sealedUsers } from '../../protocol/hsm/quorum-frames.js';
 import {
@@ -61,6 +61,8 @@ export interface AffectedUser {
   username?: string;
   /** whether the change ends the user's other logins */
   endsLogins?: boolean;
+  /** the user whom it deletes, which is known before the change is made */
+  deletes?: string;
   /** whether it changes the quorum values or mutual TLS, rather than a user */
   isPolicy?: boolean;
 }
@@ -93,6 +95,18 @@ export const expectedState = (table: Table, hsm: HsmId): MemberState =>
 /** The user whose missed changes no longer matter on an HSM that has this change. */
 export const findRepairedUser = ({ username, unlock }: Change, hsm: HsmId): string | undefined =>
   unlock?.on.includes(hsm) ? unlock.username : username;
+
+/**
+ * The users whom a restore has deleted, or replaced with an earlier user of the same name.
+ * @returns undefined if no HSM has reported what it changed
+ */
+export function listReplacedUsers(
+  answers: readonly HsmResults['users-apply'][],
+): string[] | undefined {
+  if (!answers.some(({ isTaken }) => isTaken)) return undefined;
+  const changes = answers.flatMap((answer) => answer.changes);
+  return changes.filter(({ what }) => what !== 'created').map(({ username }) => username);
+}
 
 /** Whether the operator wants the HSM to run. */
 const shouldServe = ({ supervisor }: Member): boolean => supervisor.intent === 'run';

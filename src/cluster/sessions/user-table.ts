@@ -21,6 +21,7 @@ import {
   encodeTable,
   expectedState,
   findRepairedUser,
+  listReplacedUsers,
   stateAfter,
   upToDate,
   type AffectedUser,
@@ -49,6 +50,7 @@ export interface UserTableOptions extends ClusterState {
 }
 
 type Extracted = HsmResults['users-extract'];
+type Applied = HsmResults['users-apply'];
 
 /** The lowest watermark, for a copy of the users that is not going to be the stored one. */
 const ANY_STAMP = 1;
@@ -167,7 +169,7 @@ export class UserTable extends UserReader<UserTableOptions> {
     const change = async (): Promise<PromiseSettledResult<HsmResults[Op]>[]> => {
       requireWritable();
       this.#requireCurrentPolicies();
-      const outcomes = await run();
+      const outcomes = await this.#runChange(run, affected);
       await this.options.step?.('users.changed');
       const isDone = outcomes.some(({ outcome }) => outcome.status === 'fulfilled');
       // a hung HSM counts as offline, but one that died counts as failed, because the change may
@@ -192,6 +194,17 @@ export class UserTable extends UserReader<UserTableOptions> {
     return this.#turns.run(() => gate.pass(change));
   }
 
+  #runChange<T>(run: () => Promise<T>, affected: AffectedUser): Promise<T> {
+    const { keyUsers } = this.options;
+    const { deletes } = affected;
+    if (deletes === undefined) return run();
+    return keyUsers.whileRemoving(deletes, async () => {
+      const outcomes = await run();
+      if (affected.endsLogins) keyUsers.noteRemoved([deletes]);
+      return outcomes;
+    });
+  }
+
   #requireCurrentPolicies(): void {
     const serving = this.#serving();
     if (serving.length === 0 || serving.some((id) => !this.lacksPolicies(id))) return;
@@ -209,8 +222,11 @@ export class UserTable extends UserReader<UserTableOptions> {
     return this.#turns.run(() => this.#storeAndDistribute({ having }));
   }
 
-  /** Exports all users from one HSM in encrypted form. */
-  save(): Promise<Uint8Array> {
+  /**
+   * Exports all users from one HSM in encrypted form.
+   * @param saveRest saves their keys, while no user is being changed
+   */
+  save<T>(saveRest: (users: Uint8Array) => Promise<T>): Promise<T> {
     return this.#turns.run(async () => {
       const { table } = await this.read();
       const stamp = await this.options.age.now();
@@ -218,7 +234,7 @@ export class UserTable extends UserReader<UserTableOptions> {
         stamp,
         ...this.#fillGaps(table, source),
       });
-      return (await this.#seal(this.#rank(this.#serving()), how)).sealed;
+      return await saveRest((await this.#seal(this.#rank(this.#serving()), how)).sealed);
     });
   }
 
@@ -230,11 +246,15 @@ export class UserTable extends UserReader<UserTableOptions> {
    * @throws as `change`; VaultUnavailable
    */
   restoreUsers(earlier: Uint8Array, unchanged: readonly string[], commit: Commit): Promise<void> {
-    return this.#turns.run(async () => {
+    const { keyUsers } = this.options;
+    const restore = async (): Promise<void> => {
       const change = { having: [], taken: { earlier, unchanged } };
       const table = await this.#store(change, commit);
       await this.options.step?.('users.kept');
-      await this.#distribute(table, change);
+      keyUsers.noteRemoved(listReplacedUsers(await this.#distribute(table, change)));
+    };
+    return this.#turns.run(async () => {
+      await keyUsers.whileRemoving(undefined, restore);
       this.failedLogins.noteRestore();
       await this.options.mtls.refresh();
     });
@@ -320,7 +340,7 @@ export class UserTable extends UserReader<UserTableOptions> {
     const table = (await this.read()).table;
     if (!table) return;
     const { stamp, missed, missedPolicies } = expectedState(table, member.id);
-    const isTaken = await this.#apply(member, table, stamp);
+    const { isTaken } = await this.#apply(member, table, stamp);
     if (!missedPolicies && !(isTaken && missed.length > 0)) return;
     await this.#turns.run(() => this.#clearMissed(member, { hasUsers: isTaken }));
   }
@@ -423,26 +443,27 @@ export class UserTable extends UserReader<UserTableOptions> {
    * Sends the change to all reachable HSMs. The others get it before they become active
    * (`bringUpToDate`).
    */
-  async #distribute(table: Table, change: Change): Promise<void> {
+  async #distribute(table: Table, change: Change): Promise<Applied[]> {
     const { members, log } = this.options;
     const { stamp } = table;
-    const give = async (member: Member): Promise<void> => {
+    const give = async (member: Member): Promise<Applied[]> => {
       const isMade = change.having.includes(member.id);
       try {
-        if (isMade) await this.#apply(member, { stamp }, stamp);
-        else await this.#apply(member, table, stamp);
+        return [await this.#apply(member, isMade ? { stamp } : table, stamp)];
       } catch (error) {
         log.warn({ err: error, hsm: member.id }, 'an HSM did not apply changed users');
         // it must not handle requests with outdated users, so restart it, which brings it up to
         // date
         if (!isMade && member.isReachable) this.options.crash(member);
+        return [];
       }
     };
     const targets = members().filter(
       ({ id, isReachable }) => isReachable && table.hsms[id]?.stamp === stamp,
     );
-    await Promise.all(targets.map(give));
+    const answers = await Promise.all(targets.map(give));
     this.announce(change);
+    return answers.flat();
   }
 
   /** @param below the users are applied only if the token's watermark is lower than this */
@@ -450,13 +471,13 @@ export class UserTable extends UserReader<UserTableOptions> {
     member: Member,
     { stamp, sealed }: Pick<Table, 'stamp'> & Partial<Table>,
     below: number,
-  ): Promise<boolean> {
+  ): Promise<Applied> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const fields = { stamp, below, ...(sealed && { sealed }) };
     const { isTaken, changes } = await member.ask('users-apply', fields, deadline);
     const { log } = this.options;
     if (isTaken) log.info({ hsm: member.id, changes }, 'an HSM received the current users');
-    return isTaken;
+    return { isTaken, changes };
   }
 }
 

@@ -4,6 +4,7 @@ import { type ClusterRecord, getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { KMS_PURPOSE, USER_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
 import type { KeyView } from '../keys/key-views.js';
+import type { KeyUsers, Recipients } from './key-users.js';
 import type { LeaderObjects } from './leader-objects.js';
 import type { UserKeys } from './user-keys.js';
 
@@ -14,6 +15,7 @@ export interface ClusterLogin {
     readonly ledger: KeyLedger;
     readonly keys: UserKeys;
     readonly objects: LeaderObjects;
+    readonly keyUsers: KeyUsers;
   };
   readonly session: ClusterSession;
 }
@@ -40,6 +42,7 @@ export async function replicateKey(
     throw new KeyspanError('KeyspanRefused', message);
   }
   const made = await from.session.run('key-export', { keyId: known.id }, call, known.id);
+  using claim = to.cluster.keyUsers.claim(call.deadline);
   const answers = await to.session.runOnEach('key-acceptable', { masked: made.masked });
   const refusals = answers.flatMap((one) =>
     one.status === 'rejected' ? [one.reason as unknown] : [],
@@ -50,8 +53,16 @@ export async function replicateKey(
   // the material of a KMS key must count as such in the destination too
   const isMaterial = from.cluster.ledger.get(known.id)?.purpose === KMS_PURPOSE;
   const purpose = isMaterial ? KMS_PURPOSE : USER_PURPOSE;
-  if (!isHere) await to.cluster.objects.importKey({ id: known.id, purpose }, made, call);
+  if (!isHere) {
+    await claim.declare(findRecipients(known), [known.id]);
+    await to.cluster.objects.importKey({ id: known.id, purpose }, made, claim, call);
+  }
   return await to.cluster.keys.describeNew(to.session, reference, known);
+}
+
+function findRecipients({ described: { 'key-info': info } }: KeyView): Recipients {
+  const sharedWith = info['shared-users'].map(({ username }) => username);
+  return { owner: info['key-owners'][0]?.username, sharedWith };
 }
 
 /**

@@ -10,9 +10,10 @@ import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { ClusterState } from '../keys/cluster-state.js';
-import type { PreparedKeys, Replicator } from '../keys/replicator.js';
+import type { GenerateAll, PreparedKeys, Replicator } from '../keys/replicator.js';
 import type { RecordChanges } from '../repair/record-changes.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
+import type { Recipients, UserClaim } from './key-users.js';
 import type { ObjectIds, ObjectPlan } from './object-plans.js';
 import { UserObjects, type MayDestroy, type ObjectChange, type Prepare } from './user-objects.js';
 import { USER_PURPOSE } from '../keys/key-ledger.js';
@@ -70,14 +71,20 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     toResult?: (ids: readonly HsmKeyId[]) => CompletionResult,
   ): Promise<readonly HsmKeyId[]> {
     this.options.requireWritable();
+    using claim = this.options.keyUsers.claim(call.deadline);
+    const generate: GenerateAll = async (ids) => {
+      const keys = await make(ids);
+      await claim.declare(findRecipients(keys), ids);
+      return keys.map(asMasked);
+    };
     const prepared = await this.options.replicator.createAll(
       { purpose, count, oneCopyIsEnough },
-      async (ids) => (await make(ids)).map(asMasked),
+      generate,
       call,
     );
     const ids = prepared.keys.map(({ id }) => id);
     if (hasQuotas) await this.#admit(prepared, purpose);
-    await this.#commit(prepared, () => [completionPart(call, toResult?.(ids))]);
+    await this.#commit(prepared, claim, () => [completionPart(call, toResult?.(ids))]);
     return ids;
   }
 
@@ -95,12 +102,14 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
   /** Commits the keys and waits briefly for slower HSMs to get them too. */
   async #commit(
     { keys, settled }: PreparedKeys,
+    claim: UserClaim,
     done: () => CommitPart[] = () => [],
   ): Promise<void> {
     const { store, ledger } = this.options;
     let revision = 0;
     try {
-      revision = await store.commit(joinParts(...keys.map(({ part }) => part), ...done()));
+      const parts = keys.map(({ part }) => part);
+      revision = await claim.commit(() => store.commit(joinParts(...parts, ...done())));
     } catch (error) {
       for (const key of keys) key.abandon();
       throw error;
@@ -112,11 +121,13 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
 
   /**
    * Imports a key from a cluster of the same family.
+   * @param claim has the key's users
    * @throws KeyspanError KeyspanRefused for a key that was deleted here
    */
   async importKey(
     { id, purpose }: { readonly id: HsmKeyId; readonly purpose: string },
     made: HsmResults['generate'],
+    claim: UserClaim,
     call: Call,
   ): Promise<void> {
     const { ledger, replicator } = this.options;
@@ -130,7 +141,7 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     this.options.requireWritable();
     const prepared = await replicator.importKey(id, made, purpose, call);
     await this.#admit(prepared, purpose);
-    await this.#commit(prepared);
+    await this.#commit(prepared, claim);
   }
 
   async changeOnTokens(request: ObjectChange, run: Prepare, call: Call): Promise<void> {
@@ -178,6 +189,12 @@ const toCompletionResult = (names: readonly ObjectIds[]): CompletionResult =>
   Object.fromEntries(names.map(({ keyId, reference }) => [reference, keyId]));
 const fromCompletionResult = (kept: CompletionResult): ObjectIds[] =>
   Object.entries(kept).map(([reference, keyId]) => ({ reference, keyId: keyId as HsmKeyId }));
+
+/** Keys that are created together have the same owner. */
+function findRecipients(keys: readonly CreatedKey[]): Recipients {
+  const infos = keys.flatMap(({ info }) => info ?? []);
+  return { owner: infos[0]?.owner, sharedWith: infos.flatMap(({ sharedWith }) => sharedWith) };
+}
 
 function asMasked({ masked, proof }: CreatedKey): HsmResults['generate'] {
   if (!masked) throw new KeyspanError('HsmProtocol');

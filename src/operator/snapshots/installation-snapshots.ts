@@ -8,7 +8,7 @@ import type { KeyRestore } from '../../cluster/control-plane/key-restore.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import type { Sealer } from '../../store/sealed.js';
 import { listRevivedKeys } from './revived-keys.js';
-import { copyKeys, liveKeysIn, type SavedCluster } from './saved-cluster.js';
+import { copyKeys, liveKeysIn, saveWithUsers, type SavedCluster } from './saved-cluster.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -118,9 +118,9 @@ export class InstallationSnapshots implements AsyncDisposable {
       }
       const clusters = await this.#servingClusters();
       await this.#options.kms.write();
-      const users = await Promise.all(clusters.map((cluster) => cluster.users.save()));
       const s3 = await this.#options.s3.load();
-      const { image, keys, releaseFiles } = await s3.retainFiles(() => this.#copy(clusters));
+      const copy = () => s3.retainFiles(() => this.#copy(clusters));
+      const { users, image, keys, releaseFiles } = await saveWithUsers(clusters, copy);
       const id = name ?? `snapshot-${randomBytes(4).toString('hex')}`;
       const created = new Date().toISOString();
       const saved = clusters.map((cluster, at) => ({

@@ -49,6 +49,24 @@ export function liveKeysIn(image: StateImage, cluster: ClusterId): Map<HsmKeyId,
   return live;
 }
 
+type WithUsers<T> = T & { readonly users: readonly Uint8Array[] };
+
+/**
+ * Saves the users of each cluster, and runs `copy` before any of them changes. Otherwise the
+ * snapshot could have the key of a new user, but not that user.
+ */
+export function saveWithUsers<T extends object>(
+  clusters: readonly RunningCluster[],
+  copy: () => Promise<T>,
+): Promise<WithUsers<T>> {
+  const saveNext = async (users: readonly Uint8Array[]): Promise<WithUsers<T>> => {
+    const next = clusters[users.length];
+    if (!next) return { ...(await copy()), users };
+    return await next.users.save((own) => saveNext([...users, own]));
+  };
+  return saveNext([]);
+}
+
 /**
  * Reads masked copies of keys from the HSMs.
  * @param known copies from an earlier snapshot, which are reused if their ledger entry is unchanged
