@@ -26,6 +26,7 @@ import { KeyCopier, type Repair } from './repair/key-copier.js';
 import { Lease } from './repair/lease.js';
 import { MemberStartup } from './repair/member-startup.js';
 import { Membership } from './repair/membership.js';
+import { findOwnerlessKeys } from './repair/ownerless-keys.js';
 import { RecordChanges } from './repair/record-changes.js';
 import { TokenRepair } from './repair/token-repair.js';
 import { UnknownCopies } from './repair/unknown-copies.js';
@@ -339,9 +340,11 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     return parts.some((part) => part.isBusy);
   }
 
-  /** Checks all HSMs against the ledger. */
-  check(repair: boolean): Promise<ClusterCheck> {
-    return this.#upkeep.check(repair);
+  /** Checks all HSMs against the ledger, and looks for keys without an owner. */
+  async check(repair: boolean): Promise<ClusterCheck> {
+    const check = await this.#upkeep.check(repair);
+    const ownerlessKeys = await findOwnerlessKeys(this.state, this.users);
+    return ownerlessKeys.length > 0 ? { ...check, ownerlessKeys } : check;
   }
 
   /** Runs a round of repairs now. */

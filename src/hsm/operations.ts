@@ -23,7 +23,7 @@ import * as keys from './operations/objects/key-operations.js';
 import type { Hsm } from './state/hsm.js';
 import * as travel from './operations/objects/key-transfer.js';
 import { inventory } from './operations/objects/inventory.js';
-import { findKeys } from './operations/objects/key-search.js';
+import { findKeys, listOwnerless } from './operations/objects/key-search.js';
 import * as objects from './operations/objects/object-operations.js';
 import { addAnchor, removeAnchor, setLevel } from './authority/mtls-authority.js';
 import { findObjects } from './operations/objects/object-search.js';
@@ -126,10 +126,13 @@ const ANONYMOUS: { readonly [Op in AnonymousOperation]: AnonymousHandler<Op> } =
 const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = {
   handover: joining.handover,
   backup: joining.backup,
-  'token-check': async (hsm, _, { repairsMounts }) => {
+  'token-check': async (hsm, _, { repairsMounts, listsOwnerless }) => {
     if (repairsMounts) hsm.partitions?.discardDamaged();
     const damage = [...(await hsm.scanForDamage()), ...(hsm.partitions?.findDamage() ?? [])];
-    return { damage: damage.slice(0, LIMITS.check_keys_listed_max) };
+    return {
+      damage: damage.slice(0, LIMITS.check_keys_listed_max),
+      ...(listsOwnerless && { ownerless: listOwnerless(hsm) }),
+    };
   },
   'backup-keys': keys.backupKeys,
   leave: joining.leave,

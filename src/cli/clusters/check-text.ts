@@ -22,6 +22,18 @@ function describeProblems(hsm: HsmCheck): string {
   return [...texts, ...(hsm.tokenDamage ? ['a damaged token'] : [])].join(', ') || 'none';
 }
 
+function describeOwnerless({ ownerlessKeys = [] }: ClusterCheck): string[] {
+  if (ownerlessKeys.length === 0) return [];
+  return [
+    ...ownerlessKeys.map(
+      ({ reference, label, owner }) =>
+        line`without an owner: ${reference} (${label}), which belonged to ${owner}`,
+    ),
+    'The next crypto-user with the same name will own such a key. To keep or delete the key, ' +
+      'create that user and log in.',
+  ];
+}
+
 export function formatCheck(check: ClusterCheck, options: CheckOptions): string {
   const rows = check.hsms.map((hsm) => [
     hsm.id,
@@ -42,6 +54,7 @@ export function formatCheck(check: ClusterCheck, options: CheckOptions): string 
     ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
       tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
     ),
+    ...describeOwnerless(check),
     ...(clean ? [`${checked} match the ledger.`] : advise(check, options)),
   ].join('\n');
 }

@@ -123,8 +123,14 @@ export const HSM_OPERATIONS = {
   /** like `join`, for a member whose token is damaged; it keeps its users and keys */
   rejoin: operation(MEMBER_FIELDS.rejoin, 'anyone', joining),
   handover: operation(MEMBER_FIELDS.handover, AU),
-  /** `repairsMounts`: damaged working directories of partitions are wiped instead of reported */
-  'token-check': operation(object({ repairsMounts: optional(flag) }), AU),
+  /**
+   * `repairsMounts`: damaged working directories of partitions are wiped instead of reported.
+   * `listsOwnerless`: also lists the keys whose owner this HSM lacks, which reads every record
+   */
+  'token-check': operation(
+    object({ repairsMounts: optional(flag), listsOwnerless: optional(flag) }),
+    AU,
+  ),
   /** the masking keys and the users, for a certified backup key */
   backup: operation(MEMBER_FIELDS.backup, AU),
   /** keys for a backup, omitting those that are absent or fail their proof */

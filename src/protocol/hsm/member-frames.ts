@@ -11,6 +11,7 @@ import { bytes, flag, id, int, list, object, optional, text } from '../schema.js
 import { maskingKeyId } from './key-schemas.js';
 import { hsmPassword, sealedUsers } from './quorum-frames.js';
 import { username } from './user-schemas.js';
+import type { KeySummary } from './key-frames.js';
 
 const wrappedKey = bytes({ min: 64, max: 1_024 });
 const wrapped = object({ wrap: wrappedKey, seal: wrappedKey, auth: wrappedKey });
@@ -75,7 +76,10 @@ export interface MemberResults {
   leave: Record<string, never>;
   rejoin: Record<string, never>;
   /** what is wrong with the token's files since the HSM loaded them */
-  'token-check': { readonly damage: readonly string[] };
+  'token-check': {
+    readonly damage: readonly string[];
+    readonly ownerless?: readonly (KeySummary & { readonly owner: string })[];
+  };
   'users-restore': {
     /** the names of the lost users */
     readonly users: readonly string[];

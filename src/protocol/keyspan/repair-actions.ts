@@ -71,6 +71,14 @@ export interface LostKey {
   readonly earlierIn?: HoldingBackup;
 }
 
+/** A live key whose owner no longer exists. A new crypto-user of that name would own it. */
+export interface OwnerlessKey {
+  readonly key: string;
+  readonly reference: string;
+  readonly label: string;
+  readonly owner: string;
+}
+
 export interface Recovery {
   readonly cluster: string;
   readonly recovered: readonly LostKey[];
@@ -102,6 +110,8 @@ export interface ClusterCheck {
   readonly lostKeys?: readonly LostKey[];
   /** the next step; absent if `lost` is 0 */
   readonly plan?: RecoveryPlan;
+  /** the first of the keys without an owner, if there are any. They do not affect `clean` */
+  readonly ownerlessKeys?: readonly OwnerlessKey[];
   readonly hsms: readonly HsmCheck[];
 }
 

@@ -1,4 +1,5 @@
 import type { HsmKeyId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import type { KeySummary, HsmKeyFilter, KeyInfo } from '../../../protocol/hsm/key-frames.js';
 import { describeAttributes } from '../../../protocol/hsm/key-description.js';
@@ -10,6 +11,7 @@ import { maySee, getKeyObject } from '../../authority/key-authority.js';
 import { findHeld } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import type { RecordTest } from '../../state/reference-index.js';
+import { isKey } from '../../state/sealed-keys.js';
 import type { KeyObject, KeyRecord } from '../../authority/records.js';
 
 /** A matching key. */
@@ -122,6 +124,19 @@ export function findKeys(
     ...(sessionTotal > 0 && { sessionTotal }),
     more,
   };
+}
+
+/** The first keys whose owner is not a crypto-user of this HSM. */
+export function listOwnerless(hsm: Hsm): (KeySummary & { owner: string })[] {
+  const records: KeyRecord[] = [];
+  const visit = (record: KeyRecord): void => {
+    if (isKey(record) && hsm.user(record.owner)?.role !== 'crypto-user') records.push(record);
+  };
+  hsm.member.keyring.records(visit);
+  for (const { record } of hsm.member.secrets.keys()) visit(record);
+  return sortAfter(records, '')
+    .slice(0, LIMITS.check_keys_listed_max)
+    .map((key) => ({ ...summarizeKey(key), owner: key.record.owner }));
 }
 
 const countMatches = (hsm: Hsm, ids: ReadonlySet<HsmKeyId>, test: RecordTest): number =>
