@@ -54,11 +54,17 @@ const listNames = ({ owner, sharedWith }: Recipients): readonly string[] =>
 const concerns = ({ username }: Removal, recipients: Recipients): boolean =>
   listNames(recipients).some((name) => username === undefined || name === username);
 
+const deletesOwner = ({ username }: Removal, { owner }: Recipients): boolean =>
+  username !== undefined && username === owner;
+
 /** An HSM refuses to delete a user whose key it holds, so all HSMs must have a new key first. */
 function isAhead(claim: ClaimState, removal: Removal): boolean {
   if (claim.isCommitting) return concerns(removal, claim.recipients);
-  return removal.username !== undefined && claim.recipients.owner === removal.username;
+  return deletesOwner(removal, claim.recipients);
 }
+
+const goesFirst = (removal: Removal, claim: ClaimState): boolean =>
+  removal.isRunning || !isAhead(claim, removal);
 
 /**
  * Keeps a key from being committed for a user who was removed after an HSM had checked the request
@@ -100,7 +106,7 @@ export class KeyUsers {
     ids: readonly HsmKeyId[],
   ): Promise<void> {
     const mustWait = (removal: Removal): boolean =>
-      removal.username !== undefined && removal.username === recipients.owner;
+      deletesOwner(removal, recipients) && goesFirst(removal, claim);
     while (this.#removal && mustWait(this.#removal)) await this.#wait(claim.deadline);
     requireUsers(claim, recipients);
     claim.recipients = recipients;
@@ -109,7 +115,7 @@ export class KeyUsers {
 
   async #commit<T>(claim: ClaimState, write: () => Promise<T>): Promise<T> {
     const mustWait = (removal: Removal): boolean =>
-      concerns(removal, claim.recipients) && (removal.isRunning || !isAhead(claim, removal));
+      concerns(removal, claim.recipients) && goesFirst(removal, claim);
     while (this.#removal && mustWait(this.#removal)) await this.#wait(claim.deadline);
     requireUsers(claim, claim.recipients);
     claim.isCommitting = true;
