@@ -1,7 +1,7 @@
 // The store's record of a cluster's users and policies, and of what each HSM has missed.
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmResults, UserChange } from '../../protocol/hsm/frames.js';
 import { mtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { sealedUsers } from '../../protocol/hsm/quorum-frames.js';
 import {
@@ -103,9 +103,14 @@ export const findRepairedUser = ({ username, unlock }: Change, hsm: HsmId): stri
 export function listReplacedUsers(
   answers: readonly HsmResults['users-apply'][],
 ): string[] | undefined {
-  if (!answers.some(({ isTaken }) => isTaken)) return undefined;
-  const changes = answers.flatMap((answer) => answer.changes);
-  return changes.filter(({ what }) => what !== 'created').map(({ username }) => username);
+  const lists = answers.filter(({ isTaken }) => isTaken).map(({ changes }) => changes);
+  if (lists.length === 0) return undefined;
+  // each HSM salts a password itself, so an unchanged user differs on all but the snapshot's source
+  const differsEverywhere = (name: string): boolean =>
+    lists.every((changes) => changes.some(({ username }) => username === name));
+  const isReplaced = ({ username, what }: UserChange): boolean =>
+    what === 'deleted' || (what === 'changed' && differsEverywhere(username));
+  return lists.flatMap((changes) => changes.filter(isReplaced).map(({ username }) => username));
 }
 
 /** Whether the operator wants the HSM to run. */
