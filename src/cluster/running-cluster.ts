@@ -49,7 +49,7 @@ import {
 import { prepareLaunch } from './startup/launch.js';
 import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
 import { Mtls } from './trust/mtls.js';
-import { KeyUsers } from './users/key-users.js';
+import { KeyUsers } from './keys/key-users.js';
 import { LeaderObjects } from './users/leader-objects.js';
 import { UserKeys } from './users/user-keys.js';
 import { WriteGate } from './write-gate.js';

@@ -6,7 +6,7 @@ import type { ClusterRecord } from '../records/cluster.js';
 import type { Step } from '../fault-injector.js';
 import type { Member } from '../records/member.js';
 import type { Secrets } from '../records/secrets.js';
-import type { KeyUsers } from '../users/key-users.js';
+import type { KeyUsers } from './key-users.js';
 import type { WriteGate } from '../write-gate.js';
 import type { CopyDiscarder } from './copy-discarder.js';
 import type { KeyLedger } from './key-ledger.js';

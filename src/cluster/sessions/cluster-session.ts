@@ -330,13 +330,12 @@ export class ClusterSession extends SessionLogins {
       return outcomes as PromiseSettledResult<HsmResults[Op]>[];
     }
     const affected: AffectedUser = { isPolicy: POLICY_CHANGES.has(operation) };
-    if (operation === 'user-delete' && 'username' in fieldsOrFactory) {
-      affected.deletes = fieldsOrFactory.username.toLowerCase();
-    }
+    const isDeletion = operation === 'user-delete' && 'username' in fieldsOrFactory;
+    const deletes = isDeletion ? fieldsOrFactory.username.toLowerCase() : undefined;
     const table = users && 'change' in users ? users : undefined;
     const push = (): Promise<ChangeOutcome<Op>[]> =>
       this.#runOnActive(operation, fieldsOrFactory, affected, table);
-    if (table) return await table.change(push, affected);
+    if (table) return await table.change(push, affected, deletes);
     return (await push()).map(({ outcome }) => outcome);
   }
 

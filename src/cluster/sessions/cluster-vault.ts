@@ -23,7 +23,7 @@ import { KMS_PURPOSE } from '../keys/key-ledger.js';
 import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
 import { USERS } from '../records/new-cluster.js';
-import type { KeyUsers } from '../users/key-users.js';
+import type { KeyUsers } from '../keys/key-users.js';
 import {
   buildKeyAttributes,
   isHmac,

@@ -61,8 +61,6 @@ export interface AffectedUser {
   username?: string;
   /** whether the change ends the user's other logins */
   endsLogins?: boolean;
-  /** the user whom it deletes, which is known before the change is made */
-  deletes?: string;
   /** whether it changes the quorum values or mutual TLS, rather than a user */
   isPolicy?: boolean;
 }

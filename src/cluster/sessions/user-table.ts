@@ -157,6 +157,7 @@ export class UserTable extends UserReader<UserTableOptions> {
   /**
    * @param run makes the change on each active HSM
    * @param affected filled in by `run`
+   * @param deletes the user whom `run` tries to delete
    * @returns the results, omitting hung HSMs if another HSM made the change
    * @throws KeyspanError KeyspanRefused if an HSM may come back without the change, or if all
    * active HSMs have outdated policies, which might let them accept it without approvals
@@ -164,12 +165,13 @@ export class UserTable extends UserReader<UserTableOptions> {
   change<Op extends HsmOperation>(
     run: () => Promise<readonly ChangeOutcome<Op>[]>,
     affected: AffectedUser,
+    deletes?: string,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     const { gate, requireWritable } = this.options;
     const change = async (): Promise<PromiseSettledResult<HsmResults[Op]>[]> => {
       requireWritable();
       this.#requireCurrentPolicies();
-      const outcomes = await this.#runChange(run, affected);
+      const outcomes = await this.#runChange(run, affected, deletes);
       await this.options.step?.('users.changed');
       const isDone = outcomes.some(({ outcome }) => outcome.status === 'fulfilled');
       // a hung HSM counts as offline, but one that died counts as failed, because the change may
@@ -194,9 +196,8 @@ export class UserTable extends UserReader<UserTableOptions> {
     return this.#turns.run(() => gate.pass(change));
   }
 
-  #runChange<T>(run: () => Promise<T>, affected: AffectedUser): Promise<T> {
+  #runChange<T>(run: () => Promise<T>, affected: AffectedUser, deletes?: string): Promise<T> {
     const { keyUsers } = this.options;
-    const { deletes } = affected;
     if (deletes === undefined) return run();
     return keyUsers.whileRemoving(deletes, async () => {
       const outcomes = await run();

@@ -4,7 +4,7 @@ import { type ClusterRecord, getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { KMS_PURPOSE, USER_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
 import type { KeyView } from '../keys/key-views.js';
-import type { KeyUsers, Recipients } from './key-users.js';
+import type { KeyUsers, Recipients } from '../keys/key-users.js';
 import type { LeaderObjects } from './leader-objects.js';
 import type { UserKeys } from './user-keys.js';
 

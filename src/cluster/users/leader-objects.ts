@@ -13,7 +13,7 @@ import type { ClusterState } from '../keys/cluster-state.js';
 import type { GenerateAll, PreparedKeys, Replicator } from '../keys/replicator.js';
 import type { RecordChanges } from '../repair/record-changes.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import type { Recipients, UserClaim } from './key-users.js';
+import type { Recipients, UserClaim } from '../keys/key-users.js';
 import type { ObjectIds, ObjectPlan } from './object-plans.js';
 import { UserObjects, type MayDestroy, type ObjectChange, type Prepare } from './user-objects.js';
 import { USER_PURPOSE } from '../keys/key-ledger.js';

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { Condition } from '../../core/tasks/condition.js';
-import type { KeysInFlight } from '../keys/keys-in-flight.js';
+import type { KeysInFlight } from './keys-in-flight.js';
 
 /** The users whom a change gives a key. */
 export interface Recipients {
