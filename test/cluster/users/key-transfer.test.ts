@@ -2,9 +2,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { replicateKey, type ClusterLogin } from '../../../src/cluster/users/key-transfer.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
-import { createUser } from '../../../src/cluster/users/user-changes.js';
+import { createUser, deleteUser } from '../../../src/cluster/users/user-changes.js';
 import { UserKeys } from '../../../src/cluster/users/user-keys.js';
 import type { KeyView } from '../../../src/cluster/keys/key-views.js';
+import { holdAnswer } from '../../support/cluster/held-requests.js';
+import { refusedWith } from '../../support/refusal.js';
 import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
 
 const DATA = Buffer.from('data');
@@ -173,6 +175,33 @@ describe('a key of a related cluster', () => {
     await expect(replicateKey(bob, to, getReference(key), newCall())).rejects.toMatchObject({
       code: 'HsmKeyNotFound',
     });
+  });
+
+  test('is returned even if the login in the destination ends meanwhile', async () => {
+    const key = await newPair(from);
+    const leaving = await end(relative);
+    const hold = holdAnswer(relative.members, 'insert');
+    const copying = replicateKey(from, leaving, getReference(key), newCall());
+    await hold.reached;
+    relative.logout(leaving.session);
+    hold.release();
+    expect(await copying).toEqual(key);
+  });
+
+  test('is refused if its owner is deleted in the destination meanwhile', async () => {
+    const password = await fixture.secrets.getPassword(fixture.own.id, USERS.admin);
+    const logInAdmin = (cluster: RunningCluster) => cluster.login(USERS.admin, password);
+    const [here, there] = [await logInAdmin(fixture.own), await logInAdmin(relative)];
+    for (const admin of [here, there]) await createUser(admin, user('dave'));
+    const [source, destination] = [await end(fixture.own, 'dave'), await end(relative, 'dave')];
+    const reference = getReference(await newPair(source));
+    const hold = holdAnswer(relative.members, 'key-acceptable');
+    const copying = refusedWith(replicateKey(source, destination, reference, newCall()));
+    await hold.reached;
+    await deleteUser(there, { username: 'dave', role: 'crypto-user' });
+    hold.release();
+    expect(await copying).toBe('HsmNotLoggedIn');
+    expect(await relative.check(false)).not.toHaveProperty('ownerlessKeys');
   });
 
   test('cannot be copied from an unrelated cluster', async () => {
