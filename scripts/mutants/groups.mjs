@@ -165,6 +165,7 @@ export const GROUPS = [
       'test/cluster/sessions/failures.test.ts',
       'test/cluster/sessions/hsm-selection.test.ts',
       'test/cluster/sessions/wait-for-hsm.test.ts',
+      'test/cluster/sessions/approvals.test.ts',
       'test/cluster/sessions/failover.test.ts',
       'test/cluster/sessions/cluster-session.test.ts',
     ],

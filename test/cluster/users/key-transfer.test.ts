@@ -201,7 +201,9 @@ describe('a key of a related cluster', () => {
     await deleteUser(there, { username: 'dave', role: 'crypto-user' });
     hold.release();
     expect(await copying).toBe('HsmNotLoggedIn');
-    expect(await relative.check(false)).not.toHaveProperty('ownerlessKeys');
+    await createUser(there, user('dave'));
+    const { session } = await end(relative, 'dave');
+    expect(await refusedWith(relative.keys.describe(session, reference))).toBe('HsmKeyNotFound');
   });
 
   test('cannot be copied from an unrelated cluster', async () => {
