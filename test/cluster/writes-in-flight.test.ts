@@ -21,7 +21,7 @@ import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
 import { newCall } from '../support/cluster/parts-fixture.js';
 import { openSnapshots } from '../support/cluster/snapshot-services.js';
 import { certifyCa } from '../support/cryptography/quick-certificates.js';
-import { HeldCall } from '../support/held-call.js';
+import { HoldPoint } from '../support/faults/hold-point.js';
 import { refusedWith } from '../support/refusal.js';
 
 type Write = () => Promise<unknown>;
@@ -163,7 +163,7 @@ function interruptCall(index: number, interrupt: () => Promise<void>): void {
 /** @returns false if the write has ended without making that call */
 async function closeGateBeforeCall(write: Write, index: number): Promise<boolean> {
   const before = await readContents();
-  const held = new HeldCall();
+  const held = new HoldPoint();
   interruptCall(index, () => held.wait());
   const outcome = refusedWith(write());
   const isHeld = await Promise.race([held.reached.then(() => true), outcome.then(() => false)]);

@@ -6,7 +6,7 @@ import { KeyspanError } from '../../src/core/errors.js';
 import { DroppedResponse } from '../../src/core/faults/application-faults.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { ask, InProcessEni } from '../support/daemon/in-process-eni.js';
-import { HeldCall } from '../support/held-call.js';
+import { HoldPoint } from '../support/faults/hold-point.js';
 
 const SLOTS = 3;
 const THROTTLED = 'ThrottlingException';
@@ -22,8 +22,8 @@ beforeEach(async () => {
 afterEach(() => void Object.assign(LIMITS, limits));
 
 /** Sends requests, and waits until the endpoint has read them. They run until their release. */
-async function sendHeld(client: WebSocket, count: number): Promise<HeldCall> {
-  const held = new HeldCall();
+async function sendHeld(client: WebSocket, count: number): Promise<HoldPoint> {
+  const held = new HoldPoint();
   perform.mockImplementation(() => held.wait().then(() => ({})));
   for (let sent = 0; sent < count; sent += 1) client.send(LIST_KEYS);
   client.ping();

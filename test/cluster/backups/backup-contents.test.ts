@@ -7,7 +7,7 @@ import type { HsmKeyId } from '../../../src/core/ids.js';
 import { newCall, PartsFixture } from '../../support/cluster/parts-fixture.js';
 import { certifyCa } from '../../support/cryptography/quick-certificates.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
-import { HeldCall } from '../../support/held-call.js';
+import { HoldPoint } from '../../support/faults/hold-point.js';
 
 const toUser = (username: string, password = 'password-1') =>
   ({ username, role: 'crypto-user', password }) as const;
@@ -69,7 +69,7 @@ describe('a backup that is reading a key', () => {
     const key = { label: 'old', given: {} };
     const fields = { spec: { type: 'aes', length: 32 } } as const;
     const id = await own.objects.create(owner, 'key-generate', { key, fields }, newCall());
-    const held = new HeldCall();
+    const held = new HoldPoint();
     for (const member of own.members) {
       const ask = member.ask.bind(member);
       vi.spyOn(member, 'ask').mockImplementation(async (...asked) => {

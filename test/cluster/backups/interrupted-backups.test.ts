@@ -8,7 +8,7 @@ import { BackupJobs } from '../../../src/cluster/control-plane/backup-jobs.js';
 import { takeBackup } from '../../../src/cluster/control-plane/take-backup.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { PartsFixture } from '../../support/cluster/parts-fixture.js';
-import { HeldCall } from '../../support/held-call.js';
+import { HoldPoint } from '../../support/faults/hold-point.js';
 import { refused } from '../../support/refusal.js';
 import { silentLog } from '../../support/silent-log.js';
 
@@ -46,8 +46,8 @@ async function openJobs() {
   return { jobs, waitForWriter };
 }
 
-function holdWriter(when: 'before' | 'after', method: 'open' | 'add' | 'finish'): HeldCall {
-  const held = new HeldCall();
+function holdWriter(when: 'before' | 'after', method: 'open' | 'add' | 'finish'): HoldPoint {
+  const held = new HoldPoint();
   const owner = method === 'open' ? BackupWriter : BackupWriter.prototype;
   const original = owner[method];
   vi.spyOn(owner, method as never).mockImplementation(async function (this: unknown, ...args) {

@@ -10,7 +10,7 @@ import type { HsmKeyId } from '../../../src/core/ids.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 import { copyKeys } from '../../../src/operator/snapshots/saved-cluster.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
-import { HeldCall } from '../../support/held-call.js';
+import { HoldPoint } from '../../support/faults/hold-point.js';
 import { refused } from '../../support/refusal.js';
 
 /** a key object and a sealed key */
@@ -133,7 +133,7 @@ test('a delayed deletion spares a key that has been restored', async () => {
 test.each([1, 2, 5])('the queue stops if the store turns out old during turn %i', async (turn) => {
   const { cluster } = fixture;
   const { ids, listLeft } = await createKeysWithFiles();
-  const held = new HeldCall();
+  const held = new HoldPoint();
   const [member] = cluster.members;
   const ask = member.ask.bind(member);
   let count = 0;

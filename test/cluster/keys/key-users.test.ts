@@ -13,12 +13,12 @@ import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import {
   drainRequests,
-  Hold,
   holdAnswer,
   holdRequest,
   interceptNext,
 } from '../../support/cluster/held-requests.js';
 import { AES, getReference, useUsersScene } from '../../support/cluster/users-scene.js';
+import { HoldPoint } from '../../support/faults/hold-point.js';
 import { refusedWith } from '../../support/refusal.js';
 
 const scene = useUsersScene(3);
@@ -196,7 +196,7 @@ describe('a snapshot', () => {
     const what = { key, fields: AES };
     const creating = scene.cluster.objects.create(user, 'key-generate', what, newCall());
     await generated.reached;
-    const hold = new Hold();
+    const hold = new HoldPoint();
     const commit = store.commit.bind(store);
     const spy = vi.spyOn(store, 'commit');
     onTestFinished(() => spy.mockRestore());

@@ -13,7 +13,7 @@ import { PendingRestores } from '../../../src/verdicts/recorder/pending-restores
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { newCall } from '../../support/cluster/parts-fixture.js';
 import { openSnapshots } from '../../support/cluster/snapshot-services.js';
-import { HeldCall } from '../../support/held-call.js';
+import { HoldPoint } from '../../support/faults/hold-point.js';
 import { refused } from '../../support/refusal.js';
 
 interface Change {
@@ -119,8 +119,8 @@ async function runTest(fate: 'lives' | 'dies') {
 }
 
 /** A restore reads the store to check the snapshot, to copy keys, and to build its commit. */
-function holdRead(nth: number): HeldCall {
-  const held = new HeldCall();
+function holdRead(nth: number): HoldPoint {
+  const held = new HoldPoint();
   const { read } = StateMirror.prototype;
   let count = 0;
   vi.spyOn(StateMirror.prototype, 'read').mockImplementation(async function (prefixes) {
@@ -130,8 +130,8 @@ function holdRead(nth: number): HeldCall {
   return held;
 }
 
-function holdCommit(): HeldCall {
-  const held = new HeldCall();
+function holdCommit(): HoldPoint {
+  const held = new HoldPoint();
   const commit = fixture.store.commit.bind(fixture.store);
   vi.spyOn(fixture.store, 'commit').mockImplementation(async (part) => {
     if (part.isBulk) await held.wait();
@@ -141,7 +141,7 @@ function holdCommit(): HeldCall {
 }
 
 async function restoreAround(
-  held: HeldCall,
+  held: HoldPoint,
   restore: () => Promise<unknown>,
   make: Change['make'],
 ) {

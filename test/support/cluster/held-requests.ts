@@ -2,37 +2,9 @@ import { onTestFinished, vi } from 'vitest';
 import type { Member } from '../../../src/cluster/records/member.js';
 import type { Channel } from '../../../src/cluster/supervision/channel.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
+import { HoldPoint } from '../faults/hold-point.js';
 
 const WAIT = { timeout: 20_000, interval: 1 };
-
-function createSignal(): { promise: Promise<void>; resolve: () => void } {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
-}
-
-/** A point at which work stops until the test releases it, or ends. */
-export class Hold {
-  readonly #arrival = createSignal();
-  readonly #release = createSignal();
-  /** resolves when the first work has arrived */
-  readonly reached = this.#arrival.promise;
-
-  constructor() {
-    onTestFinished(() => this.release());
-  }
-
-  wait(): Promise<void> {
-    this.#arrival.resolve();
-    return this.#release.promise;
-  }
-
-  release(): void {
-    this.#release.resolve();
-  }
-}
 
 type Send = () => Promise<unknown>;
 
@@ -56,15 +28,15 @@ export function interceptNext(
 }
 
 /** Holds the next request for an operation before one of these HSMs gets it. */
-export function holdRequest(members: readonly Member[], operation: HsmOperation): Hold {
-  const hold = new Hold();
+export function holdRequest(members: readonly Member[], operation: HsmOperation): HoldPoint {
+  const hold = new HoldPoint();
   interceptNext(members, operation, (send) => hold.wait().then(send));
   return hold;
 }
 
 /** Holds the answer to the next request for an operation to one of these HSMs. */
-export function holdAnswer(members: readonly Member[], operation: HsmOperation): Hold {
-  const hold = new Hold();
+export function holdAnswer(members: readonly Member[], operation: HsmOperation): HoldPoint {
+  const hold = new HoldPoint();
   interceptNext(members, operation, (send) => send().finally(() => hold.wait()));
   return hold;
 }

@@ -5,6 +5,7 @@ import { Channel } from '../../../src/cluster/supervision/channel.js';
 import { P11Server, type P11ServerOptions } from '../../../src/pkcs11/server/server.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { HoldPoint } from '../faults/hold-point.js';
 import { silentLog } from '../silent-log.js';
 import { P11Client } from './p11-client.js';
 import type { OpenedSession } from './p11-fixture.js';
@@ -62,22 +63,9 @@ export async function waitUntilReceived(client: P11Client): Promise<void> {
   await client.slots();
 }
 
-function newSignal(): { readonly promise: Promise<void>; readonly resolve: () => void } {
-  let resolve!: () => void;
-  const promise = new Promise<void>((settle) => (resolve = settle));
-  return { promise, resolve };
-}
-
-export interface HeldAnswer {
-  /** resolves when the HSM has answered */
-  readonly reached: Promise<void>;
-  readonly release: () => void;
-}
-
 /** Holds back the next answer that any HSM gives to this operation. */
-export function holdAnswer(operation: HsmOperation): HeldAnswer {
-  const reached = newSignal();
-  const released = newSignal();
+export function holdAnswer(operation: HsmOperation): HoldPoint {
+  const point = new HoldPoint();
   const send = Reflect.get(Channel.prototype, 'request');
   assert(!vi.isMockFunction(send), 'only one answer is awaited at a time');
   const spy = vi.spyOn(Channel.prototype, 'request');
@@ -85,14 +73,8 @@ export function holdAnswer(operation: HsmOperation): HeldAnswer {
     const answer = send.call(this, request);
     if (request.operation !== operation) return answer;
     spy.mockRestore();
-    return answer.finally(() => {
-      reached.resolve();
-      return released.promise;
-    });
+    return answer.finally(() => point.wait());
   });
-  onTestFinished(() => {
-    spy.mockRestore();
-    released.resolve();
-  });
-  return { reached: reached.promise, release: released.resolve };
+  onTestFinished(() => spy.mockRestore());
+  return point;
 }
