@@ -2,6 +2,7 @@ import type { HsmKeyId } from '../../core/ids.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import type { AttributeValue, DescribedKey, KeyUser } from '../../protocol/hsm/session-results.js';
 import { describeAttributes } from '../../protocol/hsm/key-description.js';
+import { hasFlag } from '../../protocol/hsm/objects.js';
 
 /** A key, merged from several HSMs. */
 export interface KeyView {
@@ -14,12 +15,10 @@ export interface KeyView {
 /**
  * Merges the key lists of several HSMs, sorted by reference. Values that differ between HSMs are
  * shown as `inconsistent`.
- * @param isOwn whether a key is a session key, which exists on only one HSM
  * @param inFlight keys that the HSMs were busy with. They are shown with their newest record
  */
 export function mergeKeys(
   lists: readonly (readonly KeyInfo[])[],
-  isOwn: (id: HsmKeyId) => boolean,
   inFlight?: ReadonlySet<HsmKeyId>,
 ): readonly KeyView[] {
   const byId = new Map<HsmKeyId, KeyInfo[]>();
@@ -31,7 +30,8 @@ export function mergeKeys(
   const merged = [...byId.values()].map((copies) => {
     const [first] = copies as [KeyInfo];
     if (inFlight?.has(first.id)) return toKeyView(copies.reduce(selectNewer));
-    return describeKey(copies, isOwn(first.id) ? 1 : lists.length);
+    // a session key exists on only one HSM
+    return describeKey(copies, hasFlag(first.object.flags, 'token') ? lists.length : 1);
   });
   return merged.sort((a, b) =>
     a.described['key-reference'] < b.described['key-reference'] ? -1 : 1,

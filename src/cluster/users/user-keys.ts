@@ -91,7 +91,7 @@ export class KeyFinder<O extends KeyFinderOptions = KeyFinderOptions> {
     if (answers.length === 0) throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
     const pages = answers.map(({ keys, more }) => ({ items: keys.filter(hasAllAttributes), more }));
     const lists = alignPages(pages, ({ object }) => object.reference);
-    const merged = mergeKeys(lists, (id) => session.sessionKeys.has(id), watched?.ids);
+    const merged = mergeKeys(lists, watched?.ids);
     const fitting = takePage(
       merged.map(({ described }) => described),
       page.limit,

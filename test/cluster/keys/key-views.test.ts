@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { mergeKeys } from '../../../src/cluster/keys/key-views.js';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { KeyInfo } from '../../../src/protocol/hsm/key-frames.js';
-import { defaultFlags, combineFlags } from '../../../src/protocol/hsm/objects.js';
+import { defaultFlags, combineFlags, withFlag } from '../../../src/protocol/hsm/objects.js';
 
 const id = newHsmKeyId();
 const key: KeyInfo = {
@@ -15,7 +15,7 @@ const key: KeyInfo = {
     class: 'secret-key',
     type: 'aes',
     reference: '0x0000000000000007',
-    flags: defaultFlags('secret-key'),
+    flags: withFlag(defaultFlags('secret-key'), 'token', true),
     id: Buffer.of(1, 2),
     length: 16,
     check: Buffer.of(9, 8, 7),
@@ -24,10 +24,9 @@ const key: KeyInfo = {
     wrapTemplate: { mask: combineFlags('sign', 'encrypt'), flags: combineFlags('sign') },
   },
 };
-const never = (): boolean => false;
 
 test('a key that is equal on all HSMs has full coverage', () => {
-  const [merged] = mergeKeys([[key], [key]], never);
+  const [merged] = mergeKeys([[key], [key]]);
   expect(merged?.described).toMatchObject({
     'key-reference': '0x0000000000000007',
     'key-info': {
@@ -42,7 +41,7 @@ test('a key that is equal on all HSMs has full coverage', () => {
 
 test('a key that differs or is absent on an HSM is inconsistent', () => {
   const other = { ...key, label: 'another', sharedWith: [] };
-  const [merged] = mergeKeys([[key], [other], []], never);
+  const [merged] = mergeKeys([[key], [other], []]);
   expect(merged?.described).toMatchObject({
     'key-info': {
       'shared-users': [{ username: 'bob', 'key-coverage': 'inconsistent' }],
@@ -53,15 +52,14 @@ test('a key that differs or is absent on an HSM is inconsistent', () => {
 });
 
 test('a session key on one HSM has full coverage', () => {
-  const [merged] = mergeKeys([[key], []], (one) => one === id);
+  const flags = withFlag(key.object.flags, 'token', false);
+  const [merged] = mergeKeys([[{ ...key, object: { ...key.object, flags } }], []]);
   expect(merged?.described['key-info']['cluster-coverage']).toBe('full');
 });
 
 test('keys are sorted by reference', () => {
   const later = { ...key, id: newHsmKeyId() };
   const first = { ...later, object: { ...key.object, reference: '0x0000000000000001' } };
-  const order = mergeKeys([[key], [first]], never).map(
-    ({ described }) => described['key-reference'],
-  );
+  const order = mergeKeys([[key], [first]]).map(({ described }) => described['key-reference']);
   expect(order).toEqual(['0x0000000000000001', '0x0000000000000007']);
 });
