@@ -26,7 +26,9 @@ import {
   StateMirror,
   type StateImage,
 } from '../../store/state-image.js';
+import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
+import { waitForAllCaches } from '../../store/watch-cache.js';
 import { beginKeyRestore } from './cluster-restores.js';
 import {
   clustersOfKeyStores,
@@ -263,20 +265,24 @@ export class InstallationSnapshots implements AsyncDisposable {
       const read = (): Promise<StateImage> => this.#readForRestore(snapshot);
       const records = { store, earlier, keys, read, clusters: saved.map(({ id }) => id) };
       // copying keys takes time, and user changes are blocked during the commit
-      await findChanges(records);
+      let { present } = await findChanges(records);
       /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */
-      const commit = (parts: readonly CommitPart[]): Promise<void> => {
+      const commit = async (parts: readonly CommitPart[]): Promise<void> => {
         const next = saved[parts.length];
-        if (!next) return restoreRecords(records, parts);
+        if (!next) {
+          present = await restoreRecords(records, parts);
+          return;
+        }
         // leave kmsuser alone, because KMS changes its password when it connects
         const unchanged = connected.has(next.id) ? [USERS.kms] : [];
-        return next.cluster.users.restoreUsers(next.users, unchanged, (own) =>
+        await next.cluster.users.restoreUsers(next.users, unchanged, (own) =>
           commit([...parts, own]),
         );
       };
       await commit([]);
-      const present = await this.#read();
+      await waitForAllCaches(store, await currentRevision(store));
       kms.settle();
+      // a key that has changed only since the restore's comparison keeps that change
       for (const [id, restore] of keys) await restore.revertRecords(liveKeysIn(present, id));
     } finally {
       for (const restore of keys.values()) restore[Symbol.dispose]();

@@ -28,6 +28,7 @@ interface RecordsToRestore {
 
 /** What differs from the snapshot. */
 interface Changes {
+  readonly present: StateImage;
   readonly entries: readonly EntryChange[];
   readonly networks: readonly CommitPart[];
   /** HSM keys to destroy or to bring back */
@@ -39,14 +40,16 @@ interface Changes {
  * no request or crash can see a partial restore. If requests change the same things meanwhile,
  * it compares again.
  * @param others further parts of that commit
+ * @returns the entries that the commit was based on
  * @throws KeyspanError KeyspanRefused when they keep doing so; VaultNotDurable, VaultUnavailable
  */
 export async function restoreRecords(
   what: RecordsToRestore,
   others: readonly CommitPart[],
-): Promise<void> {
+): Promise<StateImage> {
   for (let attempt = 0; attempt < LIMITS.restore_attempts_max; attempt += 1) {
-    if (await commit(what.store, await findChanges(what), others)) return;
+    const changes = await findChanges(what);
+    if (await commit(what.store, changes, others)) return changes.present;
     await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
   }
   const message =
@@ -72,7 +75,8 @@ export async function findChanges({
   const entries = differences(earlier, present)
     .filter((change) => isRestored(change, clusters))
     .map(keepRewound);
-  return { entries, networks: await findNetworkChanges(earlier, present), keys: changed };
+  const networks = await findNetworkChanges(earlier, present);
+  return { present, entries, networks, keys: changed };
 }
 
 /** The guard exists once any network has been changed. Until then EC2's code is not loaded. */

@@ -77,6 +77,13 @@ const CHANGES: Record<string, () => Promise<Change>> = {
     let id = '';
     return { make: async () => (id = await createKey()), isInEffect: () => isLive(id) };
   },
+  'a renamed key': async () => {
+    const id = await createKey();
+    const { objects } = fixture.cluster;
+    const make = () => objects.change(owner, id, { change: { label: 'new' } }, newCall());
+    const isInEffect = async () => (await objects.find(owner, [id], newCall()))[0].label === 'new';
+    return { make, isInEffect };
+  },
   'a deleted key': async () => {
     const id = await createKey();
     const make = () => fixture.cluster.objects.delete(owner, id, newCall());
