@@ -46,7 +46,8 @@ async function addHsm(
   const member = await control.createHsm(cluster, az ?? emptiest);
   await cluster.membership.waitUntilActive(member.id);
   await control.waitForCsr(cluster.id);
-  return member;
+  // it may have been deleted while the CSR was being created
+  return await cluster.membership.waitUntilActive(member.id);
 }
 
 /** The actions of `keyspan hsm`. */

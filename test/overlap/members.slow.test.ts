@@ -1,0 +1,31 @@
+import { afterAll, beforeAll } from 'vitest';
+import { change } from '../support/overlap/operations.js';
+import { testPairs } from '../support/overlap/pairs.js';
+import { TAKE_BACKUP } from '../support/overlap/saved-states.js';
+import {
+  ALICE_GENERATES,
+  CREATE_KMS_KEY,
+  CREATE_USER,
+  DELETE_KEY,
+  RENAME_KEY,
+  type UserOperation,
+} from '../support/overlap/user-operations.js';
+import { UserScene } from '../support/overlap/user-scene.js';
+
+let scene: UserScene;
+beforeAll(async () => {
+  scene = await UserScene.open();
+});
+afterAll(() => scene[Symbol.asyncDispose]());
+
+const ADD: UserOperation = change('add an HSM', ({ endpoints }) => endpoints.operate('HsmAdd'));
+const REMOVE: UserOperation = change('remove the second HSM', ({ endpoints, hsms }) =>
+  endpoints.operate('HsmRemove', { id: hsms[1] }),
+);
+
+testPairs(() => scene, {
+  name: 'members',
+  operations: [ADD, REMOVE],
+  against: [CREATE_KMS_KEY, ALICE_GENERATES, DELETE_KEY, RENAME_KEY, CREATE_USER, TAKE_BACKUP],
+  regressions: [[REMOVE, CREATE_KMS_KEY]],
+});

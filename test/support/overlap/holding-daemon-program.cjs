@@ -1,0 +1,163 @@
+// A daemon that can hold one of its calls to the store, an HSM or an XKS proxy, for as long as a
+// test asks it to. `holding-daemon.ts` is the other end of its control socket.
+const childProcess = require('node:child_process');
+const { EventEmitter, once } = require('node:events');
+const { syncBuiltinESMExports } = require('node:module');
+const { createServer } = require('node:net');
+const { createInterface } = require('node:readline');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+/** No repairs on a timer, and no pauses that only spare a busy machine. */
+const QUICK_LIMITS = {
+  repair_interval_ms: 86_400_000,
+  repair_pause_ms: 5,
+  backup_quiet_ms: 5,
+  backup_quiet_poll_ms: 5,
+};
+/** The daemon writes these records on timers, and not for a request. */
+const PERIODIC_RECORDS = /^(?:meta\/audit-seal|kms-usage)/;
+
+/** the calls that are outstanding and not held */
+let outstanding = 0;
+let finished = 0;
+/** the processes that have been started, and have not accepted a connection yet */
+const starting = new Set();
+/** emits `less` when a call or a start is no longer outstanding */
+const activity = new EventEmitter();
+/** the points that were passed since `watch` */
+let passed = [];
+/** how often each call was made since `watch` */
+const counts = new Map();
+/** the point to hold; once it is reached, it has `release` and the `target` of the call */
+let hold;
+
+const isBusy = () => outstanding > 0 || starting.size > 0;
+
+async function pass(point, target) {
+  passed.push(point);
+  if (hold?.point !== point || hold.release) return;
+  outstanding -= 1;
+  activity.emit('less');
+  await new Promise((resolve) => {
+    Object.assign(hold, { release: resolve, target });
+  });
+  outstanding += 1;
+}
+
+/** Gives a method two points: before the call is made, and before its answer is delivered. */
+function addPoints(prototype, method, nameCall) {
+  const original = prototype[method];
+  prototype[method] = async function (...args) {
+    const name = nameCall(...args);
+    if (name === undefined) return await original.apply(this, args);
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+    const call = `${name} #${counts.get(name)}`;
+    outstanding += 1;
+    // any other call is made at once, so that calls keep their order
+    if (hold?.point === `call of ${call}`) await pass(`call of ${call}`, this);
+    else passed.push(`call of ${call}`);
+    try {
+      return await original.apply(this, args);
+    } finally {
+      await pass(`answer to ${call}`, this);
+      outstanding -= 1;
+      finished += 1;
+      activity.emit('less');
+    }
+  };
+}
+
+/** The part of a store's key that is the same in every trial. */
+const nameRecord = (key) => /^(?:(?:kms|iam|meta)\/)?[a-z-]*/.exec(key)[0];
+
+const nameStoreCall = (verb, key) =>
+  PERIODIC_RECORDS.test(key) ? undefined : `store ${verb} ${nameRecord(key)}`;
+
+/** Counts the start of an HSM as an outstanding call. */
+function watchStarts(Channel) {
+  const end = (child) => {
+    starting.delete(child);
+    activity.emit('less');
+  };
+  const { spawn } = childProcess;
+  childProcess.spawn = (...args) => {
+    const child = spawn(...args);
+    starting.add(child);
+    return child.once('exit', () => end(child));
+  };
+  syncBuiltinESMExports();
+  const connect = Channel.connect.bind(Channel);
+  Channel.connect = async (options) => {
+    const channel = await connect(options);
+    end([...starting][0]);
+    return channel;
+  };
+}
+
+/** Lets a held call count as its HSM's load, so that the next request prefers another HSM. */
+function countHeldCalls({ prototype }) {
+  const { get } = Object.getOwnPropertyDescriptor(prototype, 'inflight');
+  Object.defineProperty(prototype, 'inflight', {
+    get() {
+      return get.call(this) + (hold?.target === this ? 1 : 0);
+    },
+  });
+}
+
+const COMMANDS = {
+  /** Starts to count calls from 1, and holds `point` when it is reached. */
+  watch({ point }) {
+    passed = [];
+    counts.clear();
+    hold = point === undefined ? undefined : { point };
+  },
+  release() {
+    hold?.release?.();
+    hold = undefined;
+  },
+  /** Answers when no call is outstanding, except one that is held. */
+  async settle() {
+    let before;
+    do {
+      while (isBusy()) await once(activity, 'less');
+      before = finished;
+      await sleep(1);
+    } while (isBusy() || finished !== before);
+    return { finished, isHolding: hold?.release !== undefined };
+  },
+  listPoints: () => passed,
+};
+
+async function serve(socket) {
+  for await (const line of createInterface({ input: socket })) {
+    const { command, ...params } = JSON.parse(line);
+    const result = await COMMANDS[command](params);
+    socket.write(`${JSON.stringify({ result })}\n`);
+  }
+}
+
+async function start() {
+  const { LIMITS } = await import('../../../dist/core/limits.js');
+  Object.assign(LIMITS, QUICK_LIMITS);
+  const { Channel } = await import('../../../dist/cluster/supervision/channel.js');
+  const { SqliteStore } = await import('../../../dist/store/sqlite/sqlite.js');
+  const { HttpsConnection } = await import('../../../dist/protocol/xks/https-connection.js');
+  watchStarts(Channel);
+  countHeldCalls(Channel);
+  addPoints(Channel.prototype, 'request', ({ operation }) =>
+    // status reports and the supervisor ask for `info` at any time
+    operation === 'info' ? undefined : `HSM ${operation}`,
+  );
+  addPoints(SqliteStore.prototype, 'get', (key) => nameStoreCall('get', key));
+  addPoints(SqliteStore.prototype, 'range', (prefix) => nameStoreCall('range', prefix));
+  addPoints(SqliteStore.prototype, 'commit', ({ writes }) =>
+    nameStoreCall('commit', writes[0]?.key ?? ''),
+  );
+  addPoints(HttpsConnection.prototype, 'send', ({ target }) => `proxy ${target.split('/').pop()}`);
+  createServer((socket) => void serve(socket))
+    .listen(process.env['TESTS_CONTROL_SOCKET'])
+    .unref();
+  await import('../../../dist/daemon/main.js');
+}
+
+void start();

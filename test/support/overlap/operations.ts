@@ -1,0 +1,89 @@
+import { ckrName } from '../../../src/core/pkcs11.js';
+import { P11Error } from '../pkcs11/p11-connection.js';
+import type { HoldingDaemon } from './holding-daemon.js';
+
+/** A daemon with things for operations to compete for, and with clients that never retry. */
+export interface Scene {
+  readonly daemon: HoldingDaemon;
+  /** Returns to the first state. */
+  reset(): Promise<void>;
+  /** Describes the state, without anything that differs between equal trials, such as ids. */
+  observe(): Promise<unknown>;
+}
+
+/** The place of an operation in its pair. An operation that is paired with itself has both. */
+export type Place = 0 | 1;
+
+/** One request. Its result is compared with its results in the serial orders. */
+export type Step<S> = (scene: S, place: Place) => Promise<unknown>;
+
+/** What one client does. It succeeds when it runs alone. */
+export interface Operation<S> {
+  readonly name: string;
+  /** usually one. The other operation may take effect between two of them */
+  readonly steps: readonly Step<S>[];
+  readonly isReadOnly?: true;
+  /** whether the daemon goes on with the work after it has answered */
+  readonly continues?: true;
+  /**
+   * the documented errors that it may get only because another operation is under way. It must then
+   * have changed nothing
+   */
+  readonly conflicts?: readonly string[];
+}
+
+/** Operations that touch the same thing. */
+export interface Table<S> {
+  readonly name: string;
+  /** changes the scene's first state into the one in which the operations start */
+  readonly prepare?: (scene: S) => Promise<unknown>;
+  readonly operations: readonly Operation<S>[];
+  /** further operations, which are paired only with those above, because other tables have them */
+  readonly against?: readonly Operation<S>[];
+  /** pairs that have found a bug. They always run, and the first operation is held */
+  readonly regressions?: readonly (readonly [Operation<S>, Operation<S>])[];
+}
+
+type Traits = Pick<Operation<unknown>, 'continues' | 'conflicts'>;
+
+/** An operation of one request, of whose result only success or the error's code matters. */
+export function change<S>(name: string, run: Step<S>, traits: Traits = {}): Operation<S> {
+  const step = async (scene: S, place: Place): Promise<void> => {
+    await run(scene, place);
+  };
+  return { name, steps: [step], ...traits };
+}
+
+/** An operation that changes nothing, and whose result is compared. */
+export function read<S>(name: string, run: Step<S>, traits: Traits = {}): Operation<S> {
+  return { name, steps: [run], isReadOnly: true, ...traits };
+}
+
+/** The operations of one client, one after the other. */
+export function sequence<S>(...operations: readonly Operation<S>[]): Operation<S> {
+  return {
+    name: operations.map(({ name }) => name).join(', then '),
+    steps: operations.flatMap(({ steps }) => steps),
+    conflicts: operations.flatMap(({ conflicts = [] }) => conflicts),
+    ...(operations.some(({ continues }) => continues) && { continues: true }),
+  };
+}
+
+export type Result = { readonly value?: unknown; readonly error?: string };
+
+/** @throws an error that no endpoint has sent, such as a test's own mistake */
+export async function capture(request: Promise<unknown>): Promise<Result> {
+  try {
+    return { value: await request };
+  } catch (error) {
+    if (error instanceof P11Error) return { error: ckrName(error.rv) };
+    if (error instanceof Error && 'code' in error) return { error: String(error.code) };
+    throw error;
+  }
+}
+
+/** For observations: the request's result, or the code of its error. */
+export async function valueOrCode(request: Promise<unknown>): Promise<unknown> {
+  const { value, error } = await capture(request);
+  return error ?? value;
+}
