@@ -1,6 +1,8 @@
 import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import { TaskQueue } from '../core/tasks/queue.js';
 import type { Channel } from './supervision/channel.js';
 import type { HsmSupervisor } from './supervision/supervisor.js';
 import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
@@ -69,6 +71,15 @@ export abstract class ServedCluster<S extends HsmSupervisor = HsmSupervisor> {
   readonly missingCopies: MissingCopies;
   /** undefined without fault injection */
   readonly faults: FaultInjector | undefined;
+  /**
+   * A password that `keyspan credentials` shows is changed on the HSMs first, and stored afterwards.
+   * No other such change, snapshot or restore may come in between.
+   */
+  readonly shownPasswordTurns = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.changes_waiting_max,
+    refusal: 'KeyspanRefused',
+  });
   abstract readonly vault: VaultReader;
   abstract readonly keys: KeyFinder;
   abstract readonly objects: UserObjects;

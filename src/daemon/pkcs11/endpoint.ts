@@ -5,7 +5,7 @@ import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import { locateRuntime } from '../../core/files/runtime-folder.js';
 import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
-import { storeShownPassword } from '../../cluster/users/actions/user-change.js';
+import { withShownPassword } from '../../cluster/users/actions/user-change.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
 import type { Slot } from '../../pkcs11/server/application.js';
@@ -47,8 +47,8 @@ export async function openPkcs11(
     // a PIN without a user name is allowed, because some programs limit PINs to 32 characters
     defaultUser: ({ record }) =>
       config.pkcs11User ?? (record.origin === 'installation' ? USERS.cryptoUser : undefined),
-    passwordChanged: ({ cluster }, username, password) =>
-      storeShownPassword({ cluster, secrets }, username, password),
+    changePassword: ({ cluster }, user, change) =>
+      withShownPassword({ cluster, secrets }, user, change),
   });
   if (!context.isUnlisted) await keepListening(context, endpoint);
   context.cleanup.use(endpoint);

@@ -275,8 +275,9 @@ export class InstallationSnapshots implements AsyncDisposable {
         }
         // leave kmsuser alone, because KMS changes its password when it connects
         const unchanged = connected.has(next.id) ? [USERS.kms] : [];
-        await next.cluster.users.restoreUsers(next.users, unchanged, (own) =>
-          commit([...parts, own]),
+        const { shownPasswordTurns, users } = next.cluster;
+        await shownPasswordTurns.run(() =>
+          users.restoreUsers(next.users, unchanged, (own) => commit([...parts, own])),
         );
       };
       await commit([]);

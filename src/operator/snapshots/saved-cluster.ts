@@ -62,7 +62,9 @@ export function saveWithUsers<T extends object>(
   const saveNext = async (users: readonly Uint8Array[]): Promise<WithUsers<T>> => {
     const next = clusters[users.length];
     if (!next) return { ...(await copy()), users };
-    return await next.users.save((own) => saveNext([...users, own]));
+    return await next.shownPasswordTurns.run(() =>
+      next.users.save((own) => saveNext([...users, own])),
+    );
   };
   return saveNext([]);
 }

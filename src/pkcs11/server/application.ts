@@ -96,8 +96,12 @@ export interface P11Options {
   readonly isSurplus?: boolean | undefined;
   /** returns the crypto-user for a PIN that has no username */
   readonly defaultUser: (cluster: ServedCluster) => string | undefined;
-  /** called after a user changes their password */
-  readonly passwordChanged: (slot: Slot, username: string, password: string) => Promise<void>;
+  /** runs a user's change of their password, and stores the password if Keyspan shows it */
+  readonly changePassword: (
+    slot: Slot,
+    user: { readonly username: string; readonly password: string },
+    change: () => Promise<void>,
+  ) => Promise<void>;
 }
 
 /** The state of one PKCS #11 application, which has one connection. */

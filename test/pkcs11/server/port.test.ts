@@ -29,7 +29,7 @@ async function openPort(given: { secret?: string | undefined; profile?: Profile 
     version,
     profile,
     defaultUser: () => undefined,
-    passwordChanged: async () => undefined,
+    changePassword: (_slot, _user, change) => change(),
   });
   const admitted: Socket[] = [];
   const listener = new P11Port({

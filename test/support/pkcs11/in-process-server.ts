@@ -31,7 +31,7 @@ export class InProcessServer {
       version: '1.0',
       profile,
       defaultUser: () => undefined,
-      passwordChanged: () => Promise.resolve(),
+      changePassword: (_slot, _user, change) => change(),
     });
     onTestFinished(() => this.#server[Symbol.dispose]());
   }

@@ -5,7 +5,7 @@ import { changeMfa, changeQuorum, mfaTokens, readPublicPem } from '../user-facto
 import { replicateUser } from '../user-transfer.js';
 import {
   audited,
-  storeShownPassword,
+  withShownPassword,
   refuseKmsUser,
   userChange,
   type Login,
@@ -74,10 +74,9 @@ function factors({ findCluster, sessions, secrets, events }: UserContext) {
         const { session: _, publicKey: pem, tokens, ...fields } = user;
         refuseKmsUser(cluster, user.username);
         const publicKey = pem === undefined ? undefined : readPublicPem(pem);
-        await changeMfa(session, { ...fields, publicKey }, tokens);
-        const { password } = fields;
-        if (password === undefined) return;
-        await storeShownPassword({ cluster, secrets }, user.username, password);
+        await withShownPassword({ cluster, secrets }, user, () =>
+          changeMfa(session, { ...fields, publicKey }, tokens),
+        );
       }),
     UserChangeQuorum: async ({ session: token, publicKey, tokens }) => {
       const { cluster, session } = sessions.use(token);

@@ -11,7 +11,7 @@ import { TaskQueue } from '../../../core/tasks/queue.js';
 import { isTestName } from '../../../core/ids.js';
 import type { AwsBreach } from '../../../protocol/rules/aws-rules.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
-import { storeShownPassword, refuseKmsUser, replacesShownUser, userChange } from './user-change.js';
+import { refuseKmsUser, replacesShownUser, userChange, withShownPassword } from './user-change.js';
 
 /** Tells a check whether an activation has succeeded, or has come too early. */
 async function observeActivation(
@@ -81,14 +81,14 @@ export function userActions(options: UserContext) {
     ...userChanges(options),
     ClusterActivate: async ({ cluster: id, password }, { requestId }) => {
       const cluster = findCluster(id);
-      await activations.run(() =>
+      const activate = (): Promise<unknown> =>
         observeActivation(
           events,
           { cluster: cluster.id, requestId },
           getUsers(cluster).activate(password),
-        ),
-      );
-      await storeShownPassword({ cluster, secrets }, USERS.admin, password);
+        );
+      const admin = { username: USERS.admin, password };
+      await activations.run(() => withShownPassword({ cluster, secrets }, admin, activate));
       events.operatorEvent({ action: 'cluster activate', target: cluster.id });
       return {};
     },
@@ -115,8 +115,9 @@ function userChanges(context: UserContext) {
         const users = new ClusterUsers({ cluster, secrets });
         await users.requireRoomFor(username);
         const isShown = await replacesShownUser(users, user);
-        await createUser(session, { username, role, password, approval });
-        if (isShown) await storeShownPassword({ cluster, secrets }, username, password);
+        const create = (): Promise<void> =>
+          createUser(session, { username, role, password, approval });
+        await (isShown ? withShownPassword({ cluster, secrets }, user, create) : create());
       }),
     UserDelete: (user, { requestId }) =>
       change('user delete', user, async ({ cluster, session }) => {
@@ -139,12 +140,11 @@ function userChanges(context: UserContext) {
         refuseKmsUser(cluster, username);
         // users may change their own password, so the caller's login does not count
         const isLoggedIn = cluster.logins.has(username, { except: session });
-        await changePassword(session, fields);
+        await withShownPassword({ cluster, secrets }, user, () => changePassword(session, fields));
         if (isLoggedIn && !isTestName(username)) {
           const request = { action: 'user change-password', caller: session.username, requestId };
           context.events.breachEvent({ ...request, breach: CHANGED_WHILE_LOGGED_IN });
         }
-        await storeShownPassword({ cluster, secrets }, username, password);
         if (withReceipt)
           receipt = secrets.issueReceipt({ cluster: cluster.id, username, password });
       });

@@ -59,19 +59,27 @@ export async function replacesShownUser(
   return (await users.userList()).every((user) => user.username !== name);
 }
 
-/** Stores a changed password if `keyspan credentials` shows it. */
-export async function storeShownPassword(
+/**
+ * Runs a change that sets a password, and stores the password if `keyspan credentials` shows it.
+ */
+export async function withShownPassword(
   { cluster, secrets }: Pick<UserContext, 'secrets'> & { readonly cluster: ServedCluster },
-  username: string,
-  password: string,
+  { username, password }: { readonly username: string; readonly password?: string | undefined },
+  change: () => Promise<unknown>,
 ): Promise<void> {
   const name = username.toLowerCase();
-  if (!SHOWN.has(name)) return;
-  // the default cluster's password may have been forgotten when an old store was adopted
-  const isShown =
-    cluster.record.origin === 'installation' ||
-    (await secrets.findPassword(cluster.id, name)) !== undefined;
-  if (isShown) await secrets.replacePassword(cluster.id, name, password);
+  if (!SHOWN.has(name) || password === undefined) {
+    await change();
+    return;
+  }
+  await cluster.shownPasswordTurns.run(async () => {
+    await change();
+    // the default cluster's password may have been forgotten when an old store was adopted
+    const isShown =
+      cluster.record.origin === 'installation' ||
+      (await secrets.findPassword(cluster.id, name)) !== undefined;
+    if (isShown) await secrets.replacePassword(cluster.id, name, password);
+  });
 }
 
 /**

@@ -187,8 +187,9 @@ export const SESSION_CALLS: Handlers = {
     const role = ROLES[view.user];
     await view.pinChanges.run(async () => {
       await verifyPin(application, view, old);
-      await changeOwnPassword(view, { username, role, password: next.password });
-      await application.options.passwordChanged(application.slot(id), username, next.password);
+      const user = { username, role, password: next.password };
+      const change = (): Promise<void> => changeOwnPassword(view, user);
+      await application.options.changePassword(application.slot(id), user, change);
     });
     return [];
   },
