@@ -73,10 +73,6 @@ const CHANGES: Record<string, () => Promise<Change>> = {
   'a new record': () => prepareRecordChange(undefined, 'new'),
   'a changed record': () => prepareRecordChange('old', 'new'),
   'a deleted record': () => prepareRecordChange('old', undefined),
-  'a new key': async () => {
-    let id = '';
-    return { make: async () => (id = await createKey()), isInEffect: () => isLive(id) };
-  },
   'a renamed key': async () => {
     const id = await createKey();
     const { objects } = fixture.cluster;
@@ -90,6 +86,11 @@ const CHANGES: Record<string, () => Promise<Change>> = {
     return { make, isInEffect: async () => !(await isLive(id)) };
   },
 };
+
+async function prepareNewKey(): Promise<Change> {
+  let id = '';
+  return { make: async () => (id = await createKey()), isInEffect: () => isLive(id) };
+}
 
 async function prepareNewUser(): Promise<Change> {
   const username = `u${randomUUID().slice(0, 8)}`;
@@ -161,8 +162,9 @@ async function restoreAround(
 
 const BEFORE_READS = Object.entries(CHANGES)
   .flatMap(([name, prepare]) => [1, 2, 3].map((nth) => [name, nth, prepare] as const))
-  // from the third read on, a change of users waits for the restore
-  .concat([1, 2].map((nth) => ['a new user', nth, prepareNewUser] as const));
+  // from the third read on, these wait for the restore
+  .concat([1, 2].map((nth) => ['a new user', nth, prepareNewUser] as const))
+  .concat([1, 2].map((nth) => ['a new key', nth, prepareNewKey] as const));
 
 describe("a dead test's restore", () => {
   test('undoes its work if nothing else has changed', async () => {
