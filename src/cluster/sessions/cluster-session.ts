@@ -318,6 +318,8 @@ export class ClusterSession extends SessionLogins {
     fieldsOrFactory: FieldsOrFactory<Op>,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     const users = USER_CHANGES.has(operation) ? this.#options.users : undefined;
+    if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
+    using _held = users ? this.hsmLogins.hold() : undefined;
     if (users && 'forward' in users && typeof fieldsOrFactory !== 'function') {
       const change = {
         ...this.credentials,

@@ -4,6 +4,7 @@ import { isInconclusive } from '../../core/errors/retryable.js';
 import type { BootId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Sender } from '../../core/processes/sender.js';
+import { UseCount } from '../../core/tasks/use-count.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
 import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
@@ -60,6 +61,10 @@ export class SessionLogins {
   /** the number of logins that are under way */
   protected attaching = 0;
   #isLoggedOut = false;
+  /** the logins that `logout` has ended, and that their HSMs still have */
+  readonly #endedLogins: MemberLogin[] = [];
+  /** held by changes to users, which each HSM would otherwise finish or refuse by itself */
+  protected readonly hsmLogins = new UseCount(() => this.#logOutOnHsms());
   #password: string;
   readonly #factors: Map<string | undefined, SignedToken>;
 
@@ -143,16 +148,22 @@ export class SessionLogins {
     }
   }
 
-  /** Logs out on all HSMs. An unreachable HSM drops the login when its connection closes. */
+  /** Ends the session at once, and logs out on all HSMs after its changes to users have ended. */
   logout(): void {
     this.#isLoggedOut = true;
+    this.#endedLogins.push(...this.logins.values());
+    this.logins.clear();
+    this.order = [];
+    this.hsmLogins.retire();
+  }
+
+  /** An unreachable HSM drops the login when its connection closes. */
+  #logOutOnHsms(): void {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    for (const { channel, session } of this.logins.values()) {
+    for (const { channel, session } of this.#endedLogins.splice(0)) {
       const request = { operation: 'logout', fields: {}, session, deadline } as const;
       channel.request(request).catch(() => undefined);
     }
-    this.logins.clear();
-    this.order = [];
   }
 
   /** Whether this is a session key whose HSM is still in service. */

@@ -40,6 +40,19 @@ describe('a request whose login ends', () => {
     expect(await scene.cluster.keys.describe(witness, getReference(key))).toEqual(key);
   });
 
+  test('has changed the password on every HSM', async () => {
+    const user = await scene.addUser();
+    const { username } = user;
+    const hold = holdRequest(lastHsm(), 'user-change-password');
+    const changing = changePassword(user, { username, ...CRYPTO_USER, password: 'another-one' });
+    await hold.reached;
+    scene.cluster.logout(user);
+    await drainRequests(scene.cluster.members);
+    hold.release();
+    await changing;
+    expect(scene.cluster.users.missedBy(username)).toEqual([]);
+  });
+
   test('has turned its session key into a key of the cluster', async () => {
     const user = await scene.addUser();
     const reference = getReference(await scene.generateKey(user, { isSession: true }));

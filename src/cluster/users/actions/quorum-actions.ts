@@ -55,7 +55,8 @@ function approvals({ findCluster, sessions, events }: UserContext) {
       }),
     QuorumDelete: ({ session, scope }) =>
       auditedAction(`quorum delete ${scope}`, session, async (login) => {
-        await deleteTokens(login.session, scope);
+        // a change to users needs its token on every HSM or on none
+        await login.cluster.users.betweenChanges(() => deleteTokens(login.session, scope));
         return {};
       }),
   } satisfies Partial<HsmSessionHandlers>;
