@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll } from 'vitest';
 import { activateCluster, createCluster } from '../support/overlap/customer-cluster.js';
 import { Endpoints } from '../support/overlap/endpoints.js';
@@ -12,7 +13,7 @@ import {
   RENAME,
   WHILE_CONNECTING,
 } from '../support/overlap/key-store-scene.js';
-import { change, sequence, type Operation } from '../support/overlap/operations.js';
+import { change, refusedAlone, sequence, type Operation } from '../support/overlap/operations.js';
 import { testPairs } from '../support/overlap/pairs.js';
 import { RESTORE, TAKE_SNAPSHOT } from '../support/overlap/saved-states.js';
 
@@ -89,5 +90,11 @@ const WRONG_PASSWORD: Operation<CloudHsmScene> = change(
 testPairs(() => scene, {
   name: 'a disconnected store',
   prepare: () => scene.disconnect(),
-  operations: [CONNECT, DISCONNECT, WRONG_PASSWORD, RENAME, sequence(DISCONNECT, CONNECT)],
+  operations: [
+    CONNECT,
+    refusedAlone(DISCONNECT),
+    WRONG_PASSWORD,
+    RENAME,
+    refusedAlone(sequence(DISCONNECT, CONNECT)),
+  ],
 });

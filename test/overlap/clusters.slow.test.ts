@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll } from 'vitest';
 import { createCluster, describeCluster } from '../support/overlap/customer-cluster.js';
 import { Endpoints, type Answer } from '../support/overlap/endpoints.js';
@@ -53,8 +54,9 @@ afterAll(() => scene.daemon[Symbol.asyncDispose]());
 
 type ClusterOperation = Operation<ClusterScene>;
 
-const ADD_HSM: ClusterOperation = change('hsm add', ({ endpoints, id }) =>
-  endpoints.operate('HsmAdd', { cluster: id }),
+const ADD_HSM: ClusterOperation = change(
+  'hsm add',
+  ({ endpoints, id }) => endpoints.operate('HsmAdd', { cluster: id }),
   // it says that its HSM was deleted
   { conflicts: ['KeyspanRefused'] },
 );
@@ -64,13 +66,17 @@ const DELETE_HSMS: ClusterOperation = change('DeleteHsm of each HSM', () => scen
 const DELETE_CLUSTER: ClusterOperation = change(
   'DeleteCluster',
   () => scene.call('DeleteCluster'),
-  { continues: true },
+  {
+    continues: true,
+    // while another request is deleting the cluster
+    conflicts: ['CloudHsmInvalidRequestException'],
+  },
 );
 
 testPairs(() => scene, {
   name: 'the first HSM of a cluster',
   operations: [ADD_HSM, DELETE_HSMS, DELETE_CLUSTER],
-  regressions: [[ADD_HSM, DELETE_HSMS]],
+  regressions: [[ADD_HSM, DELETE_HSMS, 'call of HSM generate #1']],
 });
 
 testPairs(() => scene, {

@@ -11,7 +11,7 @@ import {
   RENAME,
   WHILE_CONNECTING,
 } from '../support/overlap/key-store-scene.js';
-import { change, sequence, type Operation } from '../support/overlap/operations.js';
+import { change, refusedAlone, sequence, type Operation } from '../support/overlap/operations.js';
 import { testPairs } from '../support/overlap/pairs.js';
 import { RESTORE } from '../support/overlap/saved-states.js';
 import { CREDENTIALS } from '../support/xks/proxy-guards.js';
@@ -83,16 +83,16 @@ const MOVE: Operation<ExternalScene> = change(
 testPairs(() => scene, {
   name: 'a connected store',
   operations: [ENCRYPT, DECRYPT, CREATE_KEY, ROTATE, RENAME, DISCONNECT, RESTORE],
-  regressions: [[ENCRYPT, ROTATE]],
+  regressions: [[ENCRYPT, ROTATE, 'answer to HSM encrypt #1']],
 });
 
 testPairs(() => scene, {
   name: 'a disconnected store',
   prepare: () => scene.disconnect(),
-  operations: [CONNECT, DISCONNECT, ROTATE, MOVE, RENAME],
+  operations: [CONNECT, refusedAlone(DISCONNECT), ROTATE, MOVE, RENAME],
 });
 
-const MOVE_AND_CONNECT = sequence<ExternalScene>(DISCONNECT, MOVE, CONNECT);
+const MOVE_AND_CONNECT = refusedAlone(sequence<ExternalScene>(DISCONNECT, MOVE, CONNECT));
 
 testPairs(() => scene, {
   name: 'a store whose proxy refuses KMS',
@@ -101,6 +101,6 @@ testPairs(() => scene, {
     scene.proxies[0].fault = (response) =>
       sendJson(response, 401, { errorName: 'AuthenticationFailedException' });
   },
-  operations: [CONNECT, DISCONNECT, MOVE_AND_CONNECT],
-  regressions: [[CONNECT, MOVE_AND_CONNECT]],
+  operations: [CONNECT, refusedAlone(DISCONNECT), MOVE_AND_CONNECT],
+  regressions: [[CONNECT, MOVE_AND_CONNECT, 'answer to proxy health #1']],
 });

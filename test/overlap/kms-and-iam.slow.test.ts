@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll } from 'vitest';
 import { Endpoints, type Answer } from '../support/overlap/endpoints.js';
 import { HoldingDaemon } from '../support/overlap/holding-daemon.js';
@@ -115,7 +116,7 @@ testPairs(() => scene, {
     await scene.onKey('ReplicateKey', { ReplicaRegion: OTHER_REGION });
   },
   operations: [ROTATE, onKey('UpdatePrimaryRegion', { PrimaryRegion: OTHER_REGION }), RESTORE],
-  regressions: [[ROTATE, RESTORE]],
+  regressions: [[ROTATE, RESTORE, 'answer to HSM generate #1']],
 });
 
 const onUser = (action: string): Operation<AccountScene> =>

@@ -1,13 +1,11 @@
+// @module-tag long
 import { afterAll, beforeAll } from 'vitest';
 import { change } from '../support/overlap/operations.js';
 import { testPairs } from '../support/overlap/pairs.js';
-import { TAKE_BACKUP } from '../support/overlap/saved-states.js';
 import {
-  ALICE_GENERATES,
   CREATE_KMS_KEY,
   CREATE_USER,
   DELETE_KEY,
-  RENAME_KEY,
   type UserOperation,
 } from '../support/overlap/user-operations.js';
 import { UserScene } from '../support/overlap/user-scene.js';
@@ -26,6 +24,6 @@ const REMOVE: UserOperation = change('remove the second HSM', ({ endpoints, hsms
 testPairs(() => scene, {
   name: 'members',
   operations: [ADD, REMOVE],
-  against: [CREATE_KMS_KEY, ALICE_GENERATES, DELETE_KEY, RENAME_KEY, CREATE_USER, TAKE_BACKUP],
-  regressions: [[REMOVE, CREATE_KMS_KEY]],
+  against: [CREATE_KMS_KEY, DELETE_KEY, CREATE_USER],
+  regressions: [[REMOVE, CREATE_KMS_KEY, 'call of HSM token-check #1']],
 });

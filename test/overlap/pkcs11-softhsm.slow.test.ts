@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll } from 'vitest';
 import { change } from '../support/overlap/operations.js';
 import { P11Scene, SO_PIN } from '../support/overlap/p11-scene.js';

@@ -16,6 +16,15 @@ const QUICK_LIMITS = {
 };
 /** The daemon writes these records on timers, and not for a request. */
 const PERIODIC_RECORDS = /^(?:meta\/audit-seal|kms-usage)/;
+/**
+ * A later call may overtake a held one, as it can inside an HSM. But an HSM runs some calls in the
+ * order of their arrival. This table has each such call, with the earlier one that it waits for.
+ */
+const WAITS_FOR = {
+  'HSM insert': 'HSM discard',
+  'HSM login': 'HSM login',
+  'HSM partition-call': 'HSM partition-call',
+};
 
 /** the calls that are outstanding and not held */
 let outstanding = 0;
@@ -28,19 +37,22 @@ const activity = new EventEmitter();
 let passed = [];
 /** how often each call was made since `watch` */
 const counts = new Map();
-/** the point to hold; once it is reached, it has `release` and the `target` of the call */
+/** the point to hold; once it is reached, it has the `target` of the call, and the calls that are `waiting` */
 let hold;
 
 const isBusy = () => outstanding > 0 || starting.size > 0;
 
 async function pass(point, target) {
   passed.push(point);
-  if (hold?.point !== point || hold.release) return;
+  if (hold?.point !== point || hold.target) return;
+  hold.target = target;
+  await waitForRelease();
+}
+
+async function waitForRelease() {
   outstanding -= 1;
   activity.emit('less');
-  await new Promise((resolve) => {
-    Object.assign(hold, { release: resolve, target });
-  });
+  await new Promise((resolve) => hold.waiting.push(resolve));
   outstanding += 1;
 }
 
@@ -53,7 +65,10 @@ function addPoints(prototype, method, nameCall) {
     counts.set(name, (counts.get(name) ?? 0) + 1);
     const call = `${name} #${counts.get(name)}`;
     outstanding += 1;
-    // any other call is made at once, so that calls keep their order
+    // unless it must wait, a call is made at once, so that calls keep their order
+    const isBehindHeld =
+      hold?.target === this && hold.point.startsWith(`call of ${WAITS_FOR[name]} `);
+    if (isBehindHeld) await waitForRelease();
     if (hold?.point === `call of ${call}`) await pass(`call of ${call}`, this);
     else passed.push(`call of ${call}`);
     try {
@@ -109,10 +124,10 @@ const COMMANDS = {
   watch({ point }) {
     passed = [];
     counts.clear();
-    hold = point === undefined ? undefined : { point };
+    hold = point === undefined ? undefined : { point, waiting: [] };
   },
   release() {
-    hold?.release?.();
+    for (const resume of hold?.waiting ?? []) resume();
     hold = undefined;
   },
   /** Answers when no call is outstanding, except one that is held. */
@@ -123,7 +138,7 @@ const COMMANDS = {
       before = finished;
       await sleep(1);
     } while (isBusy() || finished !== before);
-    return { finished, isHolding: hold?.release !== undefined };
+    return { finished, isHolding: hold?.target !== undefined };
   },
   listPoints: () => passed,
 };

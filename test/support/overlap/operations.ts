@@ -8,7 +8,7 @@ export interface Scene {
   /** Returns to the first state. */
   reset(): Promise<void>;
   /** Describes the state, without anything that differs between equal trials, such as ids. */
-  observe(): Promise<unknown>;
+  observe(): Promise<object>;
 }
 
 /** The place of an operation in its pair. An operation that is paired with itself has both. */
@@ -17,12 +17,14 @@ export type Place = 0 | 1;
 /** One request. Its result is compared with its results in the serial orders. */
 export type Step<S> = (scene: S, place: Place) => Promise<unknown>;
 
-/** What one client does. It succeeds when it runs alone. */
+/** What one client does. */
 export interface Operation<S> {
   readonly name: string;
   /** usually one. The other operation may take effect between two of them */
   readonly steps: readonly Step<S>[];
   readonly isReadOnly?: true;
+  /** any other operation must succeed when it runs alone, or it would test nothing */
+  readonly isRefusedAlone?: true;
   /** whether the daemon goes on with the work after it has answered */
   readonly continues?: true;
   /**
@@ -37,11 +39,13 @@ export interface Table<S> {
   readonly name: string;
   /** changes the scene's first state into the one in which the operations start */
   readonly prepare?: (scene: S) => Promise<unknown>;
+  /** describes a part of the state that only this table changes */
+  readonly observe?: (scene: S) => Promise<unknown>;
   readonly operations: readonly Operation<S>[];
   /** further operations, which are paired only with those above, because other tables have them */
   readonly against?: readonly Operation<S>[];
-  /** pairs that have found a bug. They always run, and the first operation is held */
-  readonly regressions?: readonly (readonly [Operation<S>, Operation<S>])[];
+  /** pairs that have found a bug, each with the point at which its first operation was held */
+  readonly regressions?: readonly (readonly [Operation<S>, Operation<S>, point: string])[];
 }
 
 type Traits = Pick<Operation<unknown>, 'continues' | 'conflicts'>;
@@ -58,6 +62,12 @@ export function change<S>(name: string, run: Step<S>, traits: Traits = {}): Oper
 export function read<S>(name: string, run: Step<S>, traits: Traits = {}): Operation<S> {
   return { name, steps: [run], isReadOnly: true, ...traits };
 }
+
+/** An operation in a table whose first state refuses it. */
+export const refusedAlone = <S>(operation: Operation<S>): Operation<S> => ({
+  ...operation,
+  isRefusedAlone: true,
+});
 
 /** The operations of one client, one after the other. */
 export function sequence<S>(...operations: readonly Operation<S>[]): Operation<S> {

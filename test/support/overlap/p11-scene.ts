@@ -132,11 +132,11 @@ export class P11Scene implements Scene, AsyncDisposable {
     }));
   }
 
-  /** Has the user of the `cloudhsm` profile generate a key without PKCS #11, as cloudhsm-cli does. */
-  async generateWithCli(): Promise<void> {
+  /** In the `cloudhsm` profile, generates a key without PKCS #11, as cloudhsm-cli does. */
+  async generateWithCli(label: string): Promise<void> {
     const { session } = await this.endpoints.operate('UserLogin', ALICE);
     const spec = { type: 'aes', length: 32 };
-    await this.endpoints.operate('KeyGenerate', { session, spec, key: { label: 'new' } });
+    await this.endpoints.operate('KeyGenerate', { session, spec, key: { label } });
     await this.endpoints.operate('UserLogout', { session });
   }
 

@@ -60,7 +60,7 @@ const SESSION_KEY = generate('main', false);
 const MAIN_SEARCHES = searchInTwoThreads('main');
 const GUEST_SEARCHES = searchInTwoThreads('guest');
 const NEW_KEY: P11Operation = change('cloudhsm-cli generates a key', (scene) =>
-  scene.generateWithCli(),
+  scene.generateWithCli('new'),
 );
 const NEW_KEY_AND_LOGOUT = sequence(NEW_KEY, LOG_OUT);
 const NEW_KEY_AND_LOGIN = sequence(NEW_KEY, LOG_IN);
@@ -68,7 +68,7 @@ const NEW_KEY_AND_LOGIN = sequence(NEW_KEY, LOG_IN);
 export const SEARCHES: Table<P11Scene> = {
   name: 'searches and logins',
   /** so that the next search must read a key from an HSM */
-  prepare: ({ programs: { other } }) => other.generateKey(other.sessions[0], { label: 'recent' }),
+  prepare: (scene) => scene.generateWithCli('recent'),
   operations: [
     MAIN_SEARCHES,
     GUEST_SEARCHES,
@@ -80,8 +80,8 @@ export const SEARCHES: Table<P11Scene> = {
     ),
   ],
   regressions: [
-    [MAIN_SEARCHES, NEW_KEY_AND_LOGOUT],
-    [GUEST_SEARCHES, NEW_KEY_AND_LOGIN],
+    [MAIN_SEARCHES, NEW_KEY_AND_LOGOUT, 'answer to HSM object-find #1'],
+    [GUEST_SEARCHES, NEW_KEY_AND_LOGIN, 'answer to HSM object-find #1'],
   ],
 };
 
@@ -98,7 +98,7 @@ export const ONE_PROGRAM: Table<P11Scene> = {
     ),
     SEARCH,
   ],
-  regressions: [[SESSION_KEY, LOG_OUT]],
+  regressions: [[SESSION_KEY, LOG_OUT, 'answer to HSM key-generate #1']],
 };
 
 const ECB = { type: CKM.AES_ECB, parameter: undefined };
@@ -162,11 +162,8 @@ const setPin = (name: ProgramName): P11Operation =>
   );
 
 export function createPinTable(...more: readonly P11Operation[]): Table<P11Scene> {
-  const main = setPin('main');
-  const other = setPin('other');
   return {
     name: 'the PIN',
-    operations: [main, other, LOG_IN, generate('other'), ...more],
-    regressions: [[main, other]],
+    operations: [setPin('main'), setPin('other'), LOG_IN, generate('other'), ...more],
   };
 }

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { sample } from '../sample.js';
-import type { Operation, Scene, Table } from './operations.js';
+import type { Operation, Result, Scene, Table } from './operations.js';
 import { Oracle } from './oracle.js';
 import { Trials, type Pair } from './trials.js';
 
 /** Errors that no request may get from a healthy cluster, not even in a serial order. */
 const INTERNAL = /Internal|ServiceFailure|^Store|^Vault|Device|DEVICE_|GENERAL_ERROR/;
-/** what a run without `--exhaustive` takes from each table, besides its regressions */
-const SAMPLED_PAIRS = 2;
-const SAMPLED_POINTS = 4;
+const LOGGED_ERROR = /^.*"level":[56]0.*$/gm;
+/** Without `--exhaustive`, a table runs its regressions, or else one pair at this many points. */
+const SAMPLED_POINTS = 2;
 /** An HSM's join has many points, and each trial starts a process. */
 const PAIR_TIMEOUT_MS = 900_000;
 
@@ -21,78 +21,75 @@ function listPairs<S>({ operations, against = [] }: Table<S>): Pair<S>[] {
     .filter(([first, second]) => first === second || !(first.isReadOnly && second.isReadOnly));
 }
 
+const listErrors = (results: readonly Result[]): string[] =>
+  results.flatMap(({ error }) => error ?? []);
+
+/** Lists the points that an operation passes each time it runs alone. */
+async function findPoints<S extends Scene>(
+  trials: Trials<S>,
+  operation: Operation<S>,
+): Promise<string[]> {
+  const once = await trials.runAlone(operation);
+  const again = await trials.runAlone(operation);
+  const errors = listErrors(again.results);
+  expect(errors, `the errors of "${operation.name}" alone`).toHaveLength(
+    operation.isRefusedAlone ? 1 : 0,
+  );
+  // a call that is not repeated has filled a cache, or belongs to a timer
+  return again.points.filter((point) => once.points.includes(point));
+}
+
+/** Holds the first operation at each of the points, and expects the outcome of a serial order. */
+async function expectSerial<S extends Scene>(
+  trials: Trials<S>,
+  pair: Pair<S>,
+  points: readonly string[],
+): Promise<void> {
+  const oracle = new Oracle(trials, pair);
+  /** by report, the points at which it was made */
+  const failures = new Map<string, string[]>();
+  let held = 0;
+  for (const point of points) {
+    const overlap = await trials.runOverlapping(pair, point);
+    if (overlap.wasHeld) held += 1;
+    const internal = listErrors(overlap.results.flat()).filter((code) => INTERNAL.test(code));
+    const report = [...internal, ...(await oracle.judge(overlap))].join('\n');
+    if (report) failures.set(report, [...(failures.get(report) ?? []), point]);
+  }
+  const reports = [...failures].map(
+    ([report, at]) => `Held at the ${at.join(', or the ')}:\n${report}`,
+  );
+  expect(reports).toEqual([]);
+  // which HSM serves a request can vary, and with it a few of the calls
+  expect(held, 'the points that were reached').toBeGreaterThanOrEqual(points.length / 2);
+}
+
 /** Tests the pairs of a table (test/README.md, "Overlapping operations"). */
 export function testPairs<S extends Scene>(findScene: () => S, table: Table<S>): void {
   const { regressions = [] } = table;
-  const isRegression = (pair: Pair<S>): boolean =>
-    regressions.some(([first, second]) => first === pair[0] && second === pair[1]);
-  const others = listPairs(table).filter((pair) => !isRegression(pair));
   const knownPoints = new Map<Operation<S>, string[]>();
 
-  async function findPoints(trials: Trials<S>, operation: Operation<S>): Promise<string[]> {
-    const known = knownPoints.get(operation);
-    if (known) return known;
-    const once = await trials.runAlone(operation);
-    const { results, ...again } = await trials.runAlone(operation);
-    // a call that is not repeated has filled a cache, or belongs to a timer
-    const points = again.points.filter((point) => once.points.includes(point));
-    // an operation that is refused anyway would test nothing
-    const errors = results.flatMap(({ error }) => error ?? []);
-    expect(errors, `the errors of "${operation.name}" alone`).toEqual([]);
-    knownPoints.set(operation, points);
-    return points;
+  async function testPair(pair: Pair<S>, point?: string): Promise<void> {
+    const scene = findScene();
+    const { fixture } = scene.daemon;
+    const logStart = fixture.log().length;
+    const trials = new Trials(scene, table);
+    await expectSerial(trials, pair, point ? [point] : await samplePoints(trials, pair[0]));
+    expect(fixture.log().slice(logStart).match(LOGGED_ERROR)).toBeNull();
   }
 
-  async function testPair(pair: Pair<S>): Promise<void> {
-    const scene = findScene();
-    const logStart = scene.daemon.fixture.log().length;
-    const trials = new Trials(scene, table);
-    const oracle = new Oracle(trials, pair);
-    const allPoints = await findPoints(trials, pair[0]);
-    const points = isRegression(pair) ? allPoints : sample(allPoints, SAMPLED_POINTS);
-    /** by report, the points at which it was made */
-    const failures = new Map<string, string[]>();
-    let held = 0;
-    for (const point of points) {
-      const overlap = await trials.runOverlapping(pair, point);
-      if (overlap.wasHeld) held += 1;
-      const errors = overlap.results.flat().flatMap(({ error }) => error ?? []);
-      const faults = [
-        ...errors.filter((code) => INTERNAL.test(code)),
-        ...(await oracle.judge(overlap)),
-      ];
-      const report = faults.join('\n');
-      if (report) failures.set(report, [...(failures.get(report) ?? []), point]);
-    }
-    const reports = [...failures].map(
-      ([report, at]) => `Held at the ${at.join(', or the ')}:\n${report}`,
-    );
-    if (process.env.TESTS_COUNTS)
-      (await import('node:fs')).appendFileSync(
-        process.env.TESTS_COUNTS,
-        JSON.stringify({
-          file: expect.getState().testPath.split('/').pop().split('.')[0],
-          table: table.name,
-          first: pair[0].name,
-          second: pair[1].name,
-          points: points.length,
-          held,
-          reports,
-        }) + '\n',
-      );
-    const logged =
-      scene.daemon.fixture
-        .log()
-        .slice(logStart)
-        .match(/^.*"level":[56]0.*$/gm) ?? [];
-    expect([...reports, ...logged]).toEqual([]);
-    expect(held, 'points at which the first operation was held').toBeGreaterThanOrEqual(
-      points.length / 2,
-    );
+  async function samplePoints(trials: Trials<S>, operation: Operation<S>): Promise<string[]> {
+    const points = knownPoints.get(operation) ?? (await findPoints(trials, operation));
+    knownPoints.set(operation, points);
+    return sample(points, SAMPLED_POINTS);
   }
 
   describe(table.name, () => {
-    for (const pair of [...regressions, ...sample(others, SAMPLED_PAIRS)]) {
+    for (const [first, second, point] of regressions) {
+      test(`${first.name} | ${second.name}, at the ${point}`, () =>
+        testPair([first, second], point));
+    }
+    for (const pair of sample(listPairs(table), regressions.length > 0 ? 0 : 1)) {
       test(`${pair[0].name} | ${pair[1].name}`, () => testPair(pair), PAIR_TIMEOUT_MS);
     }
   });

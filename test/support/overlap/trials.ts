@@ -85,7 +85,7 @@ export class Trials<S extends Scene> {
       results[operation][step] = await capture(pair[operation].steps[step](this.#scene, operation));
       await this.#scene.daemon.waitUntilIdle();
     }
-    return { results, state: await this.#scene.observe() };
+    return { results, state: await this.#observe() };
   }
 
   /** Holds the first operation at a point, until the second one has ended or is blocked. */
@@ -107,7 +107,12 @@ export class Trials<S extends Scene> {
       `the operations, after the ${point}`,
     );
     await daemon.waitUntilIdle();
-    return { results, state: await this.#scene.observe(), wasHeld, wasAnswered };
+    return { results, state: await this.#observe(), wasHeld, wasAnswered };
+  }
+
+  async #observe(): Promise<object> {
+    const ofTable = await this.#table.observe?.(this.#scene);
+    return { ...(await this.#scene.observe()), ofTable };
   }
 
   async #begin(): Promise<void> {

@@ -1,6 +1,6 @@
 // Operations of HSM users that several tables share.
 import { change, read, type Operation } from './operations.js';
-import { AES, NEW_PASSWORDS, PASSWORD, type UserScene } from './user-scene.js';
+import { AES, NEW_PASSWORDS, PASSWORD, WRAPPING, type UserScene } from './user-scene.js';
 
 export type UserOperation = Operation<UserScene>;
 
@@ -39,4 +39,12 @@ export const SET_PASSWORD: UserOperation = change("the admin sets bob's password
 
 export const CREATE_KMS_KEY: UserOperation = change('CreateKey', ({ endpoints }) =>
   endpoints.kms('CreateKey'),
+);
+
+export const WRAP: UserOperation = read('wrap the key', (scene) =>
+  scene.call('alice', 'KeyWrap', {
+    ...WRAPPING,
+    payload: scene.keys.aes,
+    wrapping: scene.keys.wrapping,
+  }),
 );
