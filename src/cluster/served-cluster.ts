@@ -72,7 +72,7 @@ export abstract class ServedCluster<S extends HsmSupervisor = HsmSupervisor> {
   /** undefined without fault injection */
   readonly faults: FaultInjector | undefined;
   /**
-   * A password that `keyspan credentials` shows is changed on the HSMs first, and stored afterwards.
+   * A password that `keyspan credentials` shows is changed on the HSMs first, and then stored.
    * No other such change, snapshot or restore may come in between.
    */
   readonly shownPasswordTurns = new TaskQueue({

@@ -92,7 +92,11 @@ const WRITES: Record<string, () => Promise<Write>> = {
     const id = await createKey();
     const exported = await owner.run('key-export', { keyId: id }, newCall(), id);
     await cluster.objects.delete(owner, id, newCall());
-    return () => cluster.objects.importKey({ id, purpose: USER_PURPOSE }, exported, newCall());
+    return async () => {
+      const call = newCall();
+      using claim = cluster.keyUsers.claim(call.deadline);
+      await cluster.objects.importKey({ id, purpose: USER_PURPOSE }, exported, claim, call);
+    };
   },
   'changing a key': async () => {
     const id = await createKey();

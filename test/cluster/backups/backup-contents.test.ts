@@ -37,7 +37,7 @@ async function changeWithoutFirstHsm(change: () => Promise<unknown>): Promise<vo
   await fixture.serving(own, 2);
   onTestFinished(async () => {
     const commit = async (part): Promise<void> => void (await store.commit(part));
-    await own.users.restoreUsers(await own.users.save(), [], commit);
+    await own.users.restoreUsers(await own.users.save(async (saved) => saved), [], commit);
   });
 }
 
