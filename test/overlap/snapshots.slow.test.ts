@@ -40,7 +40,10 @@ testPairs(() => scene, {
     RENAME_KEY,
     DELETE_BOB,
   ],
-  regressions: [[CAROL_GENERATES, RESTORE, 'answer to HSM key-generate #1']],
+  regressions: [
+    [CAROL_GENERATES, RESTORE, 'answer to HSM key-generate #1'],
+    [TAKE_BACKUP, DELETE_BOB, 'answer to HSM user-list #1'],
+  ],
 });
 
 testPairs(() => scene, {

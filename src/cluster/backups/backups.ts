@@ -41,6 +41,8 @@ import { listClusterRecords } from '../records/cluster-records.js';
 import type { Secrets } from '../records/secrets.js';
 import { flushPath } from '../../core/files/flush.js';
 
+type FoundUsers = Pick<BackupRecord, 'users'>;
+
 export interface BackupsOptions extends SimulatedTime {
   readonly home: Home;
   readonly store: Store;
@@ -123,10 +125,13 @@ export class Backups implements AsyncDisposable {
     return await openBackup(await readBackupFile(this.getPath(id)), this.getSealing(id));
   }
 
-  /** Writes the record, then the file, then marks the record as complete. */
+  /**
+   * Writes the record, then the file, then marks the record as complete.
+   * @param write may return the users that it has found, for the record
+   */
   async add(
     record: Omit<BackupRecord, 'id' | 'readyMs'>,
-    write: (id: BackupId) => Promise<void>,
+    write: (id: BackupId) => Promise<FoundUsers | void>,
     readyMs: number,
   ): Promise<BackupRecord> {
     const id = newBackupId();
@@ -136,20 +141,21 @@ export class Backups implements AsyncDisposable {
       compares: [{ key, modRevision: null }],
       writes: [{ op: 'put', key, value }],
     });
+    let found: FoundUsers | void;
     try {
-      await write(id);
+      found = await write(id);
       await this.#flushFile(id);
       await this.#readWatermark(id);
     } catch (error) {
       await this.remove(id);
       throw error;
     }
-    return await this.#markComplete(id, readyMs);
+    return await this.#markComplete(id, { ...found, readyMs: Math.floor(readyMs) });
   }
 
-  async #markComplete(id: BackupId, readyMs: number): Promise<BackupRecord> {
+  async #markComplete(id: BackupId, fields: Partial<BackupRecord>): Promise<BackupRecord> {
     try {
-      return await this.change(id, (now) => ({ ...now, readyMs: Math.floor(readyMs) }));
+      return await this.change(id, (now) => ({ ...now, ...fields }));
     } catch (error) {
       // the next leader has removed the unfinished backup before its file was created
       if (isKeyspanError(error, 'CloudHsmResourceNotFoundException')) {

@@ -18,7 +18,6 @@ import {
 import { BackupPurge } from './backup-purge.js';
 import { findObstacle, getQuietMs, holdsEveryKey } from '../backups/backup-rules.js';
 import { dueAt, isActivated } from '../records/cluster-states.js';
-import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
@@ -226,10 +225,8 @@ export class BackupJobs implements AsyncDisposable {
     await this.purge.freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
     const { account, region, retentionDays, hsmType, mode } = cluster.record;
-    const users = await listUserNames(cluster);
     const of = {
       ...NEW_BACKUP,
-      ...(users && { users }),
       account,
       region,
       retentionDays,
@@ -249,8 +246,13 @@ export class BackupJobs implements AsyncDisposable {
           const { backupKey } = backups;
           const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, log, ...watch };
           await cluster.faults?.step('backup.begun');
-          omitted = await this.#write({ ...what, source });
+          let users: string[] | undefined;
+          const onUsers = (names: string[] | undefined): void => {
+            users = names;
+          };
+          omitted = await this.#write({ ...what, source, onUsers });
           await cluster.faults?.step('backup.written');
+          return users && { users };
         }),
       dueAt('backup', steady(), timeScale),
     );

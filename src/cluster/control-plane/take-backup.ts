@@ -12,6 +12,7 @@ import {
   type BackupEntry,
   type Sealing,
 } from '../backups/backup-file.js';
+import { listUserNames } from '../backups/backup-gains.js';
 import { getFamily } from '../records/cluster.js';
 import { USERS } from '../records/new-cluster.js';
 import type { Member } from '../records/member.js';
@@ -37,6 +38,8 @@ export interface TakeBackupOptions {
   /** cancels the backup */
   readonly signal: AbortSignal;
   readonly onProgress: () => void;
+  /** gets the names of the backup's users, or undefined if they are unknown */
+  readonly onUsers: (names: string[] | undefined) => void;
   readonly log: Logger;
 }
 
@@ -76,11 +79,8 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   const sources = (source ? [source] : cluster.members)
     .filter((member) => member.isReachable)
     .sort((a, b) => Number(b.channel !== undefined) - Number(a.channel !== undefined));
-  const head = await buildHead(options, sources);
+  const { head, ids } = await cluster.users.betweenChanges(() => selectContents(options, sources));
   await using writer = await BackupWriter.open(path, sealing, head);
-  await cluster.ledger.refresh();
-  const live = [...cluster.ledger.all()].filter(([, { state }]) => state === 'live');
-  const ids = live.map(([id]) => id);
   const lost: HsmKeyId[] = [];
   for (let at = 0; at < ids.length; at += LIMITS.backup_batch_keys_max) {
     options.signal.throwIfAborted();
@@ -100,6 +100,19 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
     log.warn({ cluster: cluster.id, keys: lost.length }, 'a backup is missing some keys');
   }
   return lost;
+}
+
+/** Reads the users and lists the keys. If users changed meanwhile, a key could lack its owner. */
+async function selectContents(
+  options: TakeBackupOptions,
+  sources: readonly Member[],
+): Promise<{ head: BackupHead; ids: HsmKeyId[] }> {
+  const { cluster, onUsers } = options;
+  onUsers(await listUserNames(cluster));
+  const head = await buildHead(options, sources);
+  await cluster.ledger.refresh();
+  const live = [...cluster.ledger.all()].filter(([, { state }]) => state === 'live');
+  return { head, ids: live.map(([id]) => id) };
 }
 
 async function buildHead(

@@ -7,6 +7,7 @@ import type { HsmKeyId } from '../../../src/core/ids.js';
 import { newCall, PartsFixture } from '../../support/cluster/parts-fixture.js';
 import { certifyCa } from '../../support/cryptography/quick-certificates.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { drainRequests, holdAnswer } from '../../support/cluster/held-requests.js';
 import { HoldPoint } from '../../support/faults/hold-point.js';
 
 const toUser = (username: string, password = 'password-1') =>
@@ -61,6 +62,21 @@ test.each([
   const noDifference = await compare(await exportUsers());
   expect(await compare(await exportUsers(outdated))).not.toEqual(noDifference);
   expect(await compare(head.users)).toEqual(noDifference);
+});
+
+test('a backup that has read the users holds back a new user, who could create a key', async () => {
+  const { own, parts } = fixture;
+  const user = { username: 'newcomer', role: 'crypto-user', password: 'secret-1' } as const;
+  const held = holdAnswer(own.members, 'backup');
+  const backup = parts.jobs.create(own);
+  await held.reached;
+  const creating = createUser(admin, user);
+  await drainRequests(own.members);
+  const { users } = await own.members[0].ask('user-list', {}, newCall().deadline);
+  held.release();
+  await creating;
+  expect(users.map(({ username }) => username)).not.toContain(user.username);
+  expect((await backup).record.users).not.toContain(user.username);
 });
 
 describe('a backup that is reading a key', () => {

@@ -53,7 +53,7 @@ export class SavedStates {
     const { state, keys, users, gains, changes } = await this.#endpoints.operate('BackupShow', {
       id,
     });
-    return { state, keys, users, newerKeys: gains?.keys.length, changes };
+    return { state, keys, users: users?.sort(), newerKeys: gains?.keys.length, changes };
   }
 }
 
