@@ -66,8 +66,6 @@ export class Membership {
   readonly #turns = new TaskQueue({ concurrent: 1, waiting: 64, refusal: 'KeyspanRefused' });
   /** the new HSMs that are being waited for */
   readonly #joining = new Set<HsmId>();
-  /** the HSMs whose removal or replacement is running, or waiting for its turn */
-  readonly #unwanted = new Set<HsmId>();
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -212,23 +210,15 @@ export class Membership {
    * @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user
    */
   remove(id: HsmId, together: readonly Member[] = []): Promise<void> {
-    return this.#takeOut(id, (member) => this.#leaveGracefully(member, together));
+    return this.#turns.run(async () => {
+      await this.#leaveGracefully(this.#find(id), together);
+    });
   }
 
-  /** Removes or replaces an HSM in its turn, and ends the wait for it if it is still joining. */
-  async #takeOut<T>(id: HsmId, change: (member: Member) => Promise<T>): Promise<T> {
-    this.#unwanted.add(id);
-    try {
-      return await this.#turns.run(async () => await change(this.#find(id)));
-    } finally {
-      this.#unwanted.delete(id);
-    }
-  }
-
-  /** Whether an HSM is gone, or has been asked to go. */
+  /** Whether an HSM is gone, or DeleteHsm has scheduled its deletion. */
   #isBeingDeleted(id: HsmId): boolean {
     const member = this.#options.members().find((one) => one.id === id);
-    return !member || member.record.leaveMs !== null || this.#unwanted.has(id);
+    return !member || member.record.leaveMs !== null;
   }
 
   #leaveGracefully(member: Member, together?: readonly Member[]): Promise<void> {
@@ -237,7 +227,8 @@ export class Membership {
 
   /** Replaces an HSM once its keys have been copied. The new HSM has a new id and the same ENI. */
   replace(id: HsmId): Promise<Member> {
-    return this.#takeOut(id, async (member) => {
+    return this.#turns.run(async () => {
+      const member = this.#find(id);
       const newHsmRecord = replacementFor(member);
       await this.#leave(member, () => this.#change({ join: newHsmRecord, leave: member }));
       return await this.#completeJoin(newHsmRecord.id);
@@ -246,7 +237,8 @@ export class Membership {
 
   /** Destroys an HSM and its token, as if its hardware had failed, and replaces it. */
   wipe(id: HsmId): Promise<Member> {
-    return this.#takeOut(id, async (member) => {
+    return this.#turns.run(async () => {
+      const member = this.#find(id);
       this.#requireSource(member);
       const newHsmRecord = replacementFor(member);
       await this.#change({ join: newHsmRecord, leave: member, lost: true });

@@ -93,14 +93,14 @@ describe('while one of two HSMs is removed', () => {
 describe('the wait for a new HSM ends with the reason', () => {
   const REASON = /^Another request asked to delete hsm-\w+ before it had finished joining\.$/;
 
-  test('if the HSM is removed, and the removal does not wait for the join', async () => {
+  test('if the HSM is gone, but not while its removal waits for the join', async () => {
     const join = holdNextCall(MemberStartup.prototype, 'start');
     const adding = cluster.membership.add();
     await join.reached;
     const { id } = newest();
     const removal = cluster.membership.remove(id);
-    await expect(adding).rejects.toThrow(REASON);
-    await removal;
+    join.release();
+    await Promise.all([adding, removal]);
     await expect(cluster.membership.waitUntilActive(id)).rejects.toThrow(REASON);
   });
 

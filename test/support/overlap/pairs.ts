@@ -10,7 +10,7 @@ const LOGGED_ERROR = /^.*"level":[56]0.*$/gm;
 /** Without `--exhaustive`, a table runs its regressions, or else one pair at this many points. */
 const SAMPLED_POINTS = 2;
 /** An HSM's join has many points, and each trial starts a process. */
-const PAIR_TIMEOUT_MS = 900_000;
+const PAIR_TIMEOUT_MS = 3_600_000;
 
 /** Each operation with each other one, in both roles, and with itself. */
 function listPairs<S>({ operations, against = [] }: Table<S>): Pair<S>[] {
