@@ -103,9 +103,11 @@ export function listReplacedUsers(
 ): string[] | undefined {
   const lists = answers.filter(({ isTaken }) => isTaken).map(({ changes }) => changes);
   if (lists.length === 0) return undefined;
-  // each HSM salts a password itself, so an unchanged user differs on all but the snapshot's source
+  // each HSM salts a password itself, so the record of an unchanged user can differ too
   const differsEverywhere = (name: string): boolean =>
-    lists.every((changes) => changes.some(({ username }) => username === name));
+    lists.every((changes) =>
+      changes.some((change) => change.username === name && !change.keepsPassword),
+    );
   const isReplaced = ({ username, what }: UserChange): boolean =>
     what === 'deleted' || (what === 'changed' && differsEverywhere(username));
   return lists.flatMap((changes) => changes.filter(isReplaced).map(({ username }) => username));

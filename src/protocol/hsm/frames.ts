@@ -371,6 +371,8 @@ export interface UserChange {
   readonly username: string;
   readonly role: HsmRole;
   readonly what: 'created' | 'changed' | 'deleted';
+  /** set if both records of a changed user are from the same command that set a password */
+  readonly keepsPassword?: true;
 }
 
 export interface SealedData {

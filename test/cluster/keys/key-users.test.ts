@@ -5,6 +5,7 @@ import { deleteUser } from '../../../src/cluster/users/user-changes.js';
 import { formatCheck } from '../../../src/cli/clusters/check-text.js';
 import { newCall } from '../../../src/core/call.js';
 import { KeyspanError } from '../../../src/core/errors.js';
+import type { HsmId } from '../../../src/core/ids.js';
 import {
   InstallationSnapshots,
   type InstallationSnapshotsOptions,
@@ -210,18 +211,22 @@ describe('a snapshot', () => {
     expect(await countInherited(user)).toBe(0);
   });
 
-  test('keeps the new key of a user whom it does not change', async () => {
-    const user = await scene.addUser();
-    const snapshots = openSnapshots();
-    const { id } = await snapshots.take();
-    const hold = holdAnswer(scene.cluster.members, 'key-generate');
-    const creating = scene.generateKey(user);
-    await hold.reached;
-    await snapshots.restore(id);
-    hold.release();
-    await creating;
-    expect(await scene.countKeys(user)).toBe(1);
-  });
+  test.each([undefined, 0, 1])(
+    'keeps the new key of an unchanged user, without HSM %s',
+    async (at) => {
+      const user = await scene.addUser();
+      const snapshots = openSnapshots();
+      const { id } = await snapshots.take();
+      if (at !== undefined) await stopUntilTestEnds(scene.cluster.members[at].id);
+      const hold = holdAnswer(scene.cluster.members, 'key-generate');
+      const creating = scene.generateKey(user);
+      await hold.reached;
+      await snapshots.restore(id);
+      hold.release();
+      await creating;
+      expect(await scene.countKeys(user)).toBe(1);
+    },
+  );
 
   test('has the owner of each of its keys', async () => {
     const { members } = scene.cluster;
@@ -238,6 +243,16 @@ describe('a snapshot', () => {
     expect(await countInherited({ username: 'late' })).toBe(0);
   });
 });
+
+async function stopUntilTestEnds(id: HsmId): Promise<void> {
+  const { cluster } = scene;
+  await cluster.setIntent(id, 'stop');
+  await expect.poll(() => cluster.member(id).supervisor.pid).toBeUndefined();
+  onTestFinished(async () => {
+    await cluster.setIntent(id, 'run');
+    await expect.poll(() => cluster.member(id).channel !== undefined).toBe(true);
+  });
+}
 
 describe('a check of the cluster', () => {
   test('names a key without an owner, and stays clean', async () => {

@@ -90,7 +90,9 @@ export function replaceUsers(hsm: Hsm, table: UserTable, by?: Session): UserChan
     hsm.putUser(user);
     if (known && isSameUser(known, user)) continue;
     if (known) hsm.closeUserSessions(username, by?.id);
-    changes.push({ username, role, what: known ? 'changed' : 'created' });
+    const keepsPassword = user.passwordId !== undefined && user.passwordId === known?.passwordId;
+    const what = known ? 'changed' : 'created';
+    changes.push({ username, role, what, ...(keepsPassword && { keepsPassword }) });
   }
   replacePolicies(hsm, table.quorum);
   hsm.token.flusher?.flushBeforeNextWrite();
