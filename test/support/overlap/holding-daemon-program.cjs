@@ -42,13 +42,18 @@ let hold;
 
 const isBusy = () => outstanding > 0 || starting.size > 0;
 
-async function pass(point, target) {
+/** Notes a point, and returns whether its call is the one to hold. */
+function reach(point, target) {
   passed.push(point);
-  if (hold?.point !== point || hold.target) return;
+  if (hold?.point !== point || hold.target) return false;
   hold.target = target;
-  await waitForRelease();
+  return true;
 }
 
+const isBehindHeldCall = (name, target) =>
+  hold?.target === target && hold.point.startsWith(`call of ${WAITS_FOR[name]} `);
+
+/** The calls that wait go on in the order in which they came. */
 async function waitForRelease() {
   outstanding -= 1;
   activity.emit('less');
@@ -66,15 +71,11 @@ function addPoints(prototype, method, nameCall) {
     const call = `${name} #${counts.get(name)}`;
     outstanding += 1;
     // unless it must wait, a call is made at once, so that calls keep their order
-    const isBehindHeld =
-      hold?.target === this && hold.point.startsWith(`call of ${WAITS_FOR[name]} `);
-    if (isBehindHeld) await waitForRelease();
-    if (hold?.point === `call of ${call}`) await pass(`call of ${call}`, this);
-    else passed.push(`call of ${call}`);
+    if (reach(`call of ${call}`, this) || isBehindHeldCall(name, this)) await waitForRelease();
     try {
       return await original.apply(this, args);
     } finally {
-      await pass(`answer to ${call}`, this);
+      if (reach(`answer to ${call}`, this)) await waitForRelease();
       outstanding -= 1;
       finished += 1;
       activity.emit('less');
