@@ -34,6 +34,9 @@ const generate = (name: ProgramName, isToken = true): P11Operation =>
 const count = async ({ client }: Program, session: number): Promise<number> =>
   (await client.find(session)).length;
 
+/** A search is three calls, and a logout between them ends it. */
+const SEARCH_CONFLICTS = { conflicts: ['CKR_OPERATION_NOT_INITIALIZED'] };
+
 /** One search waits for the other, so that its read is queued. */
 function searchInTwoThreads(name: ProgramName): P11Operation {
   const search = ({ programs }: P11Scene, place: Place): Promise<unknown> => {
@@ -41,7 +44,7 @@ function searchInTwoThreads(name: ProgramName): P11Operation {
     const sessions = [program.sessions[place], program.sessions[place + 2]];
     return Promise.all(sessions.map((session) => count(program, session)));
   };
-  return { ...change(`two threads of ${name} search`, search), isReadOnly: true };
+  return { ...change(`two threads of ${name} search`, search, SEARCH_CONFLICTS), isReadOnly: true };
 }
 
 const SEARCH: P11Operation = read('main searches', inProgram('main', count));
