@@ -91,21 +91,22 @@ const nameStoreCall = (verb, key) =>
 
 /** Counts the start of an HSM as an outstanding call. */
 function watchStarts(Channel) {
-  const end = (child) => {
-    starting.delete(child);
-    activity.emit('less');
-  };
   const { spawn } = childProcess;
   childProcess.spawn = (...args) => {
     const child = spawn(...args);
     starting.add(child);
-    return child.once('exit', () => end(child));
+    return child.once('exit', () => {
+      starting.delete(child);
+      activity.emit('less');
+    });
   };
   syncBuiltinESMExports();
   const connect = Channel.connect.bind(Channel);
   Channel.connect = async (options) => {
     const channel = await connect(options);
-    end([...starting][0]);
+    // a connection does not say which process it has reached
+    starting.clear();
+    activity.emit('less');
     return channel;
   };
 }

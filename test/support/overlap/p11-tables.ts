@@ -1,5 +1,6 @@
 // The operations of PKCS #11 programs, for both profiles.
 import { CKA, CKM } from '../../../src/core/pkcs11.js';
+import { QueryError } from '../aws/query-client.js';
 import { template } from '../pkcs11/p11-fixture.js';
 import {
   change,
@@ -16,6 +17,15 @@ import { RESTORE } from './saved-states.js';
 type P11Operation = Operation<P11Scene>;
 type ProgramName = keyof P11Scene['programs'];
 
+/** Gives the calls of a program that has exited an error code, like any other refusal. */
+async function unlessExited({ client }: Program, calls: Promise<unknown>): Promise<unknown> {
+  try {
+    return await calls;
+  } catch (error) {
+    throw client.ended ? new QueryError('exited', 'the program has exited') : error;
+  }
+}
+
 /** A call in a session that no other operation uses. */
 const inProgram =
   (
@@ -23,7 +33,7 @@ const inProgram =
     call: (program: Program, session: number) => Promise<unknown>,
   ): Step<P11Scene> =>
   ({ programs }, place) =>
-    call(programs[name], programs[name].sessions[place]);
+    unlessExited(programs[name], call(programs[name], programs[name].sessions[place]));
 
 const generate = (name: ProgramName, isToken = true): P11Operation =>
   change(
@@ -42,7 +52,8 @@ function searchInTwoThreads(name: ProgramName): P11Operation {
   const search = ({ programs }: P11Scene, place: Place): Promise<unknown> => {
     const program = programs[name];
     const sessions = [program.sessions[place], program.sessions[place + 2]];
-    return Promise.all(sessions.map((session) => count(program, session)));
+    const searches = sessions.map((session) => count(program, session));
+    return unlessExited(program, Promise.all(searches));
   };
   return { ...change(`two threads of ${name} search`, search, SEARCH_CONFLICTS), isReadOnly: true };
 }
