@@ -58,7 +58,12 @@ export class ControlPlane implements AsyncDisposable {
     const cluster = this.#options.clusters.get(id);
     if (!cluster || cluster.record.origin === 'installation') return;
     if (cluster.record.ceremony ?? cluster.record.certificate) return;
-    this.#begin(`claim ${id}`, () => prepareClaim(cluster, this.#options.secrets));
+    this.#begin(`claim ${id}`, () =>
+      prepareClaim(cluster, this.#options.secrets).catch((error: unknown) => {
+        // if the HSM has been deleted meanwhile, the next one begins again
+        if (cluster.members.some(({ record }) => record.leaveMs === null)) throw error;
+      }),
+    );
   }
 
   /** For a cluster with an active HSM, waits until the CSR is ready, if the cluster needs one. */
