@@ -319,7 +319,8 @@ export class ClusterSession extends SessionLogins {
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     const users = USER_CHANGES.has(operation) ? this.#options.users : undefined;
     if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
-    using _held = users ? this.hsmLogins.hold() : undefined;
+    // KMS completes its own changes later, and its login must not outlast a disconnection
+    using _held = users && !this.isKms ? this.hsmLogins.hold() : undefined;
     if (users && 'forward' in users && typeof fieldsOrFactory !== 'function') {
       const change = {
         ...this.credentials,
@@ -363,7 +364,9 @@ export class ClusterSession extends SessionLogins {
       const fields = approved ? this.#approvals.invalidateUsed(given) : given;
       if ('username' in fields) affected.username = fields.username.toLowerCase();
       return await login.request(operation, fields, { deadline }).catch(async (error: unknown) => {
-        if (login.member.supervisor.state === 'HUNG') hung.add(login);
+        const { supervisor, isLeaving } = login.member;
+        // an HSM that was removed meanwhile counts as offline too
+        if (supervisor.state === 'HUNG' || (isLeaving && isUnanswered(error))) hung.add(login);
         const renewed = isKeyspanError(error, 'HsmNotLoggedIn') && (await this.renew(login));
         if (!renewed) throw error;
         return await renewed.request(operation, fields, { deadline });

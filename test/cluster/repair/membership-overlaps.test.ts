@@ -14,9 +14,11 @@ import type { Member } from '../../../src/cluster/records/member.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import { MemberStartup } from '../../../src/cluster/repair/member-startup.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
+import { createUser } from '../../../src/cluster/users/user-changes.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { newCall } from '../../support/cluster/parts-fixture.js';
+import { holdRequest } from '../../support/cluster/held-requests.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { holdNextCall } from '../../support/faults/hold-point.js';
 import { refused } from '../../support/refusal.js';
@@ -43,6 +45,27 @@ describe('while one of two HSMs is removed', () => {
   beforeEach(async () => {
     if (cluster.members.length < 2) await cluster.membership.add();
     await fixture.waitUntilIdle();
+  });
+
+  test('a new user is created, although that HSM never answers', async () => {
+    const password = await fixture.secrets.getPassword(cluster.id, USERS.admin);
+    const admin = await cluster.login(USERS.admin, password);
+    const commit = holdNextCall(cluster.clusterRecords, 'changeMembership');
+    const leaving = newest();
+    const removal = cluster.membership.remove(leaving.id);
+    await commit.reached;
+    const request = holdRequest([leaving], 'user-create');
+    const creation = createUser(admin, {
+      username: 'late',
+      role: 'crypto-user',
+      password: 'secret-1',
+    });
+    await request.reached;
+    commit.release();
+    await removal;
+    request.release();
+    await creation;
+    expect(cluster.users.missedBy('late')).toEqual([]);
   });
 
   test('a new key waits, and is created', async () => {
