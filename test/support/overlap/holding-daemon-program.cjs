@@ -37,21 +37,24 @@ const activity = new EventEmitter();
 let passed = [];
 /** how often each call was made since `watch` */
 const counts = new Map();
-/** the point to hold; once it is reached, it has the `target` of the call, and the calls that are `waiting` */
+/** the point to hold; once it is reached, it has its call's `target` and `epoch`, and the calls that are `waiting` */
 let hold;
 
 const isBusy = () => outstanding > 0 || starting.size > 0;
 
 /** Notes a point, and returns whether its call is the one to hold. */
-function reach(point, target) {
+function reach(point, { target, epoch }) {
   passed.push(point);
   if (hold?.point !== point || hold.target) return false;
-  hold.target = target;
+  Object.assign(hold, { target, epoch });
   return true;
 }
 
-const isBehindHeldCall = (name, target) =>
-  hold?.target === target && hold.point.startsWith(`call of ${WAITS_FOR[name]} `);
+/** An HSM also checks a call's epoch on arrival, so a newer epoch never overtakes a call. */
+function isBehindHeldCall(name, { target, epoch }) {
+  if (hold?.target !== target || !hold.point.startsWith('call of ')) return false;
+  return hold.point.startsWith(`call of ${WAITS_FOR[name]} `) || epoch > hold.epoch;
+}
 
 /** The calls that wait go on in the order in which they came. */
 async function waitForRelease() {
@@ -69,13 +72,14 @@ function addPoints(prototype, method, nameCall) {
     if (name === undefined) return await original.apply(this, args);
     counts.set(name, (counts.get(name) ?? 0) + 1);
     const call = `${name} #${counts.get(name)}`;
+    const place = { target: this, epoch: args[0].epoch };
     outstanding += 1;
     // unless it must wait, a call is made at once, so that calls keep their order
-    if (reach(`call of ${call}`, this) || isBehindHeldCall(name, this)) await waitForRelease();
+    if (reach(`call of ${call}`, place) || isBehindHeldCall(name, place)) await waitForRelease();
     try {
       return await original.apply(this, args);
     } finally {
-      if (reach(`answer to ${call}`, this)) await waitForRelease();
+      if (reach(`answer to ${call}`, place)) await waitForRelease();
       outstanding -= 1;
       finished += 1;
       activity.emit('less');
