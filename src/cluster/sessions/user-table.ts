@@ -459,8 +459,9 @@ export class UserTable extends UserReader<UserTableOptions> {
         return [];
       }
     };
+    // this includes an HSM that has joined since the table was written
     const targets = members().filter(
-      ({ id, isReachable }) => isReachable && table.hsms[id]?.stamp === stamp,
+      ({ id, isReachable }) => isReachable && expectedState(table, id).stamp === stamp,
     );
     const answers = await Promise.all(targets.map(give));
     this.announce(change);

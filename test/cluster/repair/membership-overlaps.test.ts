@@ -113,6 +113,24 @@ describe('while one of two HSMs is removed', () => {
   });
 });
 
+test('an HSM that joins while a new user is being stored gets that user', async () => {
+  const password = await fixture.secrets.getPassword(cluster.id, USERS.admin);
+  const admin = await cluster.login(USERS.admin, password);
+  await fixture.waitUntilIdle();
+  const commit = holdNextCall(fixture.store, 'commit');
+  const creation = createUser(admin, {
+    username: 'early',
+    role: 'crypto-user',
+    password: 'secret-1',
+  });
+  await commit.reached;
+  const member = await cluster.membership.add();
+  commit.release();
+  await creation;
+  const { users } = await member.ask('user-list', {}, newCall().deadline);
+  expect(users.map(({ username }) => username)).toContain('early');
+});
+
 describe('the wait for a new HSM ends with the reason', () => {
   const REASON = /^Another request asked to delete hsm-\w+ before it had finished joining\.$/;
 
