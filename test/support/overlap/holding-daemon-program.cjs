@@ -47,6 +47,8 @@ function reach(point, { target, epoch }) {
   passed.push(point);
   if (hold?.point !== point || hold.target) return false;
   Object.assign(hold, { target, epoch });
+  // the daemon starts a process in advance, and uses it only after the release
+  starting.clear();
   return true;
 }
 
