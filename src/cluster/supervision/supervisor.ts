@@ -298,6 +298,8 @@ export class Supervisor {
       this.#process = child;
       this.#starts += 1;
     } catch (error) {
+      // it has been removed meanwhile, and its secrets with it
+      if (this.#disposed) return;
       this.#setReason(error instanceof Error ? error.message : 'unknown');
       this.#log.error({ err: error }, 'the HSM cannot be started');
       this.#dispatch({ type: 'exited' });
