@@ -18,6 +18,7 @@ import {
 import { BackupPurge } from './backup-purge.js';
 import { findObstacle, getQuietMs, holdsEveryKey } from '../backups/backup-rules.js';
 import { dueAt, isActivated } from '../records/cluster-states.js';
+import { listUserNames } from '../backups/backup-gains.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
@@ -225,8 +226,11 @@ export class BackupJobs implements AsyncDisposable {
     await this.purge.freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
     const { account, region, retentionDays, hsmType, mode } = cluster.record;
+    // shown while the backup is being written, and replaced by the users that it has read
+    const expectedUsers = await listUserNames(cluster);
     const of = {
       ...NEW_BACKUP,
+      ...(expectedUsers && { users: expectedUsers }),
       account,
       region,
       retentionDays,
