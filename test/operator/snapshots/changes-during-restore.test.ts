@@ -17,7 +17,7 @@ import { HoldPoint } from '../../support/faults/hold-point.js';
 import { refused } from '../../support/refusal.js';
 
 interface Change {
-  make(): Promise<unknown>;
+  readonly make: () => Promise<unknown>;
   isInEffect(): Promise<boolean>;
 }
 
@@ -129,7 +129,7 @@ async function runTest(fate: 'lives' | 'dies') {
 /** A restore reads the store to check the snapshot, to copy keys, and to build its commit. */
 function holdRead(nth: number): HoldPoint {
   const held = new HoldPoint();
-  const { read } = StateMirror.prototype;
+  const read = Reflect.get(StateMirror.prototype, 'read');
   let count = 0;
   vi.spyOn(StateMirror.prototype, 'read').mockImplementation(async function (prefixes) {
     if (++count === nth) await held.wait();

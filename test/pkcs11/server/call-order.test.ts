@@ -196,9 +196,10 @@ describe.each([
   test.each(pairs)('by %s is finished before %s', async (call, ending) => {
     const { server, pin } = await prepare();
     const application = await server.open(pin);
-    const { operation, prepare: prepareCall } = CREATIONS[call] as Creation;
+    const creation = CREATIONS[call] as Creation;
+    const { operation } = creation;
     const attributes = { [CKA.TOKEN]: isToken, [CKA.LABEL]: 'new' };
-    const create = await prepareCall(await openAnother(application), attributes);
+    const create = await creation.prepare(await openAnother(application), attributes);
     const held = holdAnswer(operation);
     const creating = refusal(create());
     await held.reached;

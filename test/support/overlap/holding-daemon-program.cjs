@@ -1,7 +1,7 @@
 // A daemon that can hold one of its calls to the store, an HSM or an XKS proxy, for as long as a
 // test asks it to. `holding-daemon.ts` is the other end of its control socket.
 const childProcess = require('node:child_process');
-const { EventEmitter, once } = require('node:events');
+const EventEmitter = require('node:events');
 const { syncBuiltinESMExports } = require('node:module');
 const { createServer } = require('node:net');
 const { createInterface } = require('node:readline');
@@ -119,10 +119,10 @@ function watchStarts(Channel) {
 
 /** Lets a held call count as its HSM's load, so that the next request prefers another HSM. */
 function countHeldCalls({ prototype }) {
-  const { get } = Object.getOwnPropertyDescriptor(prototype, 'inflight');
+  const original = Object.getOwnPropertyDescriptor(prototype, 'inflight');
   Object.defineProperty(prototype, 'inflight', {
     get() {
-      return get.call(this) + (hold?.target === this ? 1 : 0);
+      return original.get.call(this) + (hold?.target === this ? 1 : 0);
     },
   });
 }
@@ -142,7 +142,7 @@ const COMMANDS = {
   async settle() {
     let before;
     do {
-      while (isBusy()) await once(activity, 'less');
+      while (isBusy()) await EventEmitter.once(activity, 'less');
       before = finished;
       await sleep(1);
     } while (isBusy() || finished !== before);

@@ -82,7 +82,7 @@ export abstract class KeyStoreScene implements Scene {
       return {
         name: store.CustomKeyStoreName,
         connection: [store.ConnectionState, store.ConnectionErrorCode],
-        keys: (await Promise.all(uses)).sort(),
+        keys: (await Promise.all(uses)).map(String).sort(),
         decrypted: await valueOrCode(decrypted.then(({ Plaintext }) => Plaintext)),
         ...(await this.describeBackend(store)),
       };
