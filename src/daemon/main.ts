@@ -6,6 +6,7 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { cacheCompiledCode } from '../core/packaging/code-cache.js';
 import { findHome } from '../home/find-home.js';
+import { STOP_SIGNAL } from '../home/home-processes.js';
 import { dismiss, warm } from '../cluster/supervision/process-pool.js';
 import type { DaemonConfig } from './config.js';
 import type { OpenedHome } from './open-home.js';
@@ -73,8 +74,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   const log = openLog({ name: 'daemon', path: config.home.daemonLog });
   const ending = new AbortController();
   const end = (): void => ending.abort();
-  // each `keyspan down` may send SIGTERM, and a later one must not cut the shutdown short
-  process.on('SIGTERM', end).once('SIGINT', end);
+  process.once('SIGTERM', end).once('SIGINT', end).on(STOP_SIGNAL, end);
   watchLifeline(end);
   const opened = await opening;
   const failed = 'store' in opened.parts ? opened.parts.store.failed : undefined;

@@ -24,6 +24,16 @@ export const describeProcess = (root: string, pid = process.pid): object => ({
 export const findDaemon = (home: Home): ProcessIdentity | undefined =>
   findOwnProcess(home, home.daemonRecord);
 
+/**
+ * Stops a daemon cleanly, however many commands send it. A second SIGTERM or SIGINT would end the
+ * daemon at once.
+ */
+export const STOP_SIGNAL = 'SIGUSR2';
+
+/** Daemons up to 0.13.0 do not handle `STOP_SIGNAL`. */
+export const findStopSignal = (home: Home): NodeJS.Signals =>
+  readText(home.daemonRecord, 'stopSignal') === STOP_SIGNAL ? STOP_SIGNAL : 'SIGTERM';
+
 /** The running process that a file of the home names, unless it is another home's. */
 export function findOwnProcess({ root }: Home, file: string): ProcessIdentity | undefined {
   const running = findRunning(file);
@@ -98,7 +108,7 @@ function findConfiguredHome(directory: string): Folder {
   return tokens && findHomeOfHsm(dirname(tokens));
 }
 
-function readText(file: string, field: 'home' | 'runtime'): string | undefined {
+function readText(file: string, field: 'home' | 'runtime' | 'stopSignal'): string | undefined {
   const value: unknown = tryOr(() => JSON.parse(readFileSync(file, 'utf8'))[field], undefined);
   return typeof value === 'string' && value !== '' ? value : undefined;
 }

@@ -20,7 +20,7 @@ import { confirm } from '../../terminal/prompt.js';
 import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import { waitForRestart } from '../../home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
-import { findDaemon } from '../../home/home-processes.js';
+import { findDaemon, findStopSignal } from '../../home/home-processes.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -117,9 +117,11 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<number | 
     if (!isDaemonGone(error) && existsSync(home.operatorSocket)) throw error;
   }
   // the daemon is starting or already stopping, or its socket was deleted
+  // the signal is read first, because the daemon removes its record shortly before it exits
+  const signal = findStopSignal(home);
   const running = findDaemon(home);
   if (running) {
-    signalUnlessGone(running.pid, 'SIGTERM');
+    signalUnlessGone(running.pid, signal);
     return running.pid;
   }
   const reason = whyUnreachable(home);

@@ -27,7 +27,12 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import type { DaemonConfig } from '../config.js';
 import { tryOr } from '../../core/fallback.js';
 import { flushPathSync } from '../../core/files/flush.js';
-import { describeProcess, findDaemon, findOwnProcess } from '../../home/home-processes.js';
+import {
+  describeProcess,
+  findDaemon,
+  findOwnProcess,
+  STOP_SIGNAL,
+} from '../../home/home-processes.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
 const VERSION = 1;
@@ -127,9 +132,9 @@ const inUse = (home: Home): KeyspanError =>
  */
 export function recordDaemon(home: Home): void {
   const runtime = prepareRuntime(home);
-  const content = JSON.stringify({ v: 1, ...describeProcess(home.root), runtime });
+  const record = { v: 1, ...describeProcess(home.root), runtime, stopSignal: STOP_SIGNAL };
   try {
-    replaceAtomically(home.daemonRecord, content, { mode: 0o600 });
+    replaceAtomically(home.daemonRecord, JSON.stringify(record), { mode: 0o600 });
   } catch {
     // the disk may be full: at least remove the outdated record
     rmSync(home.daemonRecord, { force: true });
