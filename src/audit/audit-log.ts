@@ -14,6 +14,7 @@ import { pause } from '../core/deadline.js';
 import { LIMITS } from '../core/limits.js';
 import { listAuditPaths } from '../core/logs/log-paths.js';
 import { rotateFiles } from '../core/logs/log-rotation.js';
+import { requireHomeInPlace } from '../core/files/home-guard.js';
 import { AuditFile, hasSeal, lastSealOfPreviousFile } from './audit-file.js';
 import { PendingLines } from './pending-lines.js';
 import { WriteBuffer } from './write-buffer.js';
@@ -206,6 +207,7 @@ export class AuditLog implements AsyncDisposable {
 
   /** @param dropped the number of lines dropped before this batch */
   async #append(lines: PendingLines, dropped: number): Promise<void> {
+    requireHomeInPlace();
     if ((await this.#file?.isInPlace()) === false) await this.#closeFile();
     let file = this.#file ?? (await this.#openFile());
     let sealed = await this.#seal(lines, dropped);

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
+import { isHomeInPlace } from '../core/files/home-guard.js';
 import { flag, int, object, oneOf, text, type Infer } from '../protocol/schema.js';
 
 const schema = object({
@@ -26,7 +27,11 @@ export function readSavedConsole(home: Home): SavedConsole | undefined {
   return tryOr(() => schema(JSON.parse(readFileSync(path, 'utf8'))), undefined);
 }
 
-export const saveConsole = (home: Home, saved: SavedConsole): void =>
+export function saveConsole(home: Home, saved: SavedConsole): void {
+  if (!isHomeInPlace()) return;
   writeFileSync(locate(home), JSON.stringify({ v: 1, ...saved }), { mode: 0o600 });
+}
 
-export const forgetConsole = (home: Home): void => rmSync(locate(home), { force: true });
+export function forgetConsole(home: Home): void {
+  if (isHomeInPlace()) rmSync(locate(home), { force: true });
+}

@@ -175,6 +175,14 @@ export function layOut(root: string, runtime: string): Home {
 /** Whether the installation is deleted when it stops, so that none of its files needs flushing. */
 export const isEphemeral = (home: Home): boolean => existsSync(home.ephemeralMark);
 
+/** The files in a home's folder `store`. */
+export const DATABASE_FILE = 'store.db';
+export const WAL_FILE = `${DATABASE_FILE}-wal`;
+
+/** The file by which a running daemon and its HSMs recognize their home. */
+export const locateWitness = (home: Home): string =>
+  isEphemeral(home) ? home.ephemeralMark : join(home.store, DATABASE_FILE);
+
 /** The audit log of an HSM, which the operator may read. */
 export const hsmAuditPath = (home: Home, hsm: HsmId): string => join(home.audit, `${hsm}.jsonl`);
 

@@ -20,6 +20,7 @@ import type { OperatorClock } from './operator-clock.js';
 import type { RunningTests } from '../verdicts/recorder/running-tests.js';
 import type { PermissionLog } from '../verdicts/recorder/permissions/permission-log.js';
 import type { RequiredWaits } from '../core/tasks/required-waits.js';
+import type { ProgramFiles } from './program-files.js';
 
 /** Where a listener is bound. */
 export interface ListenAddress {
@@ -56,6 +57,7 @@ export type DaemonState = 'STARTING' | 'READY' | 'STOPPING';
 export interface DaemonContext extends SimulatedTime {
   readonly config: DaemonConfig;
   readonly version: string;
+  readonly program: ProgramFiles;
   readonly log: Logger;
   readonly store: Store;
   readonly sealer: Sealer;

@@ -20,6 +20,7 @@ import { SocketKeeper } from './home/socket-keeper.js';
 import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
 import { ProxyMonitors } from './kms/proxy-monitors.js';
 import { OperatorClock } from './operator-clock.js';
+import { ProgramFiles } from './program-files.js';
 import { isHarmlessProbe } from '../verdicts/recorder/aws-probes.js';
 import { RunningTests } from '../verdicts/recorder/running-tests.js';
 import { PermissionLog } from '../verdicts/recorder/permissions/permission-log.js';
@@ -117,6 +118,7 @@ export async function startDaemon(
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
+      program: new ProgramFiles(),
       log,
       store,
       sealer,
@@ -153,6 +155,7 @@ export async function startDaemon(
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
     const warnings = [...recoveryChanges, ...context.warnings];
+    if (parts.notice) warnings.unshift(parts.notice);
     if (seedWarning) warnings.push(seedWarning);
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {

@@ -1,12 +1,15 @@
 import { rmSync } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
 import { removeRuntime } from '../core/files/runtime-folder.js';
+import type { Home } from '../core/home-paths.js';
 import { loadKoffiBinary } from '../core/packaging/optional-package.js';
 import { readVariable } from '../core/processes/environment.js';
 import { removeHome } from '../home/home-contents.js';
+import { findDaemon } from '../home/home-processes.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from '../core/tasks/cleanup.js';
+import { isHomeInPlace } from '../core/files/home-guard.js';
 import { nameVariable } from '../settings/settings.js';
 import { invalidAccount, type DaemonConfig } from './config.js';
 import type { Seed } from '../operator/seeds/seed-file.js';
@@ -21,6 +24,8 @@ interface Stores {
   readonly store: Store;
   /** the home's own store, for what concerns only this machine; with SQLite it is `store` */
   readonly local: Store;
+  /** what opening the home has changed in it */
+  readonly notice: string | undefined;
 }
 
 /** The result of opening a home (its parts or an error), and the functions that close it. */
@@ -37,7 +42,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
   const cleanup = new Cleanup();
   try {
     await prepareHome(config);
-    if (config.ephemeral) cleanup.defer(() => void removeHome(config.home));
+    if (config.ephemeral) cleanup.defer(() => whileInPlace(() => removeHome(config.home)));
     // read the seed first, so that an invalid one leaves nothing behind
     const seed = await prepareSeed(config);
     await locatePkcs11Port(config);
@@ -95,17 +100,28 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
     openLocalStore(config),
   ]);
   if (store.status === 'fulfilled') {
-    cleanup.use(store.value);
+    cleanup.defer(() => store.value.watch.protectNewDatabase());
+    cleanup.use(store.value.local);
     // only the owner of the store may remove the sockets
-    cleanup.defer(() => removeRuntime(home));
-    cleanup.defer(() => rmSync(home.daemonRecord, { force: true }));
+    cleanup.defer(() => removeOwnRuntime(home));
+    cleanup.defer(() => whileInPlace(() => rmSync(home.daemonRecord, { force: true })));
     recordDaemon(home);
   }
   if (store.status === 'rejected') throw store.reason;
   if (key.status === 'rejected') throw key.reason;
-  const local = store.value;
+  const { local, notice } = store.value;
   const records = await openRecords(config, { local, cleanup });
-  return { key: key.value ?? (await loadKey(config)), store: records, local };
+  return { key: key.value ?? (await loadKey(config)), store: records, local, notice };
+}
+
+function whileInPlace(remove: () => unknown): void {
+  if (isHomeInPlace()) remove();
+}
+
+/** The sockets of a home that has changed may belong to a new daemon by now. */
+function removeOwnRuntime(home: Home): void {
+  const isTakenOver = !isHomeInPlace() && (findDaemon(home)?.pid ?? process.pid) !== process.pid;
+  if (!isTakenOver) removeRuntime(home);
 }
 
 async function openRecords(

@@ -38,6 +38,7 @@ import { revocationHandlers } from '../operator/revocation-actions.js';
 import type { NameLost } from '../operator/diagnosis/key-troubles.js';
 import { discardHandlers } from '../operator/discard-actions.js';
 import { recoverRunning } from './clusters/recover-tokens.js';
+import { describeHomeChange } from './home/home-watch.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
@@ -129,7 +130,7 @@ export const daemonHandlers = (
     },
     Shutdown: async () => {
       setImmediate(() => ending.abort());
-      return { pid: process.pid, leniencies };
+      return { pid: process.pid, leniencies, ...describeHomeChange() };
     },
   }) satisfies Partial<OperatorHandlers>;
 

@@ -13,6 +13,7 @@ import { listRemoteListeners } from './remote-listeners.js';
 import { tryOr } from '../core/fallback.js';
 import { deadlineIn, within } from '../core/deadline.js';
 import { LIMITS } from '../core/limits.js';
+import { isLoss } from '../core/files/home-guard.js';
 import {
   listConnectionObstacles,
   listKeyTroubles,
@@ -21,6 +22,7 @@ import {
 } from '../operator/diagnosis/key-troubles.js';
 import type { KeyTrouble } from '../protocol/keyspan/key-actions.js';
 import { adviseOnOutage } from '../operator/diagnosis/remedies.js';
+import { describeHomeChange } from './home/home-watch.js';
 
 export type KeyStoreSource = DiagnosedKms;
 
@@ -48,16 +50,21 @@ export async function collectStatus(
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
-  // HSMs are expected to be down while the daemon starts or stops
-  const troubles = kms && state === 'READY' ? await searchTroubles(kms, hsms) : NO_TROUBLES;
+  const change = describeHomeChange();
+  // HSMs are expected to be down while the daemon starts or stops, and to miss a changed home's keys
+  const isDiagnosed = kms && state === 'READY' && change.homeChange === undefined;
+  const troubles = isDiagnosed ? await searchTroubles(kms, hsms) : NO_TROUBLES;
+  const health = computeState(state, cluster?.hsms);
   const { keyTroubles } = troubles;
   // KMS closes before the operator socket does
   const isKmsOpen = kms && context.state() !== 'STOPPING';
   const keyStores = isKmsOpen ? summarizeKeyStores(kms, hsms, context, troubles) : [];
   const status: InstallationStatus = {
-    state: computeState(state, cluster?.hsms),
+    state: health === 'READY' && isLoss(change.homeChange) ? 'DEGRADED' : health,
     version,
     home: config.home.root,
+    ...change,
+    ...context.program.describeChange(),
     pid: process.pid,
     ephemeral: config.ephemeral,
     region: cluster?.region ?? config.region,

@@ -39,7 +39,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
     'public',
     (name) => [CERTIFICATE, REPLACED, ADDRESSES, CLIENT].some((names) => names.test(name)),
   ],
-  ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
+  ['store', matching(/^store\.db(-wal(\.stale-[0-9a-f]{12})?|-shm|-journal)?$/)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
   ['objects', matching(/^[0-9a-f]{32}$/)],

@@ -16,13 +16,14 @@ import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from '.
 import { HsmAuditLog } from './state/audit-log.js';
 import { newClusterKey } from './state/cluster-key.js';
 import { deferredLog, type HsmLog } from './state/deferred-log.js';
+import { giveUpHome, watchHome } from './state/home-watch.js';
 import { Installer } from './state/installer.js';
 import {
   getApplicationSocket,
   getPartitionDirectory,
   HEARTBEAT_FD,
   launch,
-  reopening,
+  notice,
   STAGE_MARK,
   type Launch,
   type Launched,
@@ -37,6 +38,7 @@ import {
 import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
 import { HAS_PROCESS_STATES, waitedMs } from '../core/processes/process-state.js';
+import { isHomeInPlace } from '../core/files/home-guard.js';
 import { Service } from './service.js';
 
 /** Writes to a pipe that the daemon reads. */
@@ -169,6 +171,7 @@ function loadMasking(hsm: Hsm): void {
 
 /** Writes a manifest of the token for the next start, unless the token has errors. */
 function saveManifest(hsm: Hsm, place: ManifestLocation, start: StartState): void {
+  if (!isHomeInPlace()) return;
   const { directory } = place;
   const fingerprint = computeFingerprint(directory);
   if (fingerprint === start.fingerprint || hsm.phase !== 'member') return;
@@ -292,7 +295,10 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   if (!process.stdin.readable) return stop();
   process.stdin.once('end', stop).once('error', stop);
   readLines((line) => {
-    ({ socket } = reopening(JSON.parse(line)));
+    const said = notice(JSON.parse(line));
+    if (said.isHomeLost) giveUpHome();
+    if (said.socket === undefined) return;
+    ({ socket } = said);
     service.reopen(socket).catch((err: unknown) => log.warn({ err }, 'the socket stays closed'));
   });
   process.once('SIGTERM', stop);
@@ -308,6 +314,7 @@ async function main(): Promise<void> {
     preload();
     const settings = await readLaunch();
     process.title = `keyspan ${settings.hsm}`;
+    watchHome(settings);
     log = deferredLog(settings.log, { hsm: settings.hsm });
     await serve(settings, log);
   } catch (error) {

@@ -2,6 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
+import { requireHomeInPlace } from '../core/files/home-guard.js';
 import { SchemaError } from '../protocol/schema.js';
 import {
   HSM_OPERATIONS,
@@ -243,7 +244,10 @@ export function perform(hsm: Hsm, request: OperationRequest): unknown {
   }
   const fields = readFields(operation, request.fields);
   const { mutating } = HSM_OPERATIONS[operation];
-  if (mutating) hsm.raiseEpoch(request.epoch);
+  if (mutating) {
+    requireHomeInPlace('HsmDeviceError');
+    hsm.raiseEpoch(request.epoch);
+  }
   const result = HANDLERS[operation](hsm, session, fields, timeoutMs);
   const { flusher } = hsm.token;
   return mutating && flusher ? flushAfter(result, flusher) : result;

@@ -23,6 +23,7 @@ import type { Hsm } from './state/hsm.js';
 import { injectFault } from './state/faults.js';
 import { perform, type OperationRequest } from './operations.js';
 import { Terms } from './terms.js';
+import { blameChangedHome } from './state/home-watch.js';
 
 /**
  * Serves the frame protocol on a unix socket. A session closes with the connection that opened it.
@@ -237,7 +238,7 @@ class Connection {
   }
 
   #fail(pending: PendingRequest, error: unknown): void {
-    const { code, message, detail } = publicError(error);
+    const { code, message, detail } = publicError(blameChangedHome(error));
     const { operation, requestId } = pending;
     if (code === 'HsmDeviceError') {
       this.#log.error({ requestId, operation, err: error }, 'the token failed');

@@ -30,6 +30,8 @@ export const launch = object({
   log: path,
   /** the path of the audit log */
   audit: path,
+  /** the file by which the HSM notices that its home was deleted, replaced or renamed */
+  witness: optional(path),
   /** the serial number of the expected token, or null to create a new token */
   serial: nullable(text({ max: 64 })),
   /** whether the token is a copy with an unknown serial number, which is never replaced */
@@ -47,9 +49,14 @@ export const launch = object({
 });
 export type Launch = Infer<typeof launch>;
 
-/** A later line on standard input, after the daemon has created the socket directory again. */
-export const reopening = object({ socket: path });
-export type Reopening = Infer<typeof reopening>;
+/** A later line on standard input. */
+export const notice = object({
+  /** the socket's path, after the daemon has created the socket directory again */
+  socket: optional(path),
+  /** whether the daemon has found its home overwritten */
+  isHomeLost: optional(flag),
+});
+export type Notice = Infer<typeof notice>;
 
 /**
  * Returns the path of the socket for PKCS #11 applications, which is next to the HSM's socket for

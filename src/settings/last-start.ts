@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { isAccount } from '../core/arn.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
+import { isHomeInPlace } from '../core/files/home-guard.js';
 import type { InstallationStatus, StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS, PORT_FLAGS, type DaemonOptions } from './flags.js';
 
@@ -59,6 +60,7 @@ export function listLastPorts(home: Home): number[] {
 
 /** Ignores errors, because a daemon must start even on a full disk. */
 export function saveLastStart(home: Home, start: LastStart): void {
+  if (!isHomeInPlace()) return;
   const content = JSON.stringify({ v: VERSION, ...start });
   tryOr(() => writeFileSync(home.lastStart, content, { mode: 0o600, flush: true }), undefined);
 }

@@ -11,6 +11,7 @@ const SEE_MACHINES = '`keyspan status` shows the machines and their leader.';
 
 const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
   'disk-full': "Free some space on the disk that holds Keyspan's home, and try again.",
+  'home-changed': '`keyspan status` says what to do.',
   'store-failed': SEE_LOGS,
   'store-unreachable': 'Check that the daemon and, if it uses one, its etcd cluster are running.',
   'too-large': 'Repeating the command will not help.',

@@ -21,6 +21,8 @@ import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import { waitForRestart } from '../../home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { findDaemon, findStopSignal } from '../../home/home-processes.js';
+import { setAsideStaleWal } from '../../home/stale-wal.js';
+import { describeStop, isHomeless, type HomeReport } from './homeless-daemon.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -68,8 +70,9 @@ async function down(options: DownOptions): Promise<number> {
   const service = findService(home);
   await waitForRestart(home, deadlineIn(stopTimeoutMs(options)));
   // a restart may have moved the sockets
-  const stopped = await stop(findHome(options.home), options);
-  const isDeleted = options.delete === true && (stopped || isHome(home));
+  const outcome = await stop(findHome(options.home), options);
+  const stopped = outcome !== 'not running';
+  const isDeleted = options.delete === true && (outcome === 'stopped' || isHome(home));
   const left = options.delete ? removeHome(home) : [];
   if (options.json) printJson({ state: 'STOPPED', ...(isDeleted && { deleted: true }) });
   else if (isDeleted) {
@@ -91,26 +94,42 @@ function describeService(service: string, hasStopped: boolean): string {
 const stopTimeoutMs = ({ timeout }: DownOptions): number =>
   timeout === undefined ? LIMITS.work_timeout_ms : timeout * 1000;
 
-/** @returns whether a daemon was running */
-export async function stop(home: Home, options: DownOptions): Promise<boolean> {
+/** `stopped homeless` if the daemon no longer served the folder at this path. */
+type StopOutcome = 'not running' | 'stopped' | 'stopped homeless';
+
+/** @param known what the caller has found out about the daemon's home */
+export async function stop(
+  home: Home,
+  options: DownOptions,
+  known?: HomeReport,
+): Promise<StopOutcome> {
   const timeoutMs = stopTimeoutMs(options);
-  const pid = await requestShutdown(home, timeoutMs);
-  if (pid === undefined) return false;
-  if (await waitForExit(pid, timeoutMs)) return true;
-  const limit = `${timeoutMs / 1_000} s (use --timeout to wait longer)`;
-  const message = `process ${pid} did not exit within ${limit}`;
-  throw new KeyspanError('KeyspanDeadlineExceeded', message);
+  const answer = await requestShutdown(home, timeoutMs);
+  if (answer === undefined) return 'not running';
+  const report = known?.pid === answer.pid ? known : answer;
+  const wasHomeless = isHomeless(home, report);
+  if (!(await waitForExit(report.pid, timeoutMs))) {
+    const limit = `${timeoutMs / 1_000} s (use --timeout to wait longer)`;
+    const message = `process ${report.pid} did not exit within ${limit}`;
+    throw new KeyspanError('KeyspanDeadlineExceeded', message);
+  }
+  if (!wasHomeless) return 'stopped';
+  note(describeStop(report));
+  // a copy of the folder could no longer tell that the log is stale
+  const setAside = setAsideStaleWal(home);
+  if (setAside) note(setAside);
+  return 'stopped homeless';
 }
 
-/** @returns the pid of the process that was told to stop */
-async function requestShutdown(home: Home, timeoutMs: number): Promise<number | undefined> {
+/** @returns the process that was told to stop */
+async function requestShutdown(home: Home, timeoutMs: number): Promise<HomeReport | undefined> {
   try {
     if (existsSync(home.operatorSocket)) {
       const answerMs = Math.min(timeoutMs, LIMITS.operator_timeout_ms);
-      const { pid, leniencies } = await callOperator(home, 'Shutdown', {}, answerMs);
+      const { leniencies, ...report } = await callOperator(home, 'Shutdown', {}, answerMs);
       const closingLine = formatClosingLine(leniencies);
       if (closingLine !== undefined) note(closingLine);
-      return pid;
+      return report;
     }
   } catch (error) {
     // a daemon that another command is stopping removes its socket before it exits
@@ -122,7 +141,7 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<number | 
   const running = findDaemon(home);
   if (running) {
     signalUnlessGone(running.pid, signal);
-    return running.pid;
+    return { pid: running.pid };
   }
   const reason = whyUnreachable(home);
   if (reason === undefined) return undefined;

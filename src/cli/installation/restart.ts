@@ -33,6 +33,7 @@ import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import { isFreshCopy } from '../../home/home-processes.js';
 import { addHome } from '../../terminal/advised-home.js';
+import { isHomeless, noticeDeletion } from './homeless-daemon.js';
 
 export function define(program: Command): void {
   const command = program
@@ -55,8 +56,23 @@ async function restart(flags: UpOptions): Promise<number> {
   using _ = isHome(before) ? await lockRestart(before, startTimeoutMs(given)) : undefined;
   // another restart may have moved the sockets
   const home = findHome(given.home);
-  const status = await findStatus(home);
-  return await (status ? replaceDaemon(home, status, given) : startAgain(home, given));
+  const answer = await findStatus(home);
+  if (!answer) return await startAgain(home, given);
+  const status = noticeDeletion(home, answer);
+  const replace = isHomeless(home, status) ? replaceHomelessDaemon : replaceDaemon;
+  return await replace(home, status, given);
+}
+
+/** Starts whatever is in the folder now. The old daemon could not be brought back. */
+async function replaceHomelessDaemon(
+  home: Home,
+  status: InstallationStatus,
+  given: UpOptions,
+): Promise<number> {
+  const last = describeStart(status, await callOperator(home, 'StartSettings'));
+  const options = inherit(last, given);
+  await stop(home, given, status);
+  return await up(options);
 }
 
 /** A daemon that this command started would run outside the service, and block it. */

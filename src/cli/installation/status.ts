@@ -15,6 +15,8 @@ import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
 import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
 import { addHome } from '../../terminal/advised-home.js';
+import { formatWarning, judgeDaemon } from './daemon-findings.js';
+import { noticeDeletion } from './homeless-daemon.js';
 
 export function define(program: Command): void {
   program.add('status', 'show what is running; exit code 3 if nothing is').handle(status);
@@ -38,9 +40,10 @@ async function addWarnings(home: Home, found: InstallationStatus): Promise<Insta
     found.state === 'READY'
       ? [judgeClusterCertificates(home, found, judgeValidity), warnOfExpiringClients(home)]
       : [];
-  const findings = (await Promise.all([...certificates, warnOfReadableSecret(home)])).flat();
+  const upkeep = await Promise.all([...certificates, warnOfReadableSecret(home)]);
+  const findings = [...judgeDaemon(found), ...upkeep.flat()];
   if (findings.length === 0) return found;
-  const added = findings.map(({ what, advice }) => line`Warning: ${what}. ${advice ?? ''}`);
+  const added = findings.map(formatWarning);
   return { ...found, warnings: [...(found.warnings ?? []), ...added] };
 }
 
@@ -52,7 +55,7 @@ async function status(options: SharedOptions): Promise<number> {
     else print(describeStopped(home));
     return EXIT.notRunning;
   }
-  const found = await addWarnings(home, await refreshHealth(home, last));
+  const found = await addWarnings(home, await refreshHealth(home, noticeDeletion(home, last)));
   if (options.json) printJson(found);
   else {
     print(statusText(found));

@@ -56,6 +56,8 @@ import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 import { findDaemon } from '../../home/home-processes.js';
 import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
 import { describeLoggedProblems } from './logged-problems.js';
+import { formatWarning, judgeDaemon } from './daemon-findings.js';
+import { isHomeless, noticeDeletion } from './homeless-daemon.js';
 
 const POLL_MS = 100;
 /** how often to try starting while the store is locked by a daemon that has not registered yet */
@@ -101,8 +103,14 @@ export async function up(flags: UpOptions): Promise<number> {
   for (let tries = 1; ; tries += 1) {
     // a running daemon records where its sockets are
     const home = findHome(options.home);
-    const running = await awaitRunning(home, deadline);
+    const answer = await awaitRunning(home, deadline);
+    const running = answer && noticeDeletion(home, answer);
+    if (running && isHomeless(home, running)) {
+      await (await import('./down.js')).stop(home, options, running);
+      continue;
+    }
     if (running) {
+      for (const finding of judgeDaemon(running)) note(addHomeToMessage(formatWarning(finding)));
       refuseSecondDaemon(home, running.pid);
       requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);

@@ -39,6 +39,8 @@ import { diagnoseProxy } from './proxy-finding.js';
 import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../../installation/requirements.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
+import { judgeDaemon } from '../installation/daemon-findings.js';
+import { noticeDeletion } from '../installation/homeless-daemon.js';
 
 /** Checks everything between an application and the cluster. */
 export async function diagnose(
@@ -56,6 +58,7 @@ export async function diagnose(
   return [
     // problems with the machine cause all the other problems, so list them first
     ...needed.filter(({ isFine }) => !isFine),
+    ...(status ? judgeDaemon(noticeDeletion(home, status)) : []),
     ...daemon(home, status),
     ...(status ? await judgeClusterCertificates(home, status) : []),
     ...(status ? await warnOfExpiringClients(home) : []),

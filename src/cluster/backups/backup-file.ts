@@ -6,6 +6,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { isHomeInPlace, requireHomeInPlace } from '../../core/files/home-guard.js';
 import {
   bytes,
   int,
@@ -104,6 +105,7 @@ const getDraftPath = (path: string): string => `${path}.new`;
  * has either renamed it already, or can no longer do so.
  */
 export async function removeBackupFile(path: string): Promise<void> {
+  requireHomeInPlace();
   await rm(getDraftPath(path), { force: true });
   await rm(path, { force: true });
 }
@@ -138,6 +140,7 @@ export class BackupWriter implements AsyncDisposable {
     what: BackupHead,
     salt: Uint8Array = new Uint8Array(SALT_BYTES),
   ): Promise<BackupWriter> {
+    requireHomeInPlace();
     const file = await open(getDraftPath(path), 'w', 0o600);
     const writer = new BackupWriter({ path, file, sealing, salt });
     try {
@@ -161,6 +164,7 @@ export class BackupWriter implements AsyncDisposable {
     await this.#append({ piece: 'end', keys: this.#keys });
     if (flush) await this.#file.sync();
     await this.#file.close();
+    requireHomeInPlace();
     await rename(getDraftPath(this.#path), this.#path);
     this.#isDone = true;
   }
@@ -185,7 +189,7 @@ export class BackupWriter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isDone) return;
     await this.#file.close().catch(() => undefined);
-    await rm(getDraftPath(this.#path), { force: true });
+    if (isHomeInPlace()) await rm(getDraftPath(this.#path), { force: true });
   }
 }
 

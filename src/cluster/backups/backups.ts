@@ -40,6 +40,7 @@ import { OpenedBackup } from './restoring.js';
 import { listClusterRecords } from '../records/cluster-records.js';
 import type { Secrets } from '../records/secrets.js';
 import { flushPath } from '../../core/files/flush.js';
+import { isHomeInPlace } from '../../core/files/home-guard.js';
 
 type FoundUsers = Pick<BackupRecord, 'users'>;
 
@@ -370,7 +371,7 @@ export class Backups implements AsyncDisposable {
     // a complete file without a record stays, because the store may be an old copy
     const unfinished = files.filter((name) => isOurs(name) && !name.endsWith(FILE_SUFFIX));
     for (const name of unfinished) {
-      await rm(join(backups, name), { force: true });
+      if (isHomeInPlace()) await rm(join(backups, name), { force: true });
     }
   }
 

@@ -16,6 +16,7 @@ import { getHsmSocket, prepareLaunch } from '../startup/launch.js';
 import { copyToken, listTokens } from './token-folders.js';
 import { TrialHsm } from './trial-hsm.js';
 import { removeLargeFolder } from '../../core/files/large-folder.js';
+import { requireHomeInPlace } from '../../core/files/home-guard.js';
 
 /** The folder of a present or former HSM. */
 export interface TokenFolder {
@@ -134,6 +135,7 @@ export class TokenTrials {
 
   /** Removes the last trial's process and files, which a killed daemon leaves behind. */
   async #clear(): Promise<void> {
+    requireHomeInPlace();
     await killLeftover(this.#directory);
     await removeLargeFolder(this.#directory);
   }

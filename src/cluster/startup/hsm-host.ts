@@ -14,6 +14,7 @@ import {
 import type { Member } from '../records/member.js';
 import { getHsmSocket } from './launch.js';
 import { removeLargeFolder } from '../../core/files/large-folder.js';
+import { requireHomeInPlace } from '../../core/files/home-guard.js';
 
 /** An HSM that a cluster wants to be connected to. */
 export interface WatchedHsm extends Omit<SupervisorOptions, 'launch' | 'tokenCreated'> {
@@ -57,6 +58,7 @@ export class LocalHost implements HsmHost {
   }
 
   async killLeftover(hsm: HsmId): Promise<void> {
+    requireHomeInPlace();
     await killLeftover(join(this.#home.hsms, hsm));
     const mounts = getPartitionDirectory(getHsmSocket(this.#home, hsm));
     await rm(mounts, { recursive: true, force: true });

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { locateRuntime } from '../../core/files/runtime-folder.js';
-import { hsmAuditPath, isEphemeral, type Home } from '../../core/home-paths.js';
+import { hsmAuditPath, isEphemeral, locateWitness, type Home } from '../../core/home-paths.js';
 import { newBootId, type HsmId } from '../../core/ids.js';
+import { requireHomeInPlace } from '../../core/files/home-guard.js';
 import type { Launch } from '../../protocol/hsm-launch.js';
 import type { FaultInjector } from '../fault-injector.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
@@ -24,6 +25,7 @@ export async function prepareLaunch(
   { home, secrets }: { readonly home: Home; readonly secrets: Secrets },
 ): Promise<Launch> {
   const { soPin, userPin } = await secrets.pins(cluster.record.id, member.id);
+  requireHomeInPlace();
   const { founder, founded, origin } = cluster.record;
   const makesCsr = member.id === founder && !founded && origin !== 'installation';
   return {
@@ -34,6 +36,7 @@ export async function prepareLaunch(
     socket: getHsmSocket(home, member.id),
     log: join(home.logs, `${member.id}.log`),
     audit: hsmAuditPath(home, member.id),
+    witness: locateWitness(home),
     serial: member.record.serial,
     flushes: !isEphemeral(home),
     ...(makesCsr && { makesCsr }),

@@ -16,7 +16,7 @@ import {
   STAGE_MARK,
   type Launch,
   type Launched,
-  type Reopening,
+  type Notice,
 } from '../../protocol/hsm-launch.js';
 import { takeProcess } from './process-pool.js';
 import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
@@ -29,6 +29,7 @@ import {
   readProcessState,
   ProcessObserver,
 } from '../../core/processes/process-state.js';
+import { isHomeInPlace } from '../../core/files/home-guard.js';
 import { describeProcess, findHomeOfHsm, findHsmProcess } from '../../home/home-processes.js';
 
 export interface ProcessEvents {
@@ -55,6 +56,10 @@ const running = new Set<HsmProcess>();
 /** Has every HSM of this daemon open its socket again, in this directory. */
 export function reopenHsmSockets(directory: string): void {
   for (const each of running) each.reopenSocket(directory);
+}
+
+export function tellHsmsOfLostHome(): void {
+  for (const each of running) each.tellOfLostHome();
 }
 
 /** The daemon's view of an HSM's operating-system process. */
@@ -120,7 +125,11 @@ export class HsmProcess {
     this.#send({ socket });
   }
 
-  #send(line: Launch | Reopening): void {
+  tellOfLostHome(): void {
+    this.#send({ isHomeLost: true });
+  }
+
+  #send(line: Launch | Notice): void {
     this.#child.stdin?.write(`${JSON.stringify(line)}\n`);
   }
 
@@ -225,7 +234,7 @@ export class HsmProcess {
     this.#endWatch?.();
     this.#endProgressChecks();
     try {
-      rmSync(join(this.#launch.directory, HSM_PID_FILE), { force: true });
+      if (isHomeInPlace()) rmSync(join(this.#launch.directory, HSM_PID_FILE), { force: true });
     } catch {
       // the directory may be read-only; a stale pid file is recognized by its start time
     }

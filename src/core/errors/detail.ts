@@ -65,6 +65,7 @@ export interface UnusableKey {
 /** Why a cluster cannot serve a request, if the reason is not that no HSM is active. */
 export type UnavailableCause =
   | 'disk-full'
+  | 'home-changed'
   | 'store-failed'
   | 'store-unreachable'
   | 'too-large'

@@ -2,6 +2,7 @@ import { pino, type Logger } from 'pino';
 import { readVariable } from '../processes/environment.js';
 import { LogRotation } from './log-rotation.js';
 import { LIMITS } from '../limits.js';
+import { isHomeLost } from '../files/home-guard.js';
 
 export type { Logger } from 'pino';
 
@@ -39,6 +40,7 @@ export function openLog(options: {
     },
     {
       write(line) {
+        if (isHomeLost()) return;
         rotation?.check();
         destination.write(line);
       },

@@ -6,6 +6,7 @@ import { tryOr } from '../../core/fallback.js';
 import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
+import { isHomeInPlace } from '../../core/files/home-guard.js';
 import {
   ADDRESS_FILE,
   hsmAddressesSchema,
@@ -38,7 +39,7 @@ export class AddressFile {
       clusters.flatMap((one) => listAddresses(one, locate)),
     );
     const text = JSON.stringify(addresses);
-    if (text === JSON.stringify(this.#written)) return;
+    if (text === JSON.stringify(this.#written) || !isHomeInPlace()) return;
     try {
       replaceAtomically(this.#path, `${text}\n`, { mode: 0o644 });
       this.#written = addresses;

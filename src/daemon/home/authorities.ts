@@ -11,6 +11,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isHomeInPlace } from '../../core/files/home-guard.js';
 import { ensureRootCertificate, type RootCertificateOptions } from './root-certificate.js';
 
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
@@ -78,6 +79,8 @@ export async function publishCertificates(
   home: Home,
   options: RootCertificateOptions,
 ): Promise<void> {
+  // with etcd, each new term of the leader comes here
+  if (!isHomeInPlace()) return;
   const paths = {
     aws: home.awsRoot,
     manufacturer: home.manufacturerRoot,

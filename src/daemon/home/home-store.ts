@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { decodeLocation, encodeLocation, LOCATION_KEY } from '../../store/location.js';
 import { openStore } from '../../store/open.js';
+import { SqliteStore } from '../../store/sqlite/sqlite.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
@@ -9,16 +10,33 @@ import {
   persistCopiedRecords,
   takeCopiedRecords,
 } from '../../installation/nested-runs/daemon/home-copy.js';
+import { setAsideStaleWal } from '../../home/stale-wal.js';
+import { HomeWatch } from './home-watch.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
 }
 
-/** Opens the home's own store. Its file is also the lock that gives a home to one daemon. */
-export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<Store> {
-  if (ephemeral) return await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
+interface LocalStore {
+  readonly local: Store;
+  readonly watch: HomeWatch;
+  /** for whoever has started the daemon */
+  readonly notice?: string | undefined;
+}
+
+/**
+ * Opens the home's own store, and guards the home from then on. The store's file is also the lock
+ * that gives a home to one daemon.
+ */
+export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<LocalStore> {
+  if (ephemeral) {
+    const local = await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
+    return { local, watch: new HomeWatch(home, undefined) };
+  }
+  const notice = setAsideStaleWal(home);
   await persistCopiedRecords(home);
-  return await openStore({ kind: 'sqlite', directory: home.store });
+  const local = await SqliteStore.open(home.store);
+  return { local, watch: new HomeWatch(home, local.watchFiles(home.store)), notice };
 }
 
 /**

@@ -33,6 +33,7 @@ import {
   findOwnProcess,
   STOP_SIGNAL,
 } from '../../home/home-processes.js';
+import { identifyStoreFiles } from '../../home/stale-wal.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
 const VERSION = 1;
@@ -132,7 +133,13 @@ const inUse = (home: Home): KeyspanError =>
  */
 export function recordDaemon(home: Home): void {
   const runtime = prepareRuntime(home);
-  const record = { v: 1, ...describeProcess(home.root), runtime, stopSignal: STOP_SIGNAL };
+  const record = {
+    v: 1,
+    ...describeProcess(home.root),
+    runtime,
+    stopSignal: STOP_SIGNAL,
+    storeFiles: identifyStoreFiles(home),
+  };
   try {
     replaceAtomically(home.daemonRecord, JSON.stringify(record), { mode: 0o600 });
   } catch {

@@ -3,6 +3,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { moveStore } from '../../store/move.js';
 import { leaveEtcd } from './leave-etcd.js';
+import { setAsideStaleWal } from '../../home/stale-wal.js';
 
 /**
  * The program behind `keyspan store move`, whose arguments are the home and the destination. It
@@ -11,6 +12,7 @@ import { leaveEtcd } from './leave-etcd.js';
 async function main([root, to = '']: readonly string[]): Promise<object> {
   try {
     const home = findHome(root);
+    setAsideStaleWal(home);
     const moved = await moveStore({
       directory: home.store,
       to,

@@ -5,6 +5,7 @@ import { locateRuntime, prepareRuntime, relocateRuntime } from '../../core/files
 import type { Home } from '../../core/home-paths.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
+import { isHomeInPlace } from '../../core/files/home-guard.js';
 import { reopenHsmSockets } from '../../cluster/supervision/process.js';
 import { recordDaemon } from './installation.js';
 import { findDaemon } from '../../home/home-processes.js';
@@ -58,9 +59,10 @@ export class SocketKeeper implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
+    if (!isHomeInPlace()) return;
     const { installationKey } = this.#home;
     const recorded = findDaemon(this.#home)?.pid;
-    // the home has been deleted, and may have another daemon by now
+    // the home is just being deleted, or has another daemon
     if (!existsSync(installationKey) || (recorded ?? process.pid) !== process.pid) return;
     const areIntact = !this.#hasFailed && !this.#sockets.some(hasVanished);
     try {

@@ -11,6 +11,7 @@ import {
 import { LIMITS } from '../../core/limits.js';
 import { auditFile, listHsmAuditPaths } from '../../core/logs/log-paths.js';
 import { rotateFiles } from '../../core/logs/log-rotation.js';
+import { requireHomeInPlace, requireHomeNotLost } from '../../core/files/home-guard.js';
 import { HSM_AUDIT_VERSION, readAuditLine, type HsmAuditEntry } from '../../protocol/hsm/audit.js';
 import type { HsmLog } from './deferred-log.js';
 
@@ -130,6 +131,7 @@ export class HsmAuditLog {
   }
 
   #append({ usecs, event }: Waiting): void {
+    requireHomeNotLost();
     let file = this.#file ?? this.#open();
     const next = this.#next as Counters;
     const entry: HsmAuditEntry = { version: HSM_AUDIT_VERSION, usecs, ...next, ...event };
@@ -148,6 +150,7 @@ export class HsmAuditLog {
 
   /** Opens the file, truncates an incomplete last line, and reads the counters. */
   #open(): number {
+    requireHomeInPlace();
     const file = openSync(this.#path, 'a+', 0o600);
     this.#file = file;
     this.#fileBytes = endLastLine(file);
@@ -167,6 +170,7 @@ export class HsmAuditLog {
 
   /** Renames the files and overwrites the oldest. */
   #rotate(): number {
+    requireHomeInPlace();
     this.#closeFile();
     rotateFiles(listHsmAuditPaths(this.#path, this.#filesMax));
     return this.#open();

@@ -1,5 +1,6 @@
 import { openSync } from 'node:fs';
 import type { Logger } from '../../core/logs/log.js';
+import { requireHomeInPlace } from '../../core/files/home-guard.js';
 
 /** The log of an HSM process. */
 export type HsmLog = Record<
@@ -16,6 +17,7 @@ export function deferredLog(path: string, bindings: object = {}): HsmLog {
   let opening: Promise<Logger> | undefined;
   const open = async (): Promise<Logger> => {
     const { openLog } = await import('../../core/logs/log.js');
+    requireHomeInPlace();
     return openLog({ name: 'hsm', path, fd: openSync(path, 'a', 0o600) }).child(bindings);
   };
   const at = (level: keyof HsmLog) => (fields: object, text: string) => {

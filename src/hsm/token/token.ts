@@ -19,6 +19,7 @@ import { GCM_IV_BYTES } from './mechanism.js';
 import { SessionPool } from './session-pool.js';
 import { countTokens, type ModuleProfile } from './softhsm.js';
 import { hasFreeSpace } from '../../core/files/free-space.js';
+import { requireHomeInPlace } from '../../core/files/home-guard.js';
 
 export type { Handle } from './cryptoki.js';
 
@@ -225,6 +226,7 @@ export class Token implements Disposable {
    * @throws KeyspanError HsmDeviceError when the disk may be too full for the object
    */
   write(create: () => Handle): Handle {
+    requireHomeInPlace('HsmDeviceError');
     this.#requireSpace();
     const created = create();
     try {

@@ -2,6 +2,7 @@ import { pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
+import { isHomeLost } from '../../core/files/home-guard.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store, StoreSession } from '../../store/store.js';
 import { MACHINE_ID } from '../records/records.js';
@@ -37,7 +38,7 @@ export class Election implements AsyncDisposable {
     while (!signal.aborted) {
       try {
         const { session } = lease;
-        if (session && !roster.leader) await this.#stand(session);
+        if (session && !roster.leader && !isHomeLost()) await this.#stand(session);
         else await roster.changes.wait(LIMITS.peer_ping_interval_ms);
       } catch (error) {
         const isLost = isKeyspanError(error, 'StoreConflict');

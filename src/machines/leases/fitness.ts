@@ -1,5 +1,6 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { isHomeLost } from '../../core/files/home-guard.js';
 import type { Method } from '../peers/messages.js';
 import type { Peers } from '../peers/peers.js';
 import type { Roster } from '../records/roster.js';
@@ -50,6 +51,7 @@ export class Fitness {
 
   async #findProblem(): Promise<string | undefined> {
     const { present } = this.#roster;
+    if (present.length > 1 && isHomeLost()) return 'its home was deleted or replaced';
     const answers = present.map(({ id, name }) =>
       this.#peers.call(id, CLOCK, undefined).then(
         (nowMs) => [[name, nowMs - Date.now()] as const],

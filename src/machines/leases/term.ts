@@ -2,6 +2,7 @@ import type { CommitPart, Compare, Put } from '../../core/commit.js';
 import { hasPassed } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { requireHomeNotLost } from '../../core/files/home-guard.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Range, Store, StoreSession } from '../../store/store.js';
 import { encodeValue } from '../../store/value.js';
@@ -101,6 +102,7 @@ export class Term {
   async #commit(part: CommitPart): Promise<number> {
     if (!this.isValid) throw new KeyspanError('StoreFenced');
     const isChange = part.writes.length > 0;
+    if (isChange) requireHomeNotLost();
     // etcd has room for one write beyond the store's limit
     const noted = isChange
       ? { ...part, writes: [...part.writes, NOTE_COMMIT], isBulk: true }

@@ -5,6 +5,7 @@ import type { ApplicationFault } from '../../core/faults/application-faults.js';
 import type { ChainHead } from '../../core/audit-seal.js';
 import type { ListedFault } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
+import type { HomeChange } from '../../core/files/home-guard.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { BACKUP_ACTIONS } from './backup-actions.js';
@@ -150,6 +151,12 @@ export interface StatusDocument {
   readonly state: 'STARTING' | 'READY' | 'DEGRADED' | 'UNAVAILABLE' | 'STOPPING';
   readonly version: string;
   readonly home: string;
+  /** what has happened to the home while the daemon was running; absent if nothing has */
+  readonly homeChange?: HomeChange;
+  /** the new path of a renamed home */
+  readonly homeRenamedTo?: string;
+  /** what has happened to the daemon's own program or its Node.js; absent if nothing has */
+  readonly programChange?: 'missing' | 'replaced';
   readonly pid: number;
   readonly ephemeral: boolean;
   /** the default region for clients */
@@ -327,7 +334,11 @@ export const OPERATOR_ACTIONS = {
   ),
   Shutdown: action(
     empty,
-    returns<{ readonly pid: number; readonly leniencies?: Leniencies | undefined }>(),
+    returns<
+      Pick<StatusDocument, 'pid' | 'homeChange' | 'homeRenamedTo'> & {
+        readonly leniencies?: Leniencies | undefined;
+      }
+    >(),
   ),
   /** creates everything in a seed that is missing */
   Seed: action(object({ path }), returns<SeedResult>()),

@@ -4,6 +4,7 @@ import { asBuffer } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { DATABASE_FILE } from '../../core/home-paths.js';
 import { applyPart, type EntryTable } from '../conditional-commit.js';
 import { pageSize } from '../key-order.js';
 import type { Database, SqlValue } from './database.js';
@@ -11,8 +12,6 @@ import { openDatabase, getResultCode } from './sqlite-driver.js';
 import { migrate } from './sqlite-schema.js';
 import type { Entry, Range, RangeOptions, WatchBatch, WatchEvent } from '../store.js';
 
-/** The name of the database file in the store's directory. */
-export const DATABASE_FILE = 'store.db';
 /** old history is deleted once per this many revisions */
 const TRIM_INTERVAL = 256;
 

@@ -5,8 +5,10 @@ import type { CommitPart, Write } from '../../core/commit.js';
 import { DAEMON_THREAD_LIMITS } from '../../core/processes/node-flags.js';
 import { startThread } from '../../core/processes/thread.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isHomeInPlace, requireHomeNotLost } from '../../core/files/home-guard.js';
 import { checkKey, checkPart, checkPrefix } from '../conditional-commit.js';
 import { LeaseTable } from '../lease-table.js';
+import { OverwriteWatch } from './overwrite-watch.js';
 import { RecentEntries } from './recent-entries.js';
 import type { Backlog } from './sqlite-database.js';
 import type {
@@ -69,6 +71,7 @@ export class SqliteStore implements Store {
   readonly #leases: LeaseTable;
   readonly #waiting = new Map<number, Waiter>();
   readonly #recent = new RecentEntries();
+  #files: OverwriteWatch | undefined;
   #requests = 0;
   #closed: KeyspanError | undefined;
   #closing: Promise<void> | undefined;
@@ -83,7 +86,7 @@ export class SqliteStore implements Store {
     this.#worker = worker;
     this.#leases = new LeaseTable({
       now,
-      deleteEntries: (lease) => this.#request({ op: 'deleteLeased', lease }),
+      deleteEntries: (lease) => this.#write({ op: 'deleteLeased', lease }),
     });
     worker.on('message', (message: WorkerMessage) => this.#receive(message));
     worker.on('error', (cause) => {
@@ -124,7 +127,8 @@ export class SqliteStore implements Store {
     checkPart(part);
     this.#leases.check(part);
     const owned = { ...part, writes: part.writes.map(copyIfView) };
-    return (await this.#request({ op: 'commit', part: owned })) as number;
+    const commit = { op: 'commit', part: owned } as const;
+    return (await (part.writes.length > 0 ? this.#write(commit) : this.#request(commit))) as number;
   }
 
   async watch(prefix: string, afterRevision: number): Promise<Watch> {
@@ -149,10 +153,22 @@ export class SqliteStore implements Store {
   }
 
   async compact(revision: number): Promise<void> {
-    await this.#request({ op: 'compact', revision });
+    await this.#write({ op: 'compact', revision });
   }
 
-  /** Closes the store. Requests that were already made still complete. */
+  /**
+   * Begins to watch for other programs that write over the store's files. Only a daemon may do this,
+   * because the files then stay open until the process exits.
+   */
+  watchFiles(directory: string): OverwriteWatch {
+    this.#files = new OverwriteWatch(directory);
+    return this.#files;
+  }
+
+  /**
+   * Closes the store. Requests that were already made still complete. In a home that has changed,
+   * the database stays open, because closing it could remove another store's write-ahead log.
+   */
   [Symbol.asyncDispose](): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -160,11 +176,23 @@ export class SqliteStore implements Store {
 
   async #close(): Promise<void> {
     if (this.#closed) return;
+    if (!isHomeInPlace()) return this.#fail(new KeyspanError('StoreClosed'));
+    // closing is a write too, and the files are anyone's after it
+    this.#files?.beginWrite();
     const exit = once(this.#worker, 'exit');
     this.#send('close');
     this.#closed = new KeyspanError('StoreClosed');
     this.#leases.close();
     await exit;
+  }
+
+  /** Checks the home before it touches the files, and again before it acknowledges the change. */
+  async #write(operation: WorkerOperation): Promise<unknown> {
+    requireHomeNotLost();
+    this.#files?.beginWrite();
+    const result = await this.#request(operation).finally(() => this.#files?.endWrite());
+    requireHomeNotLost();
+    return result;
   }
 
   #assertOpen(): void {
@@ -206,7 +234,7 @@ export class SqliteStore implements Store {
     else waiter?.resolve(answer.result);
   }
 
-  /** Fails all requests and watches, because the worker has exited. */
+  /** Fails all requests and watches, because the worker has exited or must not be used. */
   #fail(error: KeyspanError): void {
     this.#closed ??= error;
     for (const waiter of this.#waiting.values()) waiter.reject(this.#closed);

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { openStore } from '../../../src/store/open.js';
-import { DATABASE_FILE } from '../../../src/store/sqlite/sqlite-database.js';
+import { DATABASE_FILE } from '../../../src/core/home-paths.js';
 import { openDatabase } from '../../../src/store/sqlite/sqlite-driver.js';
 import { SqliteStore } from '../../../src/store/sqlite/sqlite.js';
 import {

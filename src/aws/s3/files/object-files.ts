@@ -6,6 +6,12 @@ import { KeyspanError } from '../../../core/errors.js';
 import { flushPath } from '../../../core/files/flush.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CHUNK_BYTES } from '../../../core/streams/chunked-gcm.js';
+import {
+  isHomeInPlace,
+  isHomeLost,
+  requireHomeInPlace,
+  requireHomeNotLost,
+} from '../../../core/files/home-guard.js';
 import type { SecretKey } from '../encryption/secret-key.js';
 import type { ByteRange } from '../formats/ranges.js';
 import { FILE_NAME, getContentId, type Segment } from '../records/manifest.js';
@@ -158,6 +164,7 @@ export class ObjectFiles {
   }
 
   async #create(name: string): Promise<FileHandle> {
+    this.#requireOwnDirectory();
     const create = (): Promise<FileHandle> => open(this.locate(name), 'wx', 0o600);
     try {
       return await create();
@@ -169,6 +176,12 @@ export class ObjectFiles {
       await this.#creatingDirectory;
       return await create();
     }
+  }
+
+  /** A directory outside the home stays usable if the home is only renamed. */
+  #requireOwnDirectory(): void {
+    if (this.#options.isLocal) requireHomeInPlace();
+    else requireHomeNotLost();
   }
 
   async #createDirectory(): Promise<void> {
@@ -195,6 +208,7 @@ export class ObjectFiles {
 
   async #delete(names: readonly string[]): Promise<void> {
     for (const name of names) {
+      if (this.#options.isLocal ? !isHomeInPlace() : isHomeLost()) return;
       await unlink(this.locate(name)).catch((error: unknown) => {
         if (!isAbsent(error)) this.#options.requestSweep();
       });

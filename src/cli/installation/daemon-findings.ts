@@ -1,0 +1,49 @@
+// What `up`, `status` and `doctor` say about a daemon whose home or program has changed under it.
+import { readVersion } from '../../core/package-file.js';
+import { line } from '../../core/text/printable-text.js';
+import { sh } from '../../core/text/shell-words.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { warning, wrong, type Finding } from '../finding.js';
+
+export const judgeDaemon = (status: InstallationStatus): Finding[] => [
+  ...judgeHome(status),
+  ...judgeProgram(status),
+];
+
+export const formatWarning = ({ what, advice }: Finding): string =>
+  line`Warning: ${what}. ${advice ?? ''}`;
+
+function judgeHome({ home, homeChange, homeRenamedTo }: InstallationStatus): Finding[] {
+  if (homeChange === undefined) return [];
+  if (homeChange === 'renamed') {
+    const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
+    const what = line`${home} was renamed${name}, so the daemon cannot use its HSMs' files`;
+    const restart = sh`keyspan restart --home ${homeRenamedTo ?? 'NEW_PATH'}`;
+    return [warning(what, `Run: ${restart}`)];
+  }
+  const what = line`${home} was ${homeChange} while the daemon was running, so it stores nothing`;
+  const advice =
+    'Keys that it has used recently may still work, and it may have their only copy. ' +
+    'To end it, and start what is in the folder now, run: keyspan restart';
+  return [wrong(what, advice)];
+}
+
+function judgeProgram(status: InstallationStatus): Finding[] {
+  const { version, programChange, homeChange } = status;
+  // the advice for the home includes a restart
+  const advice = homeChange ? 'A restart repairs this too.' : adviseRestart(status);
+  const own = readVersion();
+  const versions = line`the daemon has version ${version}, and this command ${own}`;
+  if (programChange === 'missing') {
+    const gone = "the daemon's program files are gone, so some of its services will fail";
+    return [wrong(version === own ? gone : `${gone} (${versions})`, advice)];
+  }
+  if (version !== own) return [warning(versions, advice)];
+  if (programChange !== 'replaced') return [];
+  return [warning("the daemon's program files have changed since it started", advice)];
+}
+
+const adviseRestart = ({ ephemeral }: InstallationStatus): string =>
+  ephemeral
+    ? 'Stop this ephemeral installation and start a new one when you no longer need its keys.'
+    : 'A restart keeps your keys, but discards snapshots. Run: keyspan restart';

@@ -1,0 +1,31 @@
+// A daemon whose home was deleted, replaced or renamed still answers on the sockets of the old path.
+import { statSync } from 'node:fs';
+import { tryOr } from '../../core/fallback.js';
+import type { Home } from '../../core/home-paths.js';
+import { readVersion } from '../../core/package-file.js';
+import { line } from '../../core/text/printable-text.js';
+import { findDaemon } from '../../home/home-processes.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+
+export type HomeReport = Pick<InstallationStatus, 'pid' | 'homeChange' | 'homeRenamedTo'>;
+
+/** Whether the daemon no longer serves the folder at this path. */
+export function isHomeless(home: Home, report: HomeReport): boolean {
+  // under its new name, a renamed home still has its daemon
+  const isNewName = report.homeChange === 'renamed' && findDaemon(home)?.pid === report.pid;
+  return report.homeChange !== undefined && !isNewName;
+}
+
+/** Adds what a daemon up to 0.13.0 does not notice by itself: that its home was deleted. */
+export function noticeDeletion(home: Home, status: InstallationStatus): InstallationStatus {
+  const isGone = (path: string): boolean =>
+    tryOr(() => statSync(path, { throwIfNoEntry: false }) === undefined, false);
+  const isSilent = status.homeChange === undefined && status.version !== readVersion();
+  const isDeleted = isSilent && [home.secrets, home.store, home.daemonRecord].every(isGone);
+  return isDeleted ? { ...status, homeChange: 'deleted' } : status;
+}
+
+export function describeStop({ pid, homeChange, homeRenamedTo }: HomeReport): string {
+  const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
+  return `Stopped the old daemon (process ${pid}), whose home had been ${homeChange}${name}.`;
+}

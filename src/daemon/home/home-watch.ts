@@ -1,0 +1,64 @@
+import { realpathSync } from 'node:fs';
+import { relative } from 'node:path';
+import { tryOr } from '../../core/fallback.js';
+import { HeldFile } from '../../core/files/held-file.js';
+import { findHomeChange, guardHome, type HomeChange } from '../../core/files/home-guard.js';
+import { locateWitness, type Home } from '../../core/home-paths.js';
+import { tellHsmsOfLostHome } from '../../cluster/supervision/process.js';
+import { findStaleWal, setAsideWal } from '../../home/stale-wal.js';
+import type { StatusDocument } from '../../protocol/keyspan/operator.js';
+import type { OverwriteWatch } from '../../store/sqlite/overwrite-watch.js';
+
+/** Notices when the daemon's home is deleted, replaced or renamed (src/home/DESIGN.md). */
+export class HomeWatch {
+  readonly #home: Home;
+  readonly #path: string;
+  readonly #witness: HeldFile | undefined;
+  readonly #database: OverwriteWatch | undefined;
+  #hasToldHsms = false;
+
+  /**
+   * Begins to guard a home whose store is open.
+   * @param database undefined for an ephemeral home
+   */
+  constructor(home: Home, database: OverwriteWatch | undefined) {
+    this.#home = home;
+    this.#path = locateWitness(home);
+    this.#witness = HeldFile.open(this.#path);
+    this.#database = database;
+    guardHome(() => this.#findChange());
+  }
+
+  #findChange(): HomeChange | undefined {
+    if (this.#database?.isOverwritten) {
+      // the HSMs only compare inodes, and these are unchanged
+      if (!this.#hasToldHsms) tellHsmsOfLostHome();
+      this.#hasToldHsms = true;
+      return 'replaced';
+    }
+    const presence = this.#witness?.compare(this.#path);
+    if (presence === 'other') return 'replaced';
+    if (presence !== 'missing') return undefined;
+    // the daemon's working directory is its home, and follows a rename
+    const moved = this.#witness?.compare(relative(this.#home.root, this.#path));
+    return moved === 'same' ? 'renamed' : 'deleted';
+  }
+
+  /** Call this last, just before the process exits. */
+  protectNewDatabase(): void {
+    const database = this.#database;
+    if (!database) return;
+    // otherwise the next start does this, and the daemon need not touch the folder
+    if (database.isWalStale && findStaleWal(this.#home) === undefined) setAsideWal(this.#home);
+    // an ordinary exit makes SQLite merge its log into a database file that has kept its inode
+    if (database.isOverwritten) process.kill(process.pid, 'SIGKILL');
+  }
+}
+
+/** The fields that a status gets if the home has changed. */
+export function describeHomeChange(): Pick<StatusDocument, 'homeChange' | 'homeRenamedTo'> {
+  const homeChange = findHomeChange();
+  if (homeChange !== 'renamed') return homeChange ? { homeChange } : {};
+  const homeRenamedTo = tryOr(() => realpathSync.native('.'), undefined);
+  return { homeChange, ...(homeRenamedTo !== undefined && { homeRenamedTo }) };
+}

@@ -1,0 +1,84 @@
+// `tar` replaces a home's database, but leaves the write-ahead log of the previous one beside it.
+// SQLite would apply that log to the new database, and damage it (src/home/DESIGN.md).
+import { randomBytes } from 'node:crypto';
+import { readFileSync, renameSync, statSync, type BigIntStats } from 'node:fs';
+import { join } from 'node:path';
+import { tryOr } from '../core/fallback.js';
+import { DATABASE_FILE, WAL_FILE, type Home } from '../core/home-paths.js';
+import { line } from '../core/text/printable-text.js';
+
+/** The identities of a database and its write-ahead log, which a daemon records. */
+interface StoreFiles {
+  readonly database: string;
+  readonly wal: string;
+}
+
+const MISSING = 'missing';
+
+/** A new file may get the inode of a deleted one, but not its time of creation. */
+const formatIdentity = (file: BigIntStats | undefined): string =>
+  file ? `${file.ino}:${file.birthtimeNs}` : MISSING;
+
+/** @returns undefined if the file cannot be examined */
+const identify = (path: string): string | undefined =>
+  tryOr(() => formatIdentity(statSync(path, { bigint: true, throwIfNoEntry: false })), undefined);
+
+/** Where a file system has no times of creation, Node reports zero or the time of the last change. */
+function hasCreationTimes({ root }: Home): boolean {
+  const { birthtimeNs, ctimeNs } = statSync(root, { bigint: true });
+  return birthtimeNs > 0n && birthtimeNs !== ctimeNs;
+}
+
+/** @returns undefined if the home has no such files, or they could not be recognized later */
+export function identifyStoreFiles(home: Home): StoreFiles | undefined {
+  if (!tryOr(() => hasCreationTimes(home), false)) return undefined;
+  const database = identify(join(home.store, DATABASE_FILE)) ?? MISSING;
+  const wal = identify(join(home.store, WAL_FILE)) ?? MISSING;
+  return database === MISSING || wal === MISSING ? undefined : { database, wal };
+}
+
+/**
+ * Identifies the write-ahead log if it is the one that the last daemon recorded, and the database is
+ * not. In a copy of a home, both are other files.
+ */
+export function findStaleWal(home: Home): string | undefined {
+  const read = (): Partial<StoreFiles> | undefined =>
+    JSON.parse(readFileSync(home.daemonRecord, 'utf8')).storeFiles;
+  const recorded = tryOr(read, undefined);
+  if (recorded?.wal === undefined) return undefined;
+  const database = identify(join(home.store, DATABASE_FILE));
+  if (database === undefined || database === recorded.database) return undefined;
+  return identify(join(home.store, WAL_FILE)) === recorded.wal ? recorded.wal : undefined;
+}
+
+/**
+ * Call this before you open a home's database.
+ * @returns a message for the user, if a log was set aside
+ * @throws the file system's error
+ */
+export function setAsideStaleWal(home: Home): string | undefined {
+  const stale = findStaleWal(home);
+  const path = stale && setAsideWal(home);
+  if (!path) return undefined;
+  if (identify(path) !== stale) {
+    // another process has set the stale log aside in the meantime, and begun this one
+    renameSync(path, join(home.store, WAL_FILE));
+    return undefined;
+  }
+  return line`The write-ahead log of the replaced database was not applied. It is kept as ${path}.`;
+}
+
+/**
+ * @returns the log's new path, unless another process was faster
+ * @throws the file system's error
+ */
+export function setAsideWal({ store }: Home): string | undefined {
+  const path = join(store, `${WAL_FILE}.stale-${randomBytes(6).toString('hex')}`);
+  try {
+    renameSync(join(store, WAL_FILE), path);
+    return path;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}

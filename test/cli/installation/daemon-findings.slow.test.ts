@@ -1,0 +1,72 @@
+// A daemon is left running while its program is moved or upgraded.
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { keyspan } from '../../support/daemon/command.js';
+import { MANY_STEPS, step } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const UP = ['up', '--detach', '--port', '0', '--hsms', '1'];
+
+/** Starts a daemon from a copy of the build. */
+function startCopy(version?: string) {
+  const folder = temporaryDirectory();
+  const [program, home] = [join(folder, 'program'), join(folder, 'home')];
+  mkdirSync(program);
+  for (const name of ['dist', 'native-config', 'softhsm']) {
+    cpSync(join(ROOT, name), join(program, name), { recursive: true });
+  }
+  symlinkSync(join(ROOT, 'node_modules'), join(program, 'node_modules'));
+  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const changed = { ...manifest, version: version ?? manifest.version };
+  writeFileSync(join(program, 'package.json'), JSON.stringify(changed));
+  onTestFinished(async () => void (await keyspan(['down'], { home })));
+  execFileSync(process.execPath, [join(program, 'dist/cli/keyspan.cjs'), ...UP, '--home', home]);
+  return { program, home };
+}
+
+async function ask(home: string) {
+  const commands = [UP, ['status'], ['doctor']];
+  const outcomes = await Promise.all(commands.map((words) => keyspan(words, { home })));
+  return {
+    codes: outcomes.map(({ code }) => code),
+    texts: outcomes.map(({ stdout, stderr }) => stdout.toString() + stderr),
+  };
+}
+
+async function expectWarning(home: string, text: string, doctorCode: number): Promise<void> {
+  const { codes, texts } = await ask(home);
+  expect(codes).toEqual([0, 0, doctorCode]);
+  for (const said of texts) expect(said).toMatch(new RegExp(`${text}[^]*keyspan restart`));
+}
+
+test('up, status and doctor notice changed program files', MANY_STEPS, async () => {
+  const { program, home } = startCopy();
+  const before = await ask(home);
+  expect(before.texts.join()).not.toContain('keyspan restart');
+  await step('a rebuild', async () => {
+    writeFileSync(join(program, 'dist/daemon/program.cjs'), '\n', { flag: 'a' });
+    await expectWarning(home, 'program files have changed', 0);
+  });
+  await step('a move', async () => {
+    renameSync(program, `${program}.old`);
+    await expectWarning(home, 'program files are gone', 1);
+  });
+  await step('the advised restart', async () => {
+    expect((await keyspan(['restart'], { home })).code).toBe(0);
+    expect((await ask(home)).texts.join()).not.toContain('keyspan restart');
+  });
+});
+
+test('another version is named, and is ended only if its home is gone', MANY_STEPS, async () => {
+  const { home } = startCopy('0.1.1');
+  await expectWarning(home, 'the daemon has version 0.1.1', 0);
+  expect((await keyspan(['status'], { home })).stdout.toString()).toContain('0.1.1 is READY');
+  rmSync(home, { recursive: true });
+  const { stdout, stderr } = await keyspan(UP, { home });
+  expect(stderr).toContain('Stopped the old daemon');
+  expect(stdout.toString()).not.toContain('0.1.1');
+});
