@@ -24,6 +24,8 @@ export class Reservations {
   readonly #owner: string;
   readonly #folder: string;
   readonly #suffix: string;
+  /** the blocks whose reservations this object has written */
+  readonly #written = new Set<string>();
 
   /** @param owner a path that exists as long as the installation does */
   constructor(owner: string, folder = reservationFolder()) {
@@ -50,16 +52,27 @@ export class Reservations {
    * @returns false if the reservation cannot be written
    */
   renew(block: string): boolean {
-    const link = join(this.#folder, `${block}${this.#suffix}`);
+    const link = this.#locate(block);
+    this.#written.delete(block);
     try {
       mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
       const { uid, mode } = lstatSync(this.#folder);
       if (uid !== ownUserId() || (mode & 0o077) !== 0) return false;
       if (!existsSync(link)) symlinkSync(this.#owner, link);
+      this.#written.add(block);
       return true;
     } catch {
       return false;
     }
+  }
+
+  listLinks(): string[] {
+    return Array.from(this.#written, (block) => this.#locate(block));
+  }
+
+  /** Writes this home's reservations again, after a cleaner has deleted them. */
+  restore(): void {
+    for (const block of Array.from(this.#written)) this.renew(block);
   }
 
   /** The owners that have reserved a block, unless this one is among them. */
@@ -72,7 +85,12 @@ export class Reservations {
   }
 
   release(block: string): void {
-    removeLink(join(this.#folder, `${block}${this.#suffix}`));
+    this.#written.delete(block);
+    removeLink(this.#locate(block));
+  }
+
+  #locate(block: string): string {
+    return join(this.#folder, `${block}${this.#suffix}`);
   }
 
   /** Lists the reservations of all homes and removes expired ones. */

@@ -8,7 +8,7 @@ import { Clusters, type ClustersOptions } from '../../cluster/clusters.js';
 import { ControlPlane } from '../../cluster/control-plane/control-plane.js';
 import { createCluster } from '../../cluster/records/new-cluster.js';
 import { freeEni, isSameEni, type Block } from '../../cluster/records/eni-addresses.js';
-import { Reservations } from '../../cluster/records/address-reservations.js';
+import type { Reservations } from '../../cluster/records/address-reservations.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { Subnets } from '../../cluster/records/subnets.js';
@@ -32,6 +32,7 @@ export interface ClusterServicesOptions
   readonly store: Store;
   readonly secrets: Secrets;
   readonly sealer: Sealer;
+  readonly reservations: Reservations;
   /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
   readonly hsmAdded: () => void;
@@ -42,6 +43,8 @@ export interface ClusterServicesOptions
 /** The services for clusters and backups, including CloudHSM's control plane. */
 export interface ClusterServices {
   readonly block: Block;
+  /** whether this is the first start of a copy of a home */
+  readonly isNewCopy: boolean;
   readonly clusters: Clusters;
   readonly control: ControlPlane;
   readonly networks: LazyNetworks;
@@ -63,10 +66,9 @@ export async function openClusterServices(
   const { home } = config;
   const timeScale = getTimeScale(config);
   await ensureAuthorities(store, secrets, config, log);
-  const reservations = new Reservations(home.secrets);
-  const addresses = await loadAddresses(options, reservations);
+  const addresses = await loadAddresses(options);
   const { block } = addresses;
-  const subnets = new Subnets(store, block, home.root, reservations);
+  const subnets = new Subnets(store, block, home.root, options.reservations);
   await subnets.renewReservations();
   const networks = cleanup.use(new LazyNetworks({ store, plain: subnets, block }));
   const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, ...time }));
@@ -123,7 +125,8 @@ export async function openClusterServices(
   // first, because the control plane waits for changes that may be waiting for a backup
   cleanup.defer(() => jobs[Symbol.asyncDispose]());
   const recovery = createRecovery({ home, store, secrets, clusters, backups, search, jobs });
-  return { block, clusters, control, networks, backups: requests, search, recovery, jobs };
+  const services = { clusters, control, networks, backups: requests, search, recovery, jobs };
+  return { ...services, block, isNewCopy: config.isCopy === true || addresses.hasMoved };
 }
 
 interface Addresses {
@@ -134,10 +137,11 @@ interface Addresses {
   readonly hasMoved: boolean;
 }
 
-async function loadAddresses(
-  { store, config }: ClusterServicesOptions,
-  reservations: Reservations,
-): Promise<Addresses> {
+async function loadAddresses({
+  store,
+  config,
+  reservations,
+}: ClusterServicesOptions): Promise<Addresses> {
   const isFirstStart = (await readAddressBlock(store)) === undefined;
   const hasMoved = await leaveOriginalBlock(store, config, reservations);
   return { block: await loadAddressBlock(store, config, reservations), isFirstStart, hasMoved };

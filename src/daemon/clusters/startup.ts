@@ -9,6 +9,7 @@ import { isLoopback } from '../../core/network/server.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';
+import { keepHsmSockets, keepReservations } from './kept-files.js';
 import {
   getReadyOptions,
   importBackupFile,
@@ -27,11 +28,13 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
   const changes: HsmServices['changes'] = new EventEmitter();
   const services = await openClusterServices({
     ...context,
+    reservations: await keepReservations(context),
     claimed: (cluster) => changes.emit('claimed', cluster),
     hsmAdded: () => changes.emit('added'),
     changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
     repaired: (cluster, hsm, repair) => events.repairEvent({ cluster, hsm, ...repair }),
   });
+  if (!context.isUnlisted) await keepHsmSockets(context, services.clusters);
   if (config.backupFile) await importBackupFile(context, services.recovery, config.backupFile);
   const { block } = services;
   if (!context.isUnlisted && block.mode === 'ports' && !isLoopback(block.bind)) {

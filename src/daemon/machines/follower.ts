@@ -18,6 +18,7 @@ import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
 import { daemonHandlers, listenForOperator } from '../operator-socket.js';
 import { createAwsServer, listenForAws } from '../aws/endpoint.js';
+import { keepHsmSockets } from '../clusters/kept-files.js';
 import { createKmsService } from '../aws/services.js';
 import type { DaemonConfig } from '../config.js';
 import { prepareConsole } from '../../console/startup.js';
@@ -187,6 +188,7 @@ async function serveApplications(
   const { tracer } = tracing;
   const isFips = (): boolean => clusters.own?.record.mode === 'FIPS';
   const recorder = new Recorder({ ...context, tracer, isFips, injection: undefined });
+  await keepHsmSockets(context, clusters);
   context.cleanup.use(tracer);
   const pkcs11 = await openPkcs11(context, { clusters, changes }, tracer);
   await context.cleanup.use(recorder).begin();

@@ -5,13 +5,15 @@ import {
   lstatSync,
   mkdirSync,
   readdirSync,
+  readlinkSync,
   rmSync,
   symlinkSync,
 } from 'node:fs';
-import { rm, symlink } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { tryOr } from '../../core/fallback.js';
 import { locateRuntime } from '../../core/files/runtime-folder.js';
 import { ownUserId, type Home } from '../../core/home-paths.js';
+import type { Logger } from '../../core/logs/log.js';
 import {
   entryPrefix,
   REGISTRY,
@@ -19,7 +21,9 @@ import {
   WATCH_FOLDER_SUFFIX,
   type SoftHsmFiles,
 } from '../../core/pkcs11-libraries/softhsm-library.js';
-import type { DaemonContext } from '../context.js';
+
+/** Everyone may enter it, and nobody else may list it. */
+const FOLDER_MODE = 0o711;
 
 /**
  * Creates the socket's folder, at the same path after every restart. If `/tmp` cannot be used, it
@@ -38,32 +42,69 @@ export function createWatchFolder(home: Home): string {
     folder = join(runtime, `own${WATCH_FOLDER_SUFFIX}`);
     mkdirSync(folder, { recursive: true });
   }
-  chmodSync(folder, 0o711);
+  chmodSync(folder, FOLDER_MODE);
   return join(folder, 'sock');
 }
 
+/**
+ * Creates a socket's folder again if it is gone. The path stays if it can, because programs have it
+ * in their variables.
+ * @returns the socket's path, which is a new one if another user has taken the folder's name
+ */
+export function restoreWatchFolder(home: Home, socket: string): string {
+  const folder = dirname(socket);
+  tryOr(() => mkdirSync(folder, { mode: 0o700 }), undefined);
+  const status = tryOr(() => lstatSync(folder), undefined);
+  if (!status?.isDirectory() || status.uid !== ownUserId()) return createWatchFolder(home);
+  chmodSync(folder, FOLDER_MODE);
+  return socket;
+}
+
 /** Lets commands find the socket. */
-export async function linkWatchSocket(home: Home, socket: string): Promise<void> {
-  await rm(softHsmLink(home), { force: true });
-  await symlink(socket, softHsmLink(home));
+export const linkWatchSocket = (home: Home, socket: string): void =>
+  ensureLink(softHsmLink(home), socket);
+
+function ensureLink(path: string, target: string): void {
+  if (tryOr(() => readlinkSync(path), undefined) === target) return;
+  rmSync(path, { force: true });
+  symlinkSync(target, path);
 }
 
 /** Shows the socket to the programs that have lost their variables. */
-export function register(
-  { cleanup, log }: DaemonContext,
-  socket: string,
-  library: SoftHsmFiles,
-): void {
-  try {
-    const entry = addEntry(socket, library);
-    cleanup.defer(() => rmSync(entry, { force: true }));
-  } catch (error) {
-    log.warn({ err: error }, 'only programs with the variables of keyspan env reach this daemon');
+export class Registration implements Disposable {
+  readonly #log: Logger;
+  /** it keeps its name, because programs choose among the entries by their age */
+  readonly #entry: string;
+  #isRegistered = false;
+
+  constructor(library: SoftHsmFiles, log: Logger) {
+    const name = `${entryPrefix(library)}${Date.now()}-${process.pid}`;
+    this.#entry = join(`${REGISTRY}${ownUserId()}`, name);
+    this.#log = log;
+  }
+
+  /** The entry, unless it could not be written. */
+  listFiles(): string[] {
+    return this.#isRegistered ? [this.#entry] : [];
+  }
+
+  write(socket: string): void {
+    try {
+      prepareRegistry(dirname(this.#entry));
+      ensureLink(this.#entry, socket);
+      this.#isRegistered = true;
+    } catch (err) {
+      this.#isRegistered = false;
+      this.#log.warn({ err }, 'only programs with the variables of keyspan env reach this daemon');
+    }
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#isRegistered) rmSync(this.#entry, { force: true });
   }
 }
 
-function addEntry(socket: string, library: SoftHsmFiles): string {
-  const folder = `${REGISTRY}${ownUserId()}`;
+function prepareRegistry(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const { uid, mode } = lstatSync(folder);
   if (uid !== ownUserId() || (mode & 0o077) !== 0) {
@@ -73,8 +114,4 @@ function addEntry(socket: string, library: SoftHsmFiles): string {
   for (const dangling of entries.filter((path) => !existsSync(path))) {
     rmSync(dangling, { force: true });
   }
-  const prefix = entryPrefix(library);
-  const entry = join(folder, `${prefix}${Date.now()}-${process.pid}`);
-  symlinkSync(socket, entry);
-  return entry;
 }

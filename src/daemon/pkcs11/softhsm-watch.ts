@@ -8,7 +8,12 @@ import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { Watcher } from '../../pkcs11/watch/watcher.js';
 import { WATCH_SECRET_CHARS } from '../../protocol/p11/watch.js';
 import type { DaemonContext } from '../context.js';
-import { createWatchFolder, linkWatchSocket, register } from './softhsm-folder.js';
+import {
+  createWatchFolder,
+  linkWatchSocket,
+  Registration,
+  restoreWatchFolder,
+} from './softhsm-folder.js';
 
 export interface WatchedClusters {
   readonly clusters: ClusterSet;
@@ -30,10 +35,7 @@ export async function watchSoftHsm(
   const library = examineLibrary(config.module);
   const { Watcher: Loaded } = await import('../../pkcs11/watch/watcher.js');
   const socket = createWatchFolder(config.home);
-  await context.sockets.keep({
-    listPaths: () => [softHsmLink(config.home)],
-    open: () => linkWatchSocket(config.home, socket),
-  });
+  linkWatchSocket(config.home, socket);
   cleanup.defer(() => removeWatchFolder(config.home));
   const findCluster = (): { members: readonly Member[]; faults?: FaultInjector } | undefined =>
     findTokenCluster(clusters.all);
@@ -60,6 +62,24 @@ export async function watchSoftHsm(
     if (state !== 'ACTIVE') watcher.noteLostHsm();
   });
   await watcher.listen();
-  register(context, socket, library);
+  await keepWatching(context, watcher, new Registration(library, log));
   return watcher;
+}
+
+/** Registers the watcher, and restores its files whenever a cleaner or a logout has deleted any. */
+async function keepWatching(
+  { config: { home }, cleanup, sockets }: DaemonContext,
+  watcher: Watcher,
+  registration: Registration,
+): Promise<void> {
+  cleanup.defer(() => registration[Symbol.dispose]());
+  await sockets.keep({
+    listPaths: () => [...watcher.listFiles(), softHsmLink(home), ...registration.listFiles()],
+    open: async () => {
+      const socket = restoreWatchFolder(home, watcher.socket);
+      await watcher.restore(socket);
+      linkWatchSocket(home, socket);
+      registration.write(socket);
+    },
+  });
 }

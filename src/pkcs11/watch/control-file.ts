@@ -1,23 +1,48 @@
-import { closeSync, fchmodSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, fchmodSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { TALLY } from '../../core/faults/counting-drill.js';
 import { CONTROL, WATCH_ASKED_WORDS, WATCH_CALL_IDS } from '../../protocol/p11/watch.js';
 
 const NUMBER_BYTES = Uint32Array.BYTES_PER_ELEMENT;
 export const TALLIES_PER_CALL = Object.keys(TALLY).length;
 const TALLIES = WATCH_CALL_IDS * TALLIES_PER_CALL;
+const NUMBERS = CONTROL.tallies + TALLIES;
+
+function createFile(path: string, numbers: Uint32Array): number {
+  const file = openSync(path, 'wx+');
+  try {
+    writeSync(file, numbers);
+    fchmodSync(file, 0o666);
+    return file;
+  } catch (error) {
+    // an incomplete file would keep the next attempt from creating it
+    closeSync(file);
+    rmSync(path, { force: true });
+    throw error;
+  }
+}
 
 /** The file that programs map. It is never truncated, because that would crash them. */
 export class ControlFile implements Disposable {
-  readonly #file: number;
+  #file: number;
   #epoch = 0;
   #beat = 0;
   #lost = 0;
 
   /** @param path a name that only the holders of the secret know */
   constructor(path: string) {
-    this.#file = openSync(path, 'wx+');
-    writeSync(this.#file, new Uint32Array(CONTROL.tallies + TALLIES));
-    fchmodSync(this.#file, 0o666);
+    this.#file = createFile(path, new Uint32Array(NUMBERS));
+  }
+
+  /**
+   * Continues in a copy, after the file has been deleted. Programs that have mapped the old one see
+   * a daemon that has stopped, so they open the new one before their next call.
+   */
+  recreate(path: string): void {
+    const numbers = new Uint32Array(NUMBERS);
+    readSync(this.#file, numbers, 0, numbers.byteLength, 0);
+    const file = createFile(path, numbers);
+    this.#close();
+    this.#file = file;
   }
 
   /** how many questions programs have given up on */
@@ -83,6 +108,10 @@ export class ControlFile implements Disposable {
 
   /** Programs then look for the next daemon. */
   [Symbol.dispose](): void {
+    this.#close();
+  }
+
+  #close(): void {
     this.update(0, []);
     closeSync(this.#file);
   }

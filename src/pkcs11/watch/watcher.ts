@@ -40,6 +40,7 @@ async function passTurns(count: number): Promise<void> {
 /** The endpoint of the programs under `--softhsm`. It takes only records and questions. */
 export class Watcher implements RecordSource, Disposable {
   readonly #options: WatcherOptions;
+  #socket: string;
   readonly #control: ControlFile;
   readonly #tallies: Tallies;
   readonly #hello: Buffer;
@@ -55,23 +56,66 @@ export class Watcher implements RecordSource, Disposable {
   #greetings = 0;
   /** the connections that programs have opened, and that were closed unread */
   #unread = 0;
+  /** how often deleted files have been restored; programs may have gone unwatched until then */
+  #gaps = 0;
   #isClosed = false;
 
   constructor(options: WatcherOptions) {
     const { socket, secret } = options;
     this.#options = options;
+    this.#socket = socket;
     this.#hello = Buffer.concat([Buffer.alloc(4), Buffer.from(secret)]);
     this.#hello.writeUInt32BE(WATCH_VERSION);
-    this.#control = new ControlFile(join(dirname(socket), secret));
+    this.#control = new ControlFile(this.#controlPath);
     this.#tallies = new Tallies(this.#control);
-    writeFileSync(join(dirname(socket), WATCH_SECRET_FILE), secret, { mode: 0o600 });
+    this.#writeSecret();
   }
 
   async listen(): Promise<void> {
     this.refresh();
-    const { socket: path } = this.#options;
+    const path = this.#socket;
     await once(this.#server.listen({ path, backlog: LIMITS.watch_programs_max }), 'listening');
     chmodSync(path, 0o666);
+  }
+
+  get socket(): string {
+    return this.#socket;
+  }
+
+  /** The socket, the control file and the secret's file. */
+  listFiles(): string[] {
+    return [this.#socket, this.#controlPath, this.#secretPath];
+  }
+
+  /**
+   * Creates the files that are missing. Connections stay open.
+   * @param socket another path than before if the folder had to move
+   */
+  async restore(socket: string): Promise<void> {
+    this.#socket = socket;
+    if (this.#isClosed || !this.#lacksFile) return;
+    if (!existsSync(socket)) {
+      this.#server.close();
+      await this.listen();
+    }
+    if (this.#isClosed) return;
+    if (!existsSync(this.#secretPath)) this.#writeSecret();
+    // this comes last, because running programs then connect again
+    if (!existsSync(this.#controlPath)) this.#control.recreate(this.#controlPath);
+    this.#gaps += 1;
+    this.#options.tracer.noteUnseen(1);
+  }
+
+  get #controlPath(): string {
+    return join(dirname(this.#socket), this.#options.secret);
+  }
+
+  get #secretPath(): string {
+    return join(dirname(this.#socket), WATCH_SECRET_FILE);
+  }
+
+  #writeSecret(): void {
+    writeFileSync(this.#secretPath, this.#options.secret, { mode: 0o600 });
   }
 
   listApplications(): ConnectedApplication[] {
@@ -79,14 +123,13 @@ export class Watcher implements RecordSource, Disposable {
   }
 
   get unanswered(): number {
-    return this.#isClosed ? 0 : this.#control.unanswered + this.#unread + Number(this.#lacksFile);
+    if (this.#isClosed) return 0;
+    return this.#control.unanswered + this.#unread + this.#gaps + Number(this.#lacksFile);
   }
 
   /** If one of these files has been deleted, programs have gone on unwatched. */
   get #lacksFile(): boolean {
-    const { socket, secret } = this.#options;
-    const others = [secret, WATCH_SECRET_FILE].map((name) => join(dirname(socket), name));
-    return ![socket, ...others].every((path) => existsSync(path));
+    return !this.listFiles().every((path) => existsSync(path));
   }
 
   listPrograms(): Program[] {
@@ -127,7 +170,7 @@ export class Watcher implements RecordSource, Disposable {
   async settle(): Promise<void> {
     if (this.#isClosed) return;
     const sent = this.#control.greetings;
-    const last = createConnection(this.#options.socket).on('error', () => undefined);
+    const last = createConnection(this.#socket).on('error', () => undefined);
     await new Promise((resolve) => last.end().resume().once('close', resolve));
     await passTurns(LIMITS.watch_settle_turns);
     if (this.#isClosed) return;

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { neverRewound } from '../simulated-time.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
+import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
@@ -70,6 +71,7 @@ export class PartsFixture implements AsyncDisposable {
       store,
       secrets,
       sealer,
+      reservations: new Reservations(config.home.secrets),
       log: silentLog(),
       simulated: () => this.time.simulated(),
       steady: () => this.time.steady(),
