@@ -1,6 +1,6 @@
 // A client that needs no setup, for `--cloudhsm`.
 import { readFileSync, rmSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable, type Environment } from '../core/processes/environment.js';
 import type { Home } from '../core/home-paths.js';
@@ -13,6 +13,9 @@ import { CA_FILE, COMPONENT_NAMES, Layout, type Component, readInstallRecord } f
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import { namesAnotherHome } from '../home/home-processes.js';
 import { tryOr } from '../core/fallback.js';
+import { allowsPrograms } from '../core/files/executable-folder.js';
+import { line } from '../core/text/printable-text.js';
+import { warnOnce } from '../terminal/warn-once.js';
 
 /**
  * Installs every component, and configures it for an installation's default cluster.
@@ -26,7 +29,18 @@ export async function prepareClient(
   env: Environment,
 ): Promise<Record<string, string>> {
   const cryptoUser = await installConfigured(layout, home, COMPONENT_NAMES);
+  // only a warning, because the command may never use the client
+  if (!allowsPrograms(layout.prefix)) warnOnce(describeNoExec(layout));
   return await describeClient(layout, cryptoUser, env);
+}
+
+function describeNoExec({ prefix, isInHome }: Layout): string {
+  const advice = isInHome ? 'Choose a home' : 'Set TMPDIR to a folder';
+  return (
+    line`Warning: the CloudHSM client cannot run, because ${isInHome ? prefix : dirname(prefix)} ` +
+    `is mounted with noexec. ${advice} that allows programs, or mount it with exec, ` +
+    'as in `docker run --tmpfs /tmp:exec`.'
+  );
 }
 
 /** Where `keyspan up --cloudhsm` keeps the client. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { isAbsolute, join, resolve } from 'node:path';
 import { tryOr } from './fallback.js';
 import { readVariable } from './processes/environment.js';
 import { KeyspanError } from './errors.js';
@@ -87,6 +87,8 @@ export function nameRuntime(root: string): string {
 /** The numeric user id. Users in containers often have no name. */
 export const ownUserId = (): number => process.getuid?.() ?? 0;
 
+const DEFAULT_FOLDER = '.keyspan';
+
 /**
  * Takes the home's folder from the option, KEYSPAN_HOME or `~/.keyspan`, in that order.
  * @throws KeyspanError KeyspanUsage if the option is empty, KeyspanConfig if the user has no home
@@ -95,12 +97,25 @@ export const ownUserId = (): number => process.getuid?.() ?? 0;
 export function resolveRoot(option?: string): string {
   if (option === '') throw new KeyspanError('KeyspanUsage', '--home is empty');
   const given = option ?? readVariable('KEYSPAN_HOME');
-  return resolve(expandTilde(given ?? join(requireHomeDirectory(), '.keyspan')));
+  return resolve(expandTilde(given ?? join(requireHomeDirectory(), DEFAULT_FOLDER)));
 }
 
 /** The user's home directory, if any. A user without a passwd entry has one only if HOME is set. */
 export function homeDirectory(): string | undefined {
   return tryOr(() => homedir() || undefined, undefined);
+}
+
+/** The user's folder for caches, which may not exist yet. */
+export function cacheDirectory(): string | undefined {
+  const given = readVariable('XDG_CACHE_HOME');
+  const home = homeDirectory();
+  return given !== undefined && isAbsolute(given) ? given : home && join(home, '.cache');
+}
+
+/** Whether this is the home that commands use when none is named. */
+export function isDefaultHome({ root }: Home): boolean {
+  const home = homeDirectory();
+  return home !== undefined && root === resolve(home, DEFAULT_FOLDER);
 }
 
 /** Expands a leading `~`, which a shell leaves alone in files, in quotes and after `--option=`. */

@@ -1,8 +1,9 @@
-import { lstatSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
+import { lstatSync, mkdirSync, mkdtempSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { ownUserId } from '../core/home-paths.js';
+import { allowsPrograms } from '../core/files/executable-folder.js';
+import { cacheDirectory, ownUserId } from '../core/home-paths.js';
 import { findHome } from './find-home.js';
 import { hasEnded, readIdentity } from '../core/processes/process-identity.js';
 import { FileError } from '../core/text/input-file.js';
@@ -28,11 +29,40 @@ export function createTemporaryFolder(place = tmpdir()): string {
   }
 }
 
+/**
+ * Creates a private folder for programs and libraries. If the temporary directory is mounted with
+ * `noexec`, it tries the other usual places, and lastly the cache, which other users cannot enter.
+ * If none allows programs, it uses the temporary directory anyway.
+ * @throws FileError when the temporary directory cannot be used
+ */
+export function createProgramFolder(): string {
+  for (const place of new Set([tmpdir(), '/tmp', '/var/tmp'])) {
+    const folder = tryOr(() => createIfExecutable(place), undefined);
+    if (folder) return folder;
+  }
+  return tryOr(createInCache, undefined) ?? createTemporaryFolder();
+}
+
+function createIfExecutable(place: string): string | undefined {
+  const folder = createTemporaryFolder(place);
+  if (allowsPrograms(folder)) return folder;
+  rmdirSync(folder);
+  return undefined;
+}
+
+function createInCache(): string | undefined {
+  const caches = cacheDirectory();
+  if (caches === undefined) return undefined;
+  const place = join(caches, 'keyspan');
+  mkdirSync(place, { recursive: true, mode: 0o700 });
+  return createIfExecutable(place);
+}
+
 /** This user's temporary folders that killed processes have left. */
-export const findAbandonedFolders = (): string[] =>
-  readdirSync(tmpdir())
+export const findAbandonedFolders = (place = tmpdir()): string[] =>
+  readdirSync(place)
     .filter((name) => name.startsWith(PREFIX))
-    .map((name) => join(tmpdir(), name))
+    .map((name) => join(place, name))
     .filter(isAbandoned);
 
 /** A home belongs to its daemon once the daemon has marked it. The mark is removed last. */

@@ -1,7 +1,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { join } from 'node:path';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { removeRuntime } from '../core/files/runtime-folder.js';
 import { newHome, type Home } from '../core/home-paths.js';
@@ -23,7 +24,11 @@ import {
   stopDaemon,
   type StartOptions,
 } from './daemon-process.js';
-import { createTemporaryFolder, findAbandonedFolders } from '../home/temporary-folder.js';
+import {
+  createProgramFolder,
+  createTemporaryFolder,
+  findAbandonedFolders,
+} from '../home/temporary-folder.js';
 import type { RunningInstallation } from './joining.js';
 import { callLongRunning } from './operator-client.js';
 import { answersForSoftHsm, findGivenLibrary } from '../native-files/redirect-variables.js';
@@ -137,7 +142,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#child = child;
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
-    if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createTemporaryFolder();
+    if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createClientFolder();
     await inheritance?.afterStart({ home: this.home, status }, given.hsms);
     // the variables describe the token that was seeded last
     if (inheritance && seed && status.tokens)
@@ -222,12 +227,20 @@ function leavePortsToVariables(given: DaemonOptions, variables: DaemonOptions): 
   return Object.fromEntries(left.map(({ option }) => [option, undefined]));
 }
 
+function createClientFolder(): string {
+  const folder = createProgramFolder();
+  const place = resolve(dirname(folder));
+  // `prepare` has searched only the temporary directory
+  if (place !== resolve(tmpdir())) removeAbandoned(place);
+  return folder;
+}
+
 /**
  * Removes the leftovers of installations whose daemon was killed together with its owning process.
  */
-function removeAbandoned(): void {
+function removeAbandoned(place?: string): void {
   try {
-    for (const path of findAbandonedFolders()) {
+    for (const path of findAbandonedFolders(place)) {
       const home = findHome(path);
       killHsms(home);
       removeWatchFolder(home);

@@ -1,10 +1,9 @@
 import { readFileSync } from 'node:fs';
-import { isAbsolute, join } from 'node:path';
+import { join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import { packageFile } from '../package-file.js';
 import { isArchive } from '../packaging/distribution.js';
-import { readVariable } from '../processes/environment.js';
-import { homeDirectory } from '../home-paths.js';
+import { cacheDirectory } from '../home-paths.js';
 
 /**
  * A copy of SoftHSM2 that is not installed: the archive's, or the one that `keyspan doctor --fix`
@@ -32,9 +31,7 @@ export const nameCacheFiles = (folder: string): SoftHsmCache => ({
 /** Where the copy is or would be. Outside the archive, a user without a home directory has none. */
 export function locateSoftHsmCache(): SoftHsmCache | undefined {
   if (isArchive()) return nameCacheFiles(packageFile('runtime/softhsm2'));
-  const given = readVariable('XDG_CACHE_HOME');
-  const home = homeDirectory();
-  const caches = given !== undefined && isAbsolute(given) ? given : home && join(home, '.cache');
+  const caches = cacheDirectory();
   return caches ? nameCacheFiles(join(caches, 'keyspan', `softhsm2-${nameSystem()}`)) : undefined;
 }
 
