@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { isKeyspanError } from '../../core/errors.js';
-import type { Logger } from '../../core/logs/log.js';
+import { isDefaultHome } from '../../core/home-paths.js';
 import { isWildcardAddress, isLoopback, originAt } from '../../core/network/server.js';
 import { resolveAddress } from '../../core/network/resolve-address.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
@@ -8,7 +8,6 @@ import { objectToAwsEndpoint } from '../../auth/remote-access.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
 import { DEFAULT_AWS_PORT } from '../../settings/settings.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import { listenOnConfiguredPort } from '../configured-port.js';
 import { describeEndpoint, type DaemonContext, type Endpoint } from '../context.js';
@@ -26,11 +25,12 @@ export async function openAwsEndpoint(options: AwsOptions, enis: Enis): Promise<
   const isReady = (): boolean => options.hsms.clusters.own?.isServing !== false;
   const server = createAwsServer(options, enis, { ...createAwsServices(options), isReady });
   if (options.isUnlisted) options.cleanup.use(server);
-  else await listenForAws(server, options);
+  else await listenForAws(server, { ...options, isNewCopy: options.hsms.isNewCopy });
   return server;
 }
 
-type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
+type EndpointOptions = DaemonContext &
+  Pick<AwsOptions, 'callers'> & { readonly isNewCopy?: boolean };
 
 export function createAwsServer(
   options: EndpointOptions,
@@ -61,7 +61,7 @@ export function createAwsServer(
 
 /** @throws KeyspanError KeyspanConfig when the configured port is unavailable */
 export async function listenForAws(server: AwsServer, options: EndpointOptions): Promise<void> {
-  const { config, store, callers, log } = options;
+  const { config, callers, log } = options;
   if (callers.acceptsAny) {
     log.warn(
       'auth is any: anyone who can reach the AWS endpoint can act as the root of any account',
@@ -70,7 +70,7 @@ export async function listenForAws(server: AwsServer, options: EndpointOptions):
   const reach = await decideReach(options);
   const listenOn = (wanted: number): Promise<string> => server.listen(wanted, reach.address);
   const aws = await (config.port === undefined
-    ? listenOnAnyPort(listenOn, store, log)
+    ? listenOnAnyPort(listenOn, options)
     : listenOnConfiguredPort(options, 'port', listenOn));
   options.cleanup.use(server);
   const urls = { aws, ...describeRemoteAccess(reach, aws) };
@@ -113,9 +113,9 @@ const portSchema = object({ v: oneOf(1), port: int({ min: 1, max: 65_535 }) });
  */
 async function listenOnAnyPort(
   listenOn: (port: number) => Promise<string>,
-  store: Store,
-  log: Logger,
+  options: EndpointOptions,
 ): Promise<string> {
+  const { store, log, warnings } = options;
   const kept = await store.get(KEYSPACE.awsPort);
   const port = kept ? decodeValue(kept.value, portSchema).port : DEFAULT_AWS_PORT;
   try {
@@ -125,7 +125,23 @@ async function listenOnAnyPort(
     log.warn({ port }, 'the port is in use; the AWS endpoint listens on another one instead');
   }
   const url = await listenOn(0);
-  const value = encodeValue(1, { port: Number(new URL(url).port) });
+  const moved = Number(new URL(url).port);
+  const value = encodeValue(1, { port: moved });
   await store.commit({ compares: [], writes: [{ op: 'put', key: KEYSPACE.awsPort, value }] });
+  if (hasUsualPort(options)) {
+    warnings.push(
+      `Warning: port ${port} is in use, so the AWS endpoint listens on ${moved} from now on. ` +
+        `To use ${port} anyway, free it and pass --port ${port}.`,
+    );
+  }
   return url;
+}
+
+/**
+ * Whether clients may rely on the port that was tried. Further homes and copies, such as those of
+ * parallel workers, are expected to get another one at their first start.
+ */
+function hasUsualPort({ config, isRestarted, isNewCopy }: EndpointOptions): boolean {
+  if (config.ephemeral || isNewCopy) return false;
+  return isRestarted || isDefaultHome(config.home);
 }
