@@ -1,8 +1,10 @@
 // Creates, moves and removes a home's runtime folder. After a logout, only the files of the daemon
 // and its HSMs are restored, so keep other files elsewhere.
-import { mkdirSync, rmSync, statSync } from 'node:fs';
+import { accessSync, constants, mkdirSync, rmSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { KeyspanError } from '../errors.js';
 import { newHome, ownUserId, type Home } from '../home-paths.js';
+import { toFileError } from '../text/input-file.js';
 
 type RuntimePaths = Pick<Home, 'runtime' | 'operatorSocket' | 'pkcs11Socket'>;
 
@@ -25,13 +27,32 @@ export function relocateRuntime({ root }: Home): void {
  */
 export function prepareRuntime(home: Home): string {
   const { runtime } = locateRuntime(home);
-  mkdirSync(runtime, { recursive: true, mode: 0o700 });
+  try {
+    mkdirSync(runtime, { recursive: true, mode: 0o700 });
+  } catch (cause) {
+    throw explainUnwritable(runtime, cause);
+  }
   const { uid, mode } = statSync(runtime);
   if (uid !== ownUserId() || (mode & 0o077) !== 0) {
     const message = `${runtime} belongs to another user or is open to others. Remove it.`;
     throw new KeyspanError('KeyspanConfig', message);
   }
   return runtime;
+}
+
+function explainUnwritable(runtime: string, cause: unknown): KeyspanError {
+  // a recursive `mkdir` reports a read-only disk as ENOENT
+  let error = cause;
+  try {
+    accessSync(dirname(runtime), constants.W_OK);
+  } catch (refusal) {
+    error = refusal;
+  }
+  const reason = toFileError(error, runtime, 'written')?.reason ?? String(error);
+  const message =
+    `The folder for the daemon's sockets cannot be created in ${dirname(runtime)}: ${reason}. ` +
+    'Make it writable, or set XDG_RUNTIME_DIR to a folder of yours with a short path.';
+  return new KeyspanError('KeyspanConfig', message, { cause });
 }
 
 /** Only the daemon may call this, or a command that cleans up after the daemon has ended. */
