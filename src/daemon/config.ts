@@ -27,6 +27,13 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly home: Home;
   /** whether this is the first start of a copy of a running home */
   readonly isCopy?: boolean;
+  /** for a trial start, which cannot open the store: what the running daemon has there */
+  readonly stored?: {
+    /** the address of the HSMs, if each has a port of its own */
+    readonly hsmBind: string | undefined;
+    /** whether the root user's access key is not the well-known one */
+    readonly hasOwnKey: boolean;
+  };
   /** the setting `account` if it is not in AWS's form; `account` is then the default */
   readonly arnAccount?: string | undefined;
   /** false if `hsms` is only the default */
@@ -92,6 +99,10 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...given,
     home,
     isCopy: isFreshCopy(home),
+    stored: {
+      hsmBind: values['hsm-bind'] as string | undefined,
+      hasOwnKey: 'has-own-key' in values,
+    },
     accessKey,
     backupFile,
     startedWith,
@@ -144,10 +155,12 @@ function listOrigins(
 function parseArguments(argv: readonly string[]): Record<string, unknown> {
   const options: Record<string, { type: 'string' | 'boolean'; multiple?: boolean }> = {};
   // main.ts reads the two file descriptors, and --check
-  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd']) {
+  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'hsm-bind']) {
     options[long] = { type: 'string' };
   }
-  for (const long of ['detached', 'check', 'backup-on-stdin']) options[long] = { type: 'boolean' };
+  for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key']) {
+    options[long] = { type: 'boolean' };
+  }
   for (const { long, type } of FLAGS) {
     const multiple = type.kind === 'list';
     options[long] = { type: type.kind === 'switch' ? 'boolean' : 'string', multiple };
