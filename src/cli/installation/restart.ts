@@ -25,6 +25,7 @@ import { callOperator, findStatus } from '../../installation/operator-client.js'
 import { checkRequirements } from '../../installation/requirements.js';
 import { createTokens } from '../../installation/softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
+import { listTrialArguments } from '../../installation/trial-arguments.js';
 import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './down.js';
@@ -152,7 +153,8 @@ async function replaceDaemon(
   using seed = openSeed(given);
   const wanted = { ...inherit(last, given), ...(seed && { seed: seed.path }) };
   const options = { ...wanted, ...(await selectProfile(parseTokens(given), home, wanted)) };
-  await (seed?.during(checkStart(home, options)) ?? checkStart(home, options));
+  const trial = checkStart(home, options, listTrialArguments(status));
+  await (seed?.during(trial) ?? trial);
   const tokens = await findKnownTokens(home, status);
 
   await stop(home, given);
@@ -187,10 +189,10 @@ function requireRestartable(status: InstallationStatus, { isDetached }: StartSet
 }
 
 /** Has a second daemon read the settings, the passphrase and the files, and then exit. */
-async function checkStart(home: Home, options: UpOptions): Promise<void> {
+async function checkStart(home: Home, options: UpOptions, args: string[]): Promise<void> {
   try {
     await checkRequirements(home);
-    const { ready } = startDaemon(home, options, { detached: false, args: ['--check'] });
+    const { ready } = startDaemon(home, options, { detached: false, args });
     await startWithin(ready, startTimeoutMs(options));
   } catch (error) {
     throw rewordError(error, (message) => `${message} The installation was left running.`);
