@@ -26,7 +26,7 @@ export function advise(
 ): string[] {
   const { lostKeys = [], hsms, plan } = check;
   const isOutage = plan?.step === 'examine-tokens' || plan?.step === 'leave-etcd';
-  if (isOutage) return formatPlan(plan, cluster);
+  if (isOutage || plan?.step === 'restart-daemon') return formatPlan(plan, cluster);
   // while an HSM is down, no key is listed as lost
   const canProceed = plan?.step === 'copy-keys' || plan?.step === 'fix-hsms';
   const discardUnknown = addHome(

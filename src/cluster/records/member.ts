@@ -153,6 +153,7 @@ export async function fetchHsmStatus(member: Member): Promise<HsmStatus> {
     pid: supervisor.pid ?? null,
     keys: info?.keys ?? null,
     ...(supervisor.reason === undefined ? {} : { reason: supervisor.reason }),
+    ...(supervisor.lacksProgram && { lacksProgram: true }),
   };
 }
 

@@ -25,6 +25,7 @@ export const observeCluster = (cluster: ServedCluster): RecoveryEvidence => ({
     id: member.id,
     state: member.supervisor.state,
     health: getHealth(member),
+    ...(member.supervisor.lacksProgram && { lacksProgram: true }),
   })),
   isStoreShared: cluster.isStoreShared,
   oldStore: cluster.isStoreBehind ? 'a token is newer than it' : undefined,

@@ -7,6 +7,7 @@ import type { Logger } from '../../core/logs/log.js';
 import type { HsmOperation } from '../../protocol/hsm/frames.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { Channel } from './channel.js';
+import { hasHsmProgram } from './hsm-program.js';
 import {
   newLife,
   toHsmState,
@@ -138,6 +139,11 @@ export class Supervisor {
     if (intent !== 'run') return undefined;
     if (phase === 'active' || phase === 'hung') return this.#silence();
     return failures === 0 ? undefined : this.#reason;
+  }
+
+  /** Whether the HSM cannot start until the daemon is restarted, whatever its token's condition. */
+  get lacksProgram(): boolean {
+    return this.state === 'FAILED' && !hasHsmProgram();
   }
 
   #silence(): string | undefined {

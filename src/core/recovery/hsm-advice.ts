@@ -7,6 +7,8 @@ export interface ObservedHsm {
   readonly state: string;
   /** the name of its machine, if that machine is down */
   readonly downMachine?: string | undefined;
+  /** whether it cannot start because its daemon has lost Node.js or Keyspan's files */
+  readonly lacksProgram?: boolean | undefined;
 }
 
 export interface HsmAdvice {
@@ -17,7 +19,7 @@ export interface HsmAdvice {
   readonly commands: readonly string[];
 }
 
-type Need = 'nothing' | 'revival' | 'machine' | 'time' | 'repair';
+type Need = 'nothing' | 'revival' | 'machine' | 'time' | 'repair' | 'restart';
 
 const NEEDS: Readonly<Record<string, Need>> = {
   ACTIVE: 'nothing',
@@ -32,8 +34,8 @@ const NEEDS: Readonly<Record<string, Need>> = {
   FAILED: 'repair',
 };
 
-function findNeed({ state, downMachine }: ObservedHsm): Need {
-  const need = NEEDS[state] ?? 'time';
+function findNeed({ state, downMachine, lacksProgram }: ObservedHsm): Need {
+  const need = lacksProgram ? 'restart' : (NEEDS[state] ?? 'time');
   return need !== 'nothing' && downMachine !== undefined ? 'machine' : need;
 }
 
@@ -45,20 +47,28 @@ export function adviseOnHsms(cluster: string, hsms: readonly ObservedHsm[]): Hsm
   const machines = new Set(needing('machine').map(({ downMachine }) => downMachine));
   // an HSM that may still return may have keys that the others lack
   const mayWipe = absent.length < hsms.length && absent.length === needing('repair').length;
+  const stranded = needing('restart');
   const sentences = [
+    ...(stranded.length > 0 ? [describeLostProgram(stranded)] : []),
     ...Array.from(machines, (name) => `Start Keyspan on the machine ${name}.`),
     ...needing('time').map(({ id }) => `Wait until Keyspan has made ${id} ACTIVE.`),
     ...needing('repair').map(adviseRepair),
     ...(mayWipe ? absent.map(offerWipe) : []),
   ];
   const revivals = absent.flatMap((hsm) => findRevival(hsm)?.command ?? []);
-  const list = revivals.length < absent.length ? [sh`keyspan hsm list --cluster ${cluster}`] : [];
+  const restart = stranded.length > 0 ? [sh`keyspan restart`] : [];
+  const hasOthers = revivals.length + stranded.length < absent.length;
+  const list = hasOthers ? [sh`keyspan hsm list --cluster ${cluster}`] : [];
   return {
     reason: `${absent.map(({ id, state }) => `${id} is ${state}`).join(', ')}.`,
     ...(sentences.length > 0 && { advice: sentences.join(' ') }),
-    commands: [...revivals, ...list],
+    commands: [...restart, ...revivals, ...list],
   };
 }
+
+export const describeLostProgram = (hsms: readonly Pick<ObservedHsm, 'id'>[]): string =>
+  `${hsms.map(({ id }) => id).join(' and ')} cannot start, because Node.js or Keyspan's files ` +
+  'have been moved or deleted. Restart the daemon on the same machine, which keeps every key.';
 
 const adviseRepair = ({ id }: ObservedHsm): string =>
   `${id} cannot start, and the list of HSMs says why. ` +

@@ -1,6 +1,7 @@
 // Each step of a recovery, in the words that every command and page shows.
 import { findRevival, type AdviceStep } from '../advice.js';
 import { formatOptions, inlineSh, sh } from '../text/shell-words.js';
+import { describeLostProgram } from './hsm-advice.js';
 import type { ClosedSource, HsmEvidence, RecoveryPlan, TokenFinding } from './recovery-rule.js';
 
 /** What to do when every token is gone and the store is shared, which rules out `up --recover`. */
@@ -44,6 +45,8 @@ export function adviseOnPlan(plan: RecoveryPlan, context: AdviceContext): Advice
       return advise('Nothing needs to be recovered.');
     case 'add-hsm':
       return advise('Add an HSM.', sh`keyspan hsm add` + option);
+    case 'restart-daemon':
+      return advise(describeLostProgram(plan.hsms), sh`keyspan restart`);
     case 'start-hsms':
     case 'wait': {
       const revivals = new Set(plan.hsms.map((hsm) => findRevival(hsm)?.command ?? listHsms));

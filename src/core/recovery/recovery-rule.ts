@@ -7,6 +7,8 @@ export interface HsmEvidence {
   readonly state: string;
   /** `stopped` by the operator; `failing` after several starts in a row have failed */
   readonly health: 'serving' | 'stopped' | 'starting' | 'failing';
+  /** set if it cannot start because its daemon has lost Node.js or Keyspan's files */
+  readonly lacksProgram?: true;
 }
 
 /** What happened when an HSM was started on a copy of a token. */
@@ -65,7 +67,10 @@ export interface RecoveryEvidence {
 /** The next step. Of these, `replace-hsms`, `revert` and `give-up` cannot be undone. */
 export type RecoveryPlan =
   | { readonly step: 'none' | 'add-hsm' | 'examine-tokens' | 'leave-etcd' }
-  | { readonly step: 'start-hsms' | 'wait' | 'fix-hsms'; readonly hsms: readonly HsmEvidence[] }
+  | {
+      readonly step: 'restart-daemon' | 'start-hsms' | 'wait' | 'fix-hsms';
+      readonly hsms: readonly HsmEvidence[];
+    }
   | { readonly step: 'fix-machine' | 'adopt-store'; readonly reason: string }
   | { readonly step: 'fix-access'; readonly tokens: readonly TokenFinding[] }
   | { readonly step: 'open-sources'; readonly closed: readonly ClosedSource[] }
@@ -90,6 +95,8 @@ export function planRecovery(evidence: RecoveryEvidence): RecoveryPlan {
 /** An HSM that may still come into service may have every key. */
 function planForAbsent(all: readonly HsmEvidence[]): RecoveryPlan | undefined {
   const hsms = all.filter(({ health }) => health !== 'serving');
+  const stranded = hsms.filter(({ lacksProgram }) => lacksProgram);
+  if (stranded.length > 0) return { step: 'restart-daemon', hsms: stranded };
   if (hsms.some(({ health }) => health === 'stopped')) return { step: 'start-hsms', hsms };
   if (hsms.some(({ health }) => health === 'starting')) return { step: 'wait', hsms };
   return undefined;

@@ -101,6 +101,10 @@ export abstract class HsmLink<Hsm extends WatchedHsm = WatchedHsm> implements Hs
     return this.#process?.reason ?? this.#failure?.reason;
   }
 
+  get lacksProgram(): boolean {
+    return this.state === 'FAILED' && this.#process?.lacksProgram === true;
+  }
+
   get failures(): number {
     return this.#prepared ? 0 : (this.#failure?.count ?? 0) + (this.#process?.failures ?? 0);
   }

@@ -18,6 +18,8 @@ export interface ProcessStatus extends Pick<
   Supervisor,
   'state' | 'pid' | 'reason' | 'failures' | 'crashes' | 'restarts'
 > {
+  /** absent from the reports of older releases */
+  readonly lacksProgram?: boolean;
   /** the serial number of its token */
   readonly serial: string | undefined;
 }
@@ -116,8 +118,9 @@ export class HsmProcesses implements AsyncDisposable {
   status(id: HsmId): ProcessStatus | undefined {
     const hosted = this.#hosted.get(id);
     if (!hosted) return undefined;
-    const { state, pid, reason, failures, crashes, restarts } = hosted.supervisor;
-    return { state, pid, reason, failures, crashes, restarts, serial: hosted.records.serial };
+    const { state, pid, reason, failures, crashes, restarts, lacksProgram } = hosted.supervisor;
+    const { serial } = hosted.records;
+    return { state, pid, reason, failures, crashes, restarts, lacksProgram, serial };
   }
 
   getSocket(id: HsmId): string {

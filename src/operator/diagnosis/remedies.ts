@@ -119,7 +119,11 @@ export function adviseOnOutage(cluster: ServedCluster): AdviceStep | undefined {
 const adviseOnAbsent = (cluster: ServedCluster): HsmAdvice | undefined =>
   adviseOnHsms(
     cluster.id,
-    listAbsent(cluster).map(({ id, supervisor: { state } }) => ({ id, state })),
+    listAbsent(cluster).map(({ id, supervisor: { state, lacksProgram } }) => ({
+      id,
+      state,
+      lacksProgram,
+    })),
   );
 
 function adviseOnNoHsm(cluster: ServedCluster): Remedy {

@@ -58,6 +58,8 @@ export interface HsmStatus {
   readonly machine?: string;
   /** why it failed */
   readonly reason?: string;
+  /** set if it cannot start because its daemon has lost Node.js or Keyspan's files */
+  readonly lacksProgram?: true;
 }
 
 /** A token of the `softhsm` profile. */

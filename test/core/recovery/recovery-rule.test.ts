@@ -186,3 +186,13 @@ test('the advice after a failed start needs no running daemon', () => {
     .flatMap((plan) => adviseOnPlan(plan, { cluster: 'cluster-1', isDown: true }).commands);
   expect(new Set(commands.map((command) => command.split(' ')[1]))).toEqual(new Set(['up']));
 });
+
+test.each([
+  ['an outage', 'failing', {}],
+  ['a lost key', 'serving', { loss: { isConfirmed: true, sources: [] } }],
+])('in %s, an HSM without its program needs a restart of the daemon', (_, other, more) => {
+  const stranded = { ...hsm('a', 'failing'), lacksProgram: true };
+  const plan = planRecovery({ hsms: [stranded, hsm('b', other)], isStoreShared: false, ...more });
+  expect(plan).toEqual({ step: 'restart-daemon', hsms: [stranded] });
+  expect(adviseOnPlan(plan, { cluster: undefined }).commands).toEqual(['keyspan restart']);
+});
