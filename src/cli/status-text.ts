@@ -132,6 +132,8 @@ export function statusText(status: InstallationStatus): string {
   const kind = status.ephemeral ? ', ephemeral' : '';
   const isUnexplained = ({ id }: ClusterStatus): boolean =>
     !status.keyTroubles?.some((trouble) => trouble.cluster === id);
+  // in a home that has changed, no HSM can be repaired
+  const advised = status.homeChange ? [] : [cluster ?? [], clusters].flat();
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
     line`home      ${status.home}`,
@@ -149,8 +151,8 @@ export function statusText(status: InstallationStatus): string {
     ...(status.machines ? ['', machineTable(status.machines)] : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
-    ...[cluster ?? [], clusters].flat().filter(isUnexplained).flatMap(formatOutage),
-    ...[cluster ?? [], clusters].flat().flatMap((shown) => formatAbsentHsms(status, shown)),
+    ...advised.filter(isUnexplained).flatMap(formatOutage),
+    ...advised.flatMap((shown) => formatAbsentHsms(status, shown)),
     ...(tokens ? ['', tokenTable(tokens)] : []),
     ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
     ...(keyStores ?? []).flatMap((store) => describeTrouble(store)),

@@ -143,6 +143,7 @@ test.each([...REGRESSIONS, ...sample(OTHERS, 1)])(
       process.kill(running.hsms[0]!, 'SIGKILL');
       const isExplained = async () => CHANGED.test((await run(home, 'status')).stdout) || undefined;
       await eventually(isExplained, "the HSM's reason");
+      expect((await run(home, 'status')).stdout).not.toContain('Next step');
     });
     await step('status and doctor give the reason', async () => {
       const status = JSON.parse((await run(home, 'status', '--json')).stdout);
