@@ -18,6 +18,7 @@ import {
 } from '../../protocol/hsm/frames.js';
 import { FRAME_VERSION, RECORD_VERSION, hello, type Hello } from '../../protocol/hsm/handshake.js';
 import { DirectPermits } from './direct-permits.js';
+import { RegularChecks } from './regular-checks.js';
 
 interface Pending {
   readonly operation: HsmOperation;
@@ -224,7 +225,8 @@ export class Channel {
       this.#drop(id);
       reject(new KeyspanError('HsmDeadlineExceeded'));
     }
-    if (this.#pending.size > 0) return;
+    // a request is waiting, perhaps for an HSM that gets no CPU time
+    if (this.#pending.size > 0) return RegularChecks.resume();
     clearInterval(this.#sweep);
     this.#sweep = undefined;
   }

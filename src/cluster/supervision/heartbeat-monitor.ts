@@ -46,6 +46,8 @@ export class HeartbeatMonitor {
   #isHeard = false;
   #verdict: Verdict = 'well';
   #isLate = false;
+  #mayRest = false;
+  #isResting = false;
 
   constructor(now: number) {
     this.#lastBeat = this.#lastCheck = now;
@@ -59,9 +61,30 @@ export class HeartbeatMonitor {
     return this.#isLate;
   }
 
-  /** Milliseconds since the last heartbeat. */
+  /**
+   * Whether the last check saw that the process can run. It never does on a system without process
+   * states, where only regular checks can notice a silence.
+   */
+  get mayRest(): boolean {
+    return this.#mayRest;
+  }
+
+  /** Counts the process as well until `resume`. Call it when the checks pause. */
+  rest(): void {
+    this.#isResting = true;
+  }
+
+  /** Ends a rest, as if the checks had gone on and the last one had just found the process well. */
+  resume(now: number): void {
+    if (!this.#isResting) return;
+    this.#isResting = false;
+    this.#stuckMs += Math.min(now - this.#lastBeat, LIMITS.heartbeat_slow_ms);
+    this.#lastBeat = this.#lastCheck = now - RECENT_MS;
+  }
+
+  /** Milliseconds since the last sign of life. */
   silentMs(now: number): number {
-    return now - this.#lastBeat;
+    return this.#isResting ? 0 : now - this.#lastBeat;
   }
 
   /**
@@ -89,8 +112,8 @@ export class HeartbeatMonitor {
   }
 
   /**
-   * Call this every LIMITS.heartbeat_interval_ms. If the daemon itself was paused, a check counts
-   * as only one interval, so that pending heartbeats can be read before the next check.
+   * Call this every LIMITS.heartbeat_interval_ms, except during a rest. If the daemon itself was
+   * paused, a check counts as only one interval, so that pending heartbeats can be read first.
    * @returns the new verdict, if it got worse
    */
   check(now: number, environment: Environment): Verdict | undefined {
@@ -99,6 +122,7 @@ export class HeartbeatMonitor {
     const isWell = this.#verdict === 'well';
     const isSilent = isWell && this.silentMs(now) > RECENT_MS;
     const processState = isSilent ? environment.processState() : undefined;
+    this.#mayRest = isInCall(processState);
     if (isInCall(processState)) this.beat(now, 'busy');
     this.#isLate = !this.isHealthy(now);
     if (!isWell) return undefined;

@@ -21,7 +21,7 @@ import {
 import { takeProcess } from './process-pool.js';
 import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
 import { countTokenFiles, ProgressWatch } from './progress-watch.js';
-import { checkRegularly } from './regular-checks.js';
+import { RegularChecks } from './regular-checks.js';
 import { isStarved } from './hang-detection.js';
 import {
   countReads,
@@ -68,13 +68,13 @@ export class HsmProcess {
   readonly #events: ProcessEvents;
   readonly #environment: Environment;
   readonly #exit: Promise<void>;
-  readonly #endProgressChecks: () => void;
+  readonly #checks: RegularChecks;
   #launch: Launch;
   /** replaced whenever the main thread's event loop has run */
   #progressWatch = this.#watchProgress();
   /** the time of the last progress, and the CPU time that the process had used by then */
   #progress = NO_PROGRESS;
-  #endWatch: (() => void) | undefined;
+  #isWatchingHeartbeat = false;
   #heartbeats = new HeartbeatMonitor(monotonic());
 
   /** @param options.hasOther whether another HSM is in service and sending heartbeats */
@@ -108,8 +108,10 @@ export class HsmProcess {
     this.#listen();
     this.#child.stdin?.on('error', () => undefined);
     this.#send(launch);
-    this.#endProgressChecks = checkRegularly(() => {
-      if (this.#progressWatch.hasAdvanced(monotonic())) this.#noteProgress();
+    this.#checks = new RegularChecks({
+      check: () => this.#check(),
+      rest: () => this.#heartbeats.rest(),
+      resume: () => this.#heartbeats.resume(monotonic()),
     });
     running.add(this);
   }
@@ -213,7 +215,8 @@ export class HsmProcess {
   watchHeartbeat(): void {
     if (this.pid === undefined) return;
     this.#heartbeats = new HeartbeatMonitor(monotonic());
-    this.#endWatch ??= checkRegularly(() => this.#checkHeartbeat());
+    this.#isWatchingHeartbeat = true;
+    RegularChecks.resume();
   }
 
   #writePidFile(): void {
@@ -231,8 +234,7 @@ export class HsmProcess {
 
   #ended(how?: string): void {
     running.delete(this);
-    this.#endWatch?.();
-    this.#endProgressChecks();
+    this.#checks.end();
     try {
       if (isHomeInPlace()) rmSync(join(this.#launch.directory, HSM_PID_FILE), { force: true });
     } catch {
@@ -263,14 +265,21 @@ export class HsmProcess {
     const mark = String.fromCharCode(marks.at(-1) ?? 0);
     if (mark === STAGE_MARK) return this.#noteProgress();
     const beat = BEATS[mark] ?? 'turned';
-    if (beat !== 'busy') this.#progressWatch = this.#watchProgress();
+    if (beat !== 'busy') {
+      this.#progressWatch = this.#watchProgress();
+      this.#checks.noteHeartbeat();
+    }
     if (this.#heartbeats.beat(monotonic(), beat)) this.#events.heard();
   }
 
-  #checkHeartbeat(): void {
+  /** @returns whether the process is well */
+  #check(): boolean {
+    if (this.#progressWatch.hasAdvanced(monotonic())) this.#noteProgress();
+    if (!this.#isWatchingHeartbeat) return false;
     const verdict = this.#heartbeats.check(monotonic(), this.#environment);
     if (verdict === 'hung') this.#events.silent();
     if (verdict === 'lost') this.#events.lost();
+    return this.#heartbeats.mayRest;
   }
 }
 

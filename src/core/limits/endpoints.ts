@@ -15,7 +15,8 @@ export const ENDPOINT_LIMITS = {
   eni_retry_ms: 2_000,
   send_buffer_max_bytes: 16 << 20,
   close_grace_ms: 2_000,
-  descriptor_check_interval_ms: 1_000,
+  /** each new connection causes a check as well */
+  descriptor_check_interval_ms: 10_000,
   /** how often the log repeats why connections are refused */
   refusal_warning_interval_ms: 10_000,
   idempotency_entries_max: 10_000,

@@ -87,7 +87,7 @@ export const HSM_LIMITS = {
   hsm_inventory_proofs_max: 200,
   request_id_max_chars: 64,
   // supervision of HSM processes
-  /** how often the daemon checks an HSM's process */
+  /** how often the daemon checks an HSM's process while it may be in trouble */
   heartbeat_interval_ms: 100,
   /**
    * the heartbeat interval of an HSM that the daemon can watch through /proc; others send a
