@@ -14,9 +14,17 @@ const waiting: ChildProcess[] = [];
  * The PKCS #11 module allocates and frees dozens of small objects per operation. These settings
  * make glibc cache them instead of consolidating them on every large free. Caching 200 of each size
  * would save another microsecond out of fifteen, but it fragments the heap, which then keeps
- * growing for millions of operations. Other C libraries ignore these settings.
+ * growing for millions of operations.
  */
-const ALLOCATOR = 'glibc.malloc.mxfast=0:glibc.malloc.tcache_count=40';
+const SMALL_BLOCKS = 'glibc.malloc.mxfast=0:glibc.malloc.tcache_count=40';
+/**
+ * Returns blocks over 4 MiB to the system when they are freed. By default, glibc raises both
+ * thresholds after the first such block, and each thread that hashes a password then keeps scrypt's
+ * 16 MiB for good.
+ */
+const LARGE_BLOCKS = 'glibc.malloc.mmap_threshold=4194304:glibc.malloc.trim_threshold=8388608';
+/** Other C libraries ignore these settings. */
+const ALLOCATOR = `${SMALL_BLOCKS}:${LARGE_BLOCKS}`;
 const FORWARDED = [
   'PATH',
   'HOME',
