@@ -15,8 +15,8 @@ function fingerprint(path: string): string | undefined {
 }
 
 /**
- * Notices when the daemon's program is moved or upgraded. The daemon loads many of its services only
- * when they are first used, and needs Node.js for each start of an HSM.
+ * Notices when the daemon's program is moved or upgraded. The daemon loads many of its services
+ * only when they are first used, and needs Node.js for each start of an HSM.
  */
 export class ProgramFiles {
   readonly #node = ownNode();

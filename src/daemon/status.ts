@@ -51,7 +51,7 @@ export async function collectStatus(
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
   const change = describeHomeChange();
-  // HSMs are expected to be down while the daemon starts or stops, and to miss a changed home's keys
+  // HSMs may be down while the daemon starts or stops, and lack a changed home's keys
   const isDiagnosed = kms && state === 'READY' && change.homeChange === undefined;
   const troubles = isDiagnosed ? await searchTroubles(kms, hsms) : NO_TROUBLES;
   const health = computeState(state, cluster?.hsms);

@@ -23,7 +23,7 @@ const formatIdentity = (file: BigIntStats | undefined): string =>
 const identify = (path: string): string | undefined =>
   tryOr(() => formatIdentity(statSync(path, { bigint: true, throwIfNoEntry: false })), undefined);
 
-/** Where a file system has no times of creation, Node reports zero or the time of the last change. */
+/** If a file system has no creation times, Node reports zero or the time of the last change. */
 function hasCreationTimes({ root }: Home): boolean {
   const { birthtimeNs, ctimeNs } = statSync(root, { bigint: true });
   return birthtimeNs > 0n && birthtimeNs !== ctimeNs;
@@ -38,8 +38,8 @@ export function identifyStoreFiles(home: Home): StoreFiles | undefined {
 }
 
 /**
- * Identifies the write-ahead log if it is the one that the last daemon recorded, and the database is
- * not. In a copy of a home, both are other files.
+ * Identifies the write-ahead log if it is the one that the last daemon recorded, and the database
+ * is not. In a copy of a home, both are other files.
  */
 export function findStaleWal(home: Home): string | undefined {
   const read = (): Partial<StoreFiles> | undefined =>

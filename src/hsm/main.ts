@@ -16,7 +16,7 @@ import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from '.
 import { HsmAuditLog } from './state/audit-log.js';
 import { newClusterKey } from './state/cluster-key.js';
 import { deferredLog, type HsmLog } from './state/deferred-log.js';
-import { giveUpHome, watchHome } from './state/home-watch.js';
+import { giveUpHome, watchHome } from './home-watch.js';
 import { Installer } from './state/installer.js';
 import {
   getApplicationSocket,

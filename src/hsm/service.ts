@@ -23,7 +23,7 @@ import type { Hsm } from './state/hsm.js';
 import { injectFault } from './state/faults.js';
 import { perform, type OperationRequest } from './operations.js';
 import { Terms } from './terms.js';
-import { blameChangedHome } from './state/home-watch.js';
+import { blameChangedHome } from './home-watch.js';
 
 /**
  * Serves the frame protocol on a unix socket. A session closes with the connection that opened it.

@@ -1,4 +1,4 @@
-// A daemon whose home was deleted, replaced or renamed still answers on the sockets of the old path.
+// A daemon whose home was deleted, replaced or renamed still answers on the old path's sockets.
 import { statSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';

@@ -157,8 +157,8 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * Begins to watch for other programs that write over the store's files. Only a daemon may do this,
-   * because the files then stay open until the process exits.
+   * Begins to watch for other programs that write over the store's files. Only a daemon may do
+   * this, because the files then stay open until the process exits.
    */
   watchFiles(directory: string): OverwriteWatch {
     this.#files = new OverwriteWatch(directory);

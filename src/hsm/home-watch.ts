@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
-import { HeldFile } from '../../core/files/held-file.js';
-import { guardHome, homeChanged, isHomeInPlace } from '../../core/files/home-guard.js';
-import type { Launch } from '../../protocol/hsm-launch.js';
+import { isKeyspanError, type ErrorCode } from '../core/errors.js';
+import { HeldFile } from '../core/files/held-file.js';
+import { guardHome, homeChanged, isHomeInPlace } from '../core/files/home-guard.js';
+import type { Launch } from '../protocol/hsm-launch.js';
 
 /** Keeps this HSM from writing into a home that is no longer its own (src/home/DESIGN.md). */
 export function watchHome({ witness, directory }: Launch): void {
