@@ -34,6 +34,8 @@ export interface Home {
   readonly backups: string;
   /** S3's encrypted object data */
   readonly objects: string;
+  /** notes on the objects' files that are being written or deleted */
+  readonly intents: string;
   readonly logs: string;
   readonly daemonLog: string;
   /** the audit logs of the daemon and of every HSM, including removed ones */
@@ -171,6 +173,7 @@ export function layOut(root: string, runtime: string): Home {
     hsms: join(root, 'hsms'),
     backups: join(root, 'backups'),
     objects: join(root, 'objects'),
+    intents: join(root, INTENTS_FOLDER),
     logs,
     daemonLog: join(logs, 'daemon.log'),
     audit: join(root, 'audit'),
@@ -189,6 +192,10 @@ export function layOut(root: string, runtime: string): Home {
 
 /** Whether the installation is deleted when it stops, so that none of its files needs flushing. */
 export const isEphemeral = (home: Home): boolean => existsSync(home.ephemeralMark);
+
+/** With etcd, this folder is in `objects`, where the next leader finds it. */
+export const INTENTS_FOLDER = 'intents';
+export const isIntentFile = (name: string): boolean => /^[0-9a-f]{16}-\d+\.json$/.test(name);
 
 /** The files in a home's folder `store`. */
 export const DATABASE_FILE = 'store.db';

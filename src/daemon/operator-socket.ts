@@ -2,7 +2,7 @@ import type { ServedClusters } from '../cluster/clusters.js';
 import { KeyspanError } from '../core/errors.js';
 import { locateRuntime } from '../core/files/runtime-folder.js';
 import type { DataPlane } from '../cluster/users/actions/data-plane.js';
-import { repairHandlers } from '../operator/repair-actions.js';
+import { repairHandlers, type UnknownFileSource } from '../operator/repair-actions.js';
 import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
 import { tokenHandlers } from '../operator/token-actions.js';
 import { backupHandlers } from '../operator/backup-actions.js';
@@ -57,13 +57,14 @@ interface OperatorParts {
   readonly tracing: Tracing;
   readonly recorder: Recorder;
   readonly nameLost: NameLost;
+  readonly findObjectFiles: () => UnknownFileSource | undefined;
   readonly status: () => Promise<InstallationStatus>;
 }
 
 /** Opens the operator socket and the metrics port early, so that they can report on startup. */
 export async function openOperatorSocket(
   context: DaemonContext,
-  { hsms, dataPlane, xks, tracing, recorder, status, nameLost }: OperatorParts,
+  { hsms, dataPlane, xks, tracing, recorder, status, nameLost, findObjectFiles }: OperatorParts,
 ): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
   const { clusters, jobs, recovery } = hsms;
@@ -71,7 +72,7 @@ export async function openOperatorSocket(
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),
     ...clusterHandlers(clusters, context.locateEni),
-    ...repairHandlers({ clusters, jobs, recovery, events, status, nameLost }),
+    ...repairHandlers({ clusters, jobs, recovery, events, status, nameLost, findObjectFiles }),
     ClusterRecoverHsms: async ({ backupFile }) => ({
       messages: await recoverRunning(context, hsms, backupFile),
     }),

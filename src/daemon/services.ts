@@ -64,19 +64,21 @@ export async function startServices(
   await Promise.all(clusters.all.map((cluster) => cluster.start()));
 
   // these open while the HSM processes start, so that they do not delay startup
-  const opened: { kms?: KeyStoreSource } = {};
+  const opened: { kms?: KeyStoreSource; s3?: LeaderServices['s3'] } = {};
   const status = (): Promise<InstallationStatus> => collectStatus(context, hsms, opened.kms);
   const tracing = createTracing(clusters, context);
   const recorder = createRecorder(context, hsms, tracing);
   if (!context.isUnlisted) await cleanup.use(recorder).begin();
 
   const nameLost: NameLost = (lost) => nameLostKeys(opened.kms, lost);
-  const early = { hsms, dataPlane, xks, tracing, recorder, status, nameLost };
+  const findObjectFiles = (): typeof opened.s3 => opened.s3;
+  const early = { hsms, dataPlane, xks, tracing, recorder, status, nameLost, findObjectFiles };
   const operator = await openOperatorSocket(context, early);
   cleanup.use(tracing.tracer);
   const pkcs11 = await openPkcs11(context, hsms, tracing.tracer);
   const served = await openKmsServices(context, hsms);
   opened.kms = served.kms;
+  opened.s3 = served.s3;
   const aws = await openAwsEndpoint({ ...context, ...served, hsms }, enis);
   operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
   operator.add({ ...pkcs11.handlers, AwsListen: ({ ports }) => aws.move(ports).then(() => ({})) });

@@ -1,7 +1,7 @@
 import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { TRIAL_FOLDER, type Home } from '../core/home-paths.js';
+import { INTENTS_FOLDER, isIntentFile, TRIAL_FOLDER, type Home } from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
 import { isBackupId, isHsmId } from '../core/ids.js';
 import { readIdentity } from '../core/processes/process-identity.js';
@@ -42,7 +42,8 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['store', matching(/^store\.db(-wal(\.stale-[0-9a-f]{12})?|-shm|-journal)?$/)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
-  ['objects', matching(/^[0-9a-f]{32}$/)],
+  ['objects', (name) => name === INTENTS_FOLDER || /^[0-9a-f]{32}$/.test(name)],
+  [INTENTS_FOLDER, isIntentFile],
   ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],
   [LOGS, (name) => LOG.test(name) && (stem(name) === 'daemon' || isHsmId(stem(name)))],

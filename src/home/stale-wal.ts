@@ -1,11 +1,12 @@
 // `tar` replaces a home's database, but leaves the write-ahead log of the previous one beside it.
 // SQLite would apply that log to the new database, and damage it (src/home/DESIGN.md).
 import { randomBytes } from 'node:crypto';
-import { readFileSync, renameSync, statSync, type BigIntStats } from 'node:fs';
+import { readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { DATABASE_FILE, WAL_FILE, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
+import { formatIdentity, hasCreationTime } from '../core/files/file-identity.js';
 
 /** The identities of a database and its write-ahead log, which a daemon records. */
 interface StoreFiles {
@@ -15,23 +16,18 @@ interface StoreFiles {
 
 const MISSING = 'missing';
 
-/** A new file may get the inode of a deleted one, but not its time of creation. */
-const formatIdentity = (file: BigIntStats | undefined): string =>
-  file ? `${file.ino}:${file.birthtimeNs}` : MISSING;
-
 /** @returns undefined if the file cannot be examined */
-const identify = (path: string): string | undefined =>
-  tryOr(() => formatIdentity(statSync(path, { bigint: true, throwIfNoEntry: false })), undefined);
-
-/** If a file system has no creation times, Node reports zero or the time of the last change. */
-function hasCreationTimes({ root }: Home): boolean {
-  const { birthtimeNs, ctimeNs } = statSync(root, { bigint: true });
-  return birthtimeNs > 0n && birthtimeNs !== ctimeNs;
+function identify(path: string): string | undefined {
+  return tryOr(() => {
+    const file = statSync(path, { bigint: true, throwIfNoEntry: false });
+    return file ? formatIdentity(file) : MISSING;
+  }, undefined);
 }
 
 /** @returns undefined if the home has no such files, or they could not be recognized later */
 export function identifyStoreFiles(home: Home): StoreFiles | undefined {
-  if (!tryOr(() => hasCreationTimes(home), false)) return undefined;
+  const root = tryOr(() => statSync(home.root, { bigint: true }), undefined);
+  if (!root || !hasCreationTime(root)) return undefined;
   const database = identify(join(home.store, DATABASE_FILE)) ?? MISSING;
   const wal = identify(join(home.store, WAL_FILE)) ?? MISSING;
   return database === MISSING || wal === MISSING ? undefined : { database, wal };

@@ -5,7 +5,7 @@ import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { HsmKeyId } from '../core/ids.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import type { LostKey } from '../protocol/keyspan/repair-actions.js';
+import type { LostKey, UnknownObjectFiles } from '../protocol/keyspan/repair-actions.js';
 import { selectCluster } from './cluster-actions.js';
 import type { NameLost } from './diagnosis/key-troubles.js';
 import type { OperatorHandlers } from './server.js';
@@ -18,6 +18,13 @@ interface RepairParts {
   readonly events: Events;
   readonly status: () => Promise<InstallationStatus>;
   readonly nameLost: NameLost;
+  /** undefined while the daemon starts */
+  readonly findObjectFiles: () => UnknownFileSource | undefined;
+}
+
+export interface UnknownFileSource {
+  countUnknownFiles(): Promise<UnknownObjectFiles | undefined>;
+  discardUnknownFiles(): Promise<UnknownObjectFiles | undefined>;
 }
 
 /** The actions that compare a cluster's HSMs with its ledger, and settle the differences. */
@@ -27,10 +34,19 @@ export function repairHandlers(parts: RepairParts) {
   const describe = (cluster: RunningCluster, lost: readonly LostKey[]): Promise<LostKey[]> =>
     recovery.losses.locate(cluster, nameLost(lost));
 
+  /** S3's files count as the default cluster's, if there is one. */
+  const findFiles = (cluster: RunningCluster): UnknownFileSource | undefined =>
+    (clusters.own ?? cluster) === cluster ? parts.findObjectFiles() : undefined;
+
   return {
     ClusterCheck: async ({ cluster: id, repair }) => {
       const cluster = selectCluster(clusters, id);
-      const check = await cluster.check(repair);
+      const keys = await cluster.check(repair);
+      // the check of the keys must not depend on S3's directory
+      const files = await findFiles(cluster)
+        ?.countUnknownFiles()
+        .catch(() => undefined);
+      const check = { ...keys, ...(files && { unknownObjectFiles: files }) };
       if (check.lost === 0) return check;
       // the check lists only the first keys, but the plan must hold for all
       const unavailable = await listUnavailable(cluster).catch(() => undefined);
@@ -52,7 +68,8 @@ export function repairHandlers(parts: RepairParts) {
       }
       const target = keys?.length === 1 ? keys[0] : undefined;
       events.operatorEvent({ action: 'cluster discard-unknown', target });
-      return outcome;
+      const files = keys ? undefined : await findFiles(cluster)?.discardUnknownFiles();
+      return { ...outcome, ...(files && { unknownObjectFiles: files }) };
     },
     ClusterRecoverLost: async ({ cluster: id, ...request }) => {
       const cluster = selectCluster(clusters, id);

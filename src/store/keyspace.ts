@@ -16,6 +16,10 @@ export const KEYSPACE = {
   awsPort: 'meta/aws-port',
   /** encrypted: the last recorded seal of the audit log */
   auditSeal: 'meta/audit-seal',
+  /** the last run of a daemon that has changed S3's files */
+  s3Run: 'meta/s3-run',
+  /** the home that owns a directory of S3's files which is outside it */
+  s3Owner: 'meta/s3-owner',
   /** the emulated certificate authorities: certificates in plaintext, keys encrypted */
   authority: (name: string): string => `meta/authority/${name}`,
 

@@ -38,6 +38,7 @@ const DESTRUCTIVE: readonly Row[] = [
   ['cli/clusters/check-advice.ts', 'restore the current one', 'give up the lost keys and objects'],
   ['cli/clusters/check-advice.ts', 'restore the current one', 'with all that it has encrypted'],
   ['cli/clusters/cluster-deletion.ts', 'keeps its keys', 'with every key and backup'],
+  ['cli/clusters/object-file-text.ts', 'may need them', 'unknown keys for good'],
   ['cli/installation/machine.ts', 'Keep its home', 'their only copies'],
   ['cli/installation/store.ts', 'stay on the HSMs', 'destroy the newer keys for good'],
   ['cluster/control-plane/backup-jobs.ts', 'Look for lost keys', 'keys are lost for good'],
@@ -83,6 +84,7 @@ const FORWARDING = ['call', 'aws', 'cloudhsm-cli'];
 const MENTIONS: Readonly<Record<string, string>> = {
   'cli/clusters/check-advice.ts': 'cluster discard-unknown, cluster discard-lost',
   'cli/clusters/cluster-deletion.ts': 'down --delete, cluster delete',
+  'cli/clusters/object-file-text.ts': 'cluster discard-unknown',
   'cli/installation/store.ts': 'cluster discard-unknown',
   'cluster/control-plane/backup-jobs.ts': 'cluster discard-lost',
   'console/pages/clock/clock-page.tsx': 'clock advance, clock reset',

@@ -30,6 +30,8 @@ const STAYING_PREFIXES = [
   'meta/installation',
   'meta/aws-port',
   'meta/audit-seal',
+  'meta/s3-run',
+  'meta/s3-owner',
   'meta/authority/',
   'meta/kms-counting',
   'meta/iam-counting',

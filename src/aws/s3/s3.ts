@@ -2,6 +2,7 @@ import type { Events } from '../../audit/events.js';
 import { monotonic } from '../../core/clock.js';
 import type { InjectedError } from '../../core/faults/application-faults.js';
 import type { Logger } from '../../core/logs/log.js';
+import { LIMITS } from '../../core/limits.js';
 import { findUserId, type Identities } from '../../auth/policies/identities.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import type { Sealer } from '../../store/sealed.js';
@@ -13,15 +14,18 @@ import { DataKeys } from './encryption/data-keys.js';
 import type { CallKms, KmsCaller } from './encryption/kms-calls.js';
 import { toS3Error, type S3Error } from './errors.js';
 import { explainS3Access, type ExplainKms } from './explanation.js';
+import type { IntentJournal } from './files/intents.js';
 import { ObjectFiles } from './files/object-files.js';
-import { References, removeOrphans } from './files/orphans.js';
+import { listUnknownFiles, References, removeOrphans } from './files/orphans.js';
 import { Sweeper } from './files/sweeper.js';
 import { BucketRecords } from './records/buckets.js';
-import { withDeadlines, type RecordStore } from './records/record-store.js';
+import { withDeadlines, type DropFiles, type RecordStore } from './records/record-store.js';
 import { UploadRecords } from './records/uploads.js';
 import { VersionRecords } from './records/versions.js';
 import type { S3Request, S3Response } from './request.js';
 import { findRoute, refuseOperation, requireUnderstood } from './routing.js';
+
+type Image = ReadonlyMap<string, Pick<Entry, 'key' | 'value'>>;
 
 export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' | 'step'> {
   readonly store: RecordStore;
@@ -30,8 +34,11 @@ export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' |
   readonly kms: CallKms;
   readonly explainKms: ExplainKms;
   readonly identities: Identities;
-  /** holds this installation's object files and no other's */
   readonly directory: string;
+  /** whether this home is a copy that shares the directory with its original */
+  readonly isShared: () => boolean;
+  /** absent if no later daemon will use the directory */
+  readonly journal: IntentJournal | undefined;
   /** whether the directory is in the home */
   readonly isLocal: boolean;
   /** whether objects must survive a power failure */
@@ -50,17 +57,21 @@ export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' |
 export class S3 implements AsyncDisposable {
   readonly context: S3Context;
   readonly #options: S3Options;
+  readonly #store: RecordStore;
   readonly bucketKeys: BucketKeys;
   readonly #sweeper: Sweeper;
 
   constructor(options: S3Options) {
     const { directory, isBusy, kms, sealer, identities, simulated, requiresTls, step } = options;
-    const store = withDeadlines(options.store);
+    const { isLocal, isShared, flushes, journal } = options;
+    const store = withDeadlines(journal?.observe(options.store) ?? options.store);
     const requestSweep = (): void => this.sweep();
-    const { isLocal, flushes } = options;
-    const files = new ObjectFiles({ directory, isLocal, flushes, isBusy, requestSweep });
+    const place = { directory, isLocal, isShared, flushes };
+    const files = new ObjectFiles({ ...place, journal, isBusy, requestSweep });
+    const dropFiles: DropFiles = (names, commit) => files.drop(names, commit);
     const buckets = new BucketRecords(store);
     this.#options = options;
+    this.#store = store;
     this.bucketKeys = new BucketKeys(store, simulated);
     this.#sweeper = new Sweeper({
       sweep: (signal) => removeOrphans(store, files, signal),
@@ -69,8 +80,8 @@ export class S3 implements AsyncDisposable {
     });
     this.context = {
       buckets,
-      versions: new VersionRecords(store, buckets),
-      uploads: new UploadRecords(store, buckets),
+      versions: new VersionRecords(store, buckets, dropFiles),
+      uploads: new UploadRecords(store, buckets, dropFiles),
       files,
       dataKeys: new DataKeys({ kms, sealer, bucketKeys: this.bucketKeys }),
       identities,
@@ -120,20 +131,45 @@ export class S3 implements AsyncDisposable {
     this.#sweeper.request();
   }
 
+  /** Lists the files that this store knows nothing about, and that no sweep deletes. */
+  listUnknownFiles(): Promise<string[]> {
+    const signal = AbortSignal.timeout(LIMITS.work_timeout_ms);
+    return listUnknownFiles(this.#store, this.context.files, signal);
+  }
+
+  /**
+   * Runs the commit of a snapshot's restore, and has the files of newer objects deleted.
+   * @param images the entries that the commit replaces, and those that it brings back
+   */
+  async restoreFiles<T>(
+    images: { readonly present: Image; readonly earlier: Image },
+    commit: () => Promise<T>,
+  ): Promise<T> {
+    const { files } = this.context;
+    const { files: restored } = References.of(images.earlier.values()).resolve();
+    const { files: live, endedParts } = References.of(images.present.values()).resolve();
+    const listed = [...live, ...endedParts.map(({ file }) => file)];
+    const newer = [...new Set(listed.filter((file) => !restored.has(file)))];
+    const suspects = files.listSuspects();
+    const result = await files.drop(newer, commit);
+    for (const [file, intent] of suspects) if (restored.has(file)) await files.acquit(file, intent);
+    this.sweep();
+    return result;
+  }
+
   /**
    * Keeps the files that a snapshot refers to.
    * @param take reads the snapshot's entries; no file is deleted meanwhile
    * @returns what `take` returns, and the function that releases the files
    */
-  async retainFiles<
-    T extends { readonly image: ReadonlyMap<string, Pick<Entry, 'key' | 'value'>> },
-  >(take: () => Promise<T>): Promise<T & { readonly releaseFiles: () => void }> {
+  async retainFiles<T extends { readonly image: Image }>(
+    take: () => Promise<T>,
+  ): Promise<T & { readonly releaseFiles: () => void }> {
     let references: References | undefined;
     const releaseFiles = this.context.files.retain((id) => references?.hasContent(id) ?? true);
     try {
       const taken = await take();
-      references = new References();
-      for (const entry of taken.image.values()) references.add(entry);
+      references = References.of(taken.image.values());
       return { ...taken, releaseFiles };
     } catch (error) {
       releaseFiles();

@@ -3,6 +3,7 @@ import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/repair-actions.js';
 import { table } from '../../terminal/output.js';
 import { advise, type CheckOptions } from './check-advice.js';
+import { describeUnknownFiles } from './object-file-text.js';
 
 /** Each text follows a number of keys. */
 const PROBLEMS = [
@@ -55,6 +56,7 @@ export function formatCheck(check: ClusterCheck, options: CheckOptions): string 
       tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
     ),
     ...describeOwnerless(check),
+    ...describeUnknownFiles(check.unknownObjectFiles, options.cluster),
     ...(clean ? [`${checked} match the ledger.`] : advise(check, options)),
   ].join('\n');
 }

@@ -14,6 +14,7 @@ import { checked, each, integer } from '../../terminal/option-values.js';
 import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { formatCheck } from './check-text.js';
 import { printClusters } from './cluster-list.js';
+import { describeDiscardedFiles } from './object-file-text.js';
 
 export function define(program: Command): void {
   const cluster = program.add('cluster', 'the cluster as a whole');
@@ -45,7 +46,10 @@ export function define(program: Command): void {
       "destroy unknown keys: those that are on an HSM but not in Keyspan's database",
     )
     .argument('[key...]', 'the ids of unknown keys, as cluster check lists them')
-    .option('--all', 'destroy all unknown keys')
+    .option(
+      '--all',
+      'destroy all unknown keys, and the files of S3 objects that the database does not list',
+    )
     .addOption(clusterOption())
     .handle(discardUnknown);
   cluster
@@ -187,9 +191,9 @@ async function discardUnknown(
   return printResult(options, outcome, discardedText(outcome));
 }
 
-function discardedText({ discarded, unasked }: DiscardedCopies): string {
+function discardedText({ discarded, unasked, unknownObjectFiles }: DiscardedCopies): string {
   const lines = discarded.map(({ hsm, key }) => line`destroyed ${key} on ${hsm}`);
   if (lines.length === 0) lines.push('No active HSM has an unknown copy.');
   lines.push(...unasked.map((hsm) => line`skipped ${hsm}, which is not active`));
-  return lines.join('\n');
+  return [...lines, ...describeDiscardedFiles(unknownObjectFiles)].join('\n');
 }

@@ -44,7 +44,8 @@ async function adoptStore(options: ClusterOptions): Promise<number> {
 const NEWER_KEYS = [
   'Keys that are newer than this store stay on the HSMs, as unknown copies.',
   KEEP_UNKNOWN_KEYS,
-  '`keyspan cluster discard-unknown` would destroy the newer keys for good.',
+  'The files of newer S3 objects stay too.',
+  '`keyspan cluster discard-unknown` would destroy the newer keys for good, and those files.',
 ].join('\n');
 
 const OLDER_SETTINGS = [

@@ -138,7 +138,8 @@ export async function openKmsServices(
     findService,
     listClusterSteps: (id) => hsms.control.listSlowSteps((cluster) => cluster.id === id),
   });
-  const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters: hsms.clusters }));
+  const { clusters, isNewCopy } = hsms;
+  const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters, isNewCopy }));
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }
 

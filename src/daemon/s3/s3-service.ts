@@ -7,13 +7,19 @@ import type { Codec } from '../../aws/endpoint/codec.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { S3 } from '../../aws/s3/s3.js';
-import { isEphemeral } from '../../core/home-paths.js';
+import { INTENTS_FOLDER, isEphemeral } from '../../core/home-paths.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { UnknownObjectFiles } from '../../protocol/keyspan/repair-actions.js';
+import { currentRevision } from '../../store/revision.js';
 import type { DaemonContext } from '../context.js';
+import { DirectoryOwner } from './directory-owner.js';
 
 interface S3Parts {
   readonly kms: Kms;
   readonly callers: { readonly directory: Identities };
   readonly clusters: Clusters;
+  /** whether this is the first start of a copy of a home */
+  readonly isNewCopy: boolean;
 }
 
 /** S3 and its codec, whose code is loaded when it is first needed. */
@@ -22,6 +28,7 @@ export class S3Service implements AsyncDisposable {
   readonly #parts: S3Parts;
   /** named after the store, so that installations that share a directory keep apart */
   readonly #directory: string;
+  readonly #owner: DirectoryOwner;
   #s3: Promise<S3> | undefined;
   #codec: Promise<Codec> | undefined;
 
@@ -30,10 +37,17 @@ export class S3Service implements AsyncDisposable {
     this.#context = context;
     this.#parts = parts;
     this.#directory = join(config.s3Directory ?? config.home.objects, store.id);
+    this.#owner = new DirectoryOwner(store, config.home, this.#directory);
   }
 
   load(): Promise<S3> {
-    return (this.#s3 ??= this.#openS3());
+    this.#s3 ??= this.#openS3().catch((error: unknown) => {
+      // the store may be back for the next request
+      this.#s3 = undefined;
+      this.#codec = undefined;
+      throw error;
+    });
+    return this.#s3;
   }
 
   readonly loadCodec = (): Promise<Codec> => (this.#codec ??= this.#openCodec());
@@ -48,11 +62,41 @@ export class S3Service implements AsyncDisposable {
     );
   }
 
+  /** Counts the files that the store does not list, because it is an old one or a copy's. */
+  async countUnknownFiles(): Promise<UnknownObjectFiles | undefined> {
+    if (!existsSync(this.#directory)) return undefined;
+    const { length: count } = await (await this.load()).listUnknownFiles();
+    if (count === 0) return undefined;
+    return {
+      count,
+      directory: this.#directory,
+      ...(this.#owner.mayHaveOriginal && { isShared: true }),
+    };
+  }
+
+  /**
+   * Deletes those files, unless they may belong to the home of which this one is a copy.
+   * @returns the files that were found
+   * @throws KeyspanError KeyspanRefused if the store is an old copy
+   */
+  async discardUnknownFiles(): Promise<UnknownObjectFiles | undefined> {
+    const found = await this.countUnknownFiles();
+    if (!found || found.isShared) return found;
+    if (this.#parts.clusters.all.some(({ isStoreBehind }) => isStoreBehind)) {
+      const message = "The store is an old copy: it cannot tell which of S3's files are unknown.";
+      throw new KeyspanError('KeyspanRefused', message);
+    }
+    if (this.#owner.isShared) await this.#owner.claim();
+    const s3 = await this.load();
+    await s3.context.files.discard(await s3.listUnknownFiles());
+    return found;
+  }
+
   /** Nothing in S3 becomes due when the clock moves. */
   wake(): void {}
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await (await this.#s3)?.[Symbol.asyncDispose]();
+    await (await this.#s3?.catch(() => undefined))?.[Symbol.asyncDispose]();
     const { ephemeral, s3Directory } = this.#context.config;
     // deleting the home does not reach a directory outside it
     if (ephemeral && s3Directory) await rm(this.#directory, { recursive: true, force: true });
@@ -60,8 +104,23 @@ export class S3Service implements AsyncDisposable {
 
   async #openS3(): Promise<S3> {
     const { config, store, sealer, simulated, events, log, endpoints, faults } = this.#context;
-    const { kms, callers, clusters } = this.#parts;
-    const { S3 } = await import('../../aws/s3/s3.js');
+    const { kms, callers, clusters, isNewCopy } = this.#parts;
+    const [{ S3 }, { IntentJournal }] = await Promise.all([
+      import('../../aws/s3/s3.js'),
+      import('../../aws/s3/files/intents.js'),
+    ]);
+    const { home, ephemeral } = config;
+    const intents = store.isShared ? join(home.objects, INTENTS_FOLDER) : home.intents;
+    const journal = ephemeral ? undefined : new IntentJournal(intents, store);
+    if (!ephemeral) {
+      // objects must stay readable on a full disk
+      await this.#owner.settle({ isNewCopy }).catch((err: unknown) => {
+        log.warn({ err }, "could not record the owner of S3's directory");
+      });
+    }
+    // a shared store was opened before the last leader wrote its intents
+    const openedAt = store.isShared ? await currentRevision(store) : store.openedAt;
+    const left = await journal?.takeOver(openedAt);
     const s3 = new S3({
       store,
       sealer,
@@ -72,6 +131,8 @@ export class S3Service implements AsyncDisposable {
       explainKms: (question, caller) => kms.explain(question, caller),
       identities: callers.directory,
       directory: this.#directory,
+      isShared: () => this.#owner.isShared,
+      journal,
       isLocal: config.s3Directory === undefined,
       flushes: !isEphemeral(config.home),
       region: config.region,
@@ -83,6 +144,7 @@ export class S3Service implements AsyncDisposable {
       events,
       log,
     });
+    if (left) await s3.context.files.suspect(left.files, left.intent);
     // a record must see the calls to KMS, although earlier requests have cached their results
     events.onRecordStart.push(() => s3.bucketKeys.forgetAll());
     return s3;

@@ -47,7 +47,7 @@ export interface InstallationSnapshotsOptions {
   readonly sealer: Sealer;
   readonly clusters: () => readonly RunningCluster[];
   readonly kms: KmsMemory;
-  readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'sweep'>> };
+  readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'restoreFiles'>> };
   readonly events: Pick<Events, 'operatorEvent'>;
   readonly guard: RestoreGuard;
 }
@@ -230,8 +230,6 @@ export class InstallationSnapshots implements AsyncDisposable {
       const materials = listStoreMaterials(image, now);
       const movedKeys = findMovedKeys(materials, clusters);
       await this.#takeBack(snapshot, { serving, movedKeys, connected: clustersOfKeyStores(now) });
-      // the files of newer objects
-      (await this.#options.s3.load()).sweep();
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
       const lost = listKeysWithoutMaterial(materials, this.#options.clusters());
       return {
@@ -263,7 +261,8 @@ export class InstallationSnapshots implements AsyncDisposable {
       }
       const { store, kms } = this.#options;
       const read = (): Promise<StateImage> => this.#readForRestore(snapshot);
-      const records = { store, earlier, keys, read, clusters: saved.map(({ id }) => id) };
+      const s3 = await this.#options.s3.load();
+      const records = { store, s3, earlier, keys, read, clusters: saved.map(({ id }) => id) };
       // copying keys takes time, and user changes are blocked during the commit
       let { present } = await findChanges(records);
       /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */

@@ -1,3 +1,4 @@
+import type { S3 } from '../../aws/s3/s3.js';
 import type { KeyRestore } from '../../cluster/control-plane/key-restore.js';
 import { keepRewound } from './clock-record.js';
 import { liveKeysIn } from './saved-cluster.js';
@@ -18,6 +19,7 @@ import type { Store } from '../../store/store.js';
 
 interface RecordsToRestore {
   readonly store: Pick<Store, 'commit'>;
+  readonly s3: Pick<S3, 'restoreFiles'>;
   /** reads the current entries */
   readonly read: () => Promise<StateImage>;
   readonly earlier: StateImage;
@@ -49,7 +51,7 @@ export async function restoreRecords(
 ): Promise<StateImage> {
   for (let attempt = 0; attempt < LIMITS.restore_attempts_max; attempt += 1) {
     const changes = await findChanges(what);
-    if (await commit(what.store, changes, others)) return changes.present;
+    if (await commit(what, changes, others)) return changes.present;
     await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
   }
   const message =
@@ -87,8 +89,8 @@ async function findNetworkChanges(earlier: StateImage, present: StateImage): Pro
 
 /** @returns false if something changed in the meantime */
 async function commit(
-  store: RecordsToRestore['store'],
-  { entries, networks, keys }: Changes,
+  { store, s3, earlier }: RecordsToRestore,
+  { present, entries, networks, keys }: Changes,
   others: readonly CommitPart[],
 ): Promise<boolean> {
   try {
@@ -96,7 +98,8 @@ async function commit(
     // too many to be the arguments of joinParts
     const parts = [...others, ...keyParts, ...networks, ...entries.map(revertPart)];
     const compares = parts.flatMap((part) => part.compares);
-    await store.commit({ compares, writes: parts.flatMap((part) => part.writes), isBulk: true });
+    const whole = { compares, writes: parts.flatMap((part) => part.writes), isBulk: true };
+    await s3.restoreFiles({ present, earlier }, () => store.commit(whole));
   } catch (error) {
     const isConflict =
       isKeyspanError(error, 'StoreConflict') || isKeyspanError(error, 'VaultKeyMissing');

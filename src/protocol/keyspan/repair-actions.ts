@@ -94,7 +94,17 @@ export interface Recovery {
   readonly plan?: RecoveryPlan;
 }
 
+/** Files of S3 objects that the database does not list. */
+export interface UnknownObjectFiles {
+  readonly count: number;
+  readonly directory: string;
+  /** set if this home is a copy whose original may still use the directory; the files then stay */
+  readonly isShared?: true;
+}
+
 export interface ClusterCheck {
+  /** they do not affect `clean` */
+  readonly unknownObjectFiles?: UnknownObjectFiles;
   /** whether the HSMs that responded need no repair */
   readonly clean: boolean;
   readonly live: number;
@@ -120,6 +130,7 @@ export interface DiscardedCopies {
   readonly discarded: readonly { readonly hsm: string; readonly key: string }[];
   /** HSMs that are not in service and may still have copies */
   readonly unasked: readonly string[];
+  readonly unknownObjectFiles?: UnknownObjectFiles;
 }
 
 /** a cluster's id; if absent, the default cluster */

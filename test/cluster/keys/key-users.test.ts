@@ -147,7 +147,12 @@ describe('a snapshot', () => {
       store: scene.fixture.store,
       clusters: () => [scene.cluster],
       kms: { write: nothing, forget: nothing, settle: nothing },
-      s3: { load: async () => ({ retainFiles, sweep: nothing }) },
+      s3: {
+        load: async () => ({
+          retainFiles,
+          restoreFiles: (_: object, commit: () => unknown) => commit(),
+        }),
+      },
       events: { operatorEvent: nothing },
       guard: { noteChange: nothing, requireRestorable: nothing },
     } as unknown as InstallationSnapshotsOptions);

@@ -13,7 +13,12 @@ const retainFiles = async (copy: () => Promise<object>) => ({
 });
 const ABSENT_SERVICES = {
   kms: { write: nothing, forget: nothing, settle: nothing },
-  s3: { load: async () => ({ retainFiles, sweep: nothing }) },
+  s3: {
+    load: async () => ({
+      retainFiles,
+      restoreFiles: (_: object, commit: () => unknown) => commit(),
+    }),
+  },
   events: { operatorEvent: nothing },
   guard: { noteChange: nothing, requireRestorable: nothing },
 };

@@ -52,10 +52,18 @@ export interface WrittenFile {
  */
 export async function storeData<T>(
   s3: S3Context,
+  newFile: NewFile,
+  commit: (written: WrittenFile) => Promise<T>,
+): Promise<T> {
+  using _held = s3.files.hold(newFile.file);
+  return await s3.files.add(newFile.file, () => writeAndCommit(s3, newFile, commit));
+}
+
+async function writeAndCommit<T>(
+  s3: S3Context,
   { file, dataKey, encryption, source, algorithms }: NewFile,
   commit: (written: WrittenFile) => Promise<T>,
 ): Promise<T> {
-  using _held = s3.files.hold(file);
   // with SSE-KMS and SSE-C, the ETag must not reveal anything about the data
   const isEtagMd5 = encryption.type === 'SSE-S3';
   const needed = [...algorithms, ...(source.stated?.needed ?? [])];

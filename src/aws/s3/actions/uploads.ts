@@ -136,9 +136,7 @@ export async function abortAllUploads(s3: S3Context, { name }: Bucket): Promise<
 export async function removeParts(s3: S3Context, upload: Upload, kept?: Manifest): Promise<void> {
   try {
     await s3.step('upload.ended');
-    const needed = new Set(kept?.segments.map(({ file }) => file));
-    const files = await s3.uploads.removeParts(upload);
-    await s3.files.discard(files.filter((file) => !needed.has(file)));
+    await s3.files.discard(await s3.uploads.removeParts(upload, kept));
   } catch {
     s3.files.sweepSoon();
   }

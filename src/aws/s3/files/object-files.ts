@@ -2,7 +2,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { mkdir, open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { KeyspanError } from '../../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { flushPath } from '../../../core/files/flush.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CHUNK_BYTES } from '../../../core/streams/chunked-gcm.js';
@@ -16,6 +16,7 @@ import type { SecretKey } from '../encryption/secret-key.js';
 import type { ByteRange } from '../formats/ranges.js';
 import { FILE_NAME, getContentId, type Segment } from '../records/manifest.js';
 import { readEncrypted, writeEncrypted, type ReadHandle } from './file-format.js';
+import { Intent, type IntentJournal } from './intents.js';
 
 export interface ObjectFilesOptions {
   readonly directory: string;
@@ -25,7 +26,11 @@ export interface ObjectFilesOptions {
   readonly flushes?: boolean | undefined;
   /** whether other services have requests in progress */
   readonly isBusy: () => boolean;
-  /** called when a file may have been left behind */
+  /** absent if no later daemon will use the directory */
+  readonly journal?: Pick<IntentJournal, 'record'> | undefined;
+  /** whether this home is a copy that shares the directory with its original */
+  readonly isShared?: () => boolean;
+  /** called when a suspect's fate can be decided */
   readonly requestSweep: () => void;
 }
 
@@ -48,8 +53,9 @@ function openBlocking(path: string): ReadHandle {
 }
 
 /**
- * The directory of object data. Files have random names and never change. A file is deleted when no
- * record, request or snapshot needs it (src/aws/s3/DESIGN.md, "Files").
+ * The directory of object data. Files have random names and never change. A file is deleted when a
+ * change has left it without a record, and no request or snapshot needs it (src/aws/s3/DESIGN.md,
+ * "Files").
  */
 export class ObjectFiles {
   readonly #options: ObjectFilesOptions;
@@ -57,6 +63,10 @@ export class ObjectFiles {
   readonly #held = new Map<string, { count: number; readonly unused: string[] }>();
   /** for each snapshot, whether it needs the files of a content id */
   readonly #snapshots = new Set<(id: string) => boolean>();
+  /** the files that a change has left without a record, or may have, until that is settled */
+  readonly #suspects = new Map<string, Intent>();
+  /** in a shared directory: the files that this daemon has written, which no other home knows */
+  readonly #written = new Set<string>();
   /** present while the directory is being created */
   #creatingDirectory: Promise<void> | undefined;
 
@@ -99,6 +109,58 @@ export class ObjectFiles {
     return this.#held.has(name) || this.#isRetained(getContentId(name));
   }
 
+  /**
+   * Runs a change that writes a new file and commits its record. If that fails, a sweep finds out
+   * whether the record exists. The caller holds the file meanwhile.
+   */
+  async add<T>(name: string, change: () => Promise<T>): Promise<T> {
+    const intent = await this.#recordIntent([name]);
+    if (this.#options.isShared?.()) this.#written.add(name);
+    await this.suspect([name], intent);
+    const result = await change();
+    await this.acquit(name, intent);
+    return result;
+  }
+
+  /** Runs a commit that removes the records of these files. Pass them to `discard` afterwards. */
+  async drop<T>(names: readonly string[], commit: () => Promise<T>): Promise<T> {
+    const intent = await this.#recordIntent(names);
+    try {
+      const result = await commit();
+      await this.suspect(names, intent);
+      return result;
+    } catch (error) {
+      if (isKeyspanError(error, 'StoreConflict')) {
+        await intent.settle(names);
+      } else {
+        // the commit may have happened
+        await this.suspect(names, intent);
+        this.sweepSoon();
+      }
+      throw error;
+    }
+  }
+
+  /** Leaves these files to `discard`, or else to a sweep. */
+  async suspect(names: readonly string[], intent: Intent): Promise<void> {
+    const replaced = names.map((name) => {
+      const earlier = this.#suspects.get(name);
+      this.#suspects.set(name, intent);
+      return earlier?.settle([name]);
+    });
+    await Promise.all(replaced);
+  }
+
+  listSuspects(): ReadonlyMap<string, Intent> {
+    return new Map(this.#suspects);
+  }
+
+  /** Notes that a suspect has a record, unless another change has suspected it since. */
+  async acquit(name: string, intent: Intent): Promise<void> {
+    if (this.#suspects.get(name) === intent) this.#suspects.delete(name);
+    await intent.settle([name]);
+  }
+
   /** Deletes files that no record refers to, at once or when their last request ends. */
   async discard(names: readonly string[]): Promise<void> {
     const idle: string[] = [];
@@ -109,7 +171,7 @@ export class ObjectFiles {
     await this.#delete(idle);
   }
 
-  /** Has the directory searched for files whose fate a failed request could not decide. */
+  /** Has a sweep judge the files whose fate a failed request could not decide. */
   sweepSoon(): void {
     this.#options.requestSweep();
   }
@@ -209,9 +271,21 @@ export class ObjectFiles {
   async #delete(names: readonly string[]): Promise<void> {
     for (const name of names) {
       if (this.#options.isLocal ? !isHomeInPlace() : isHomeLost()) return;
-      await unlink(this.locate(name)).catch((error: unknown) => {
-        if (!isAbsent(error)) this.#options.requestSweep();
-      });
+      try {
+        if (this.#written.has(name) || !this.#options.isShared?.()) await unlink(this.locate(name));
+      } catch (error) {
+        if (!isAbsent(error)) {
+          this.#options.requestSweep();
+          continue;
+        }
+      }
+      this.#written.delete(name);
+      const intent = this.#suspects.get(name);
+      if (intent) await this.acquit(name, intent);
     }
+  }
+
+  async #recordIntent(names: readonly string[]): Promise<Intent> {
+    return (await this.#options.journal?.record(names)) ?? new Intent(names);
   }
 }

@@ -17,6 +17,12 @@ export class References {
   /** each part's key in the store, and its file */
   readonly #parts: { readonly key: string; readonly file: string }[] = [];
 
+  static of(entries: Iterable<Pick<Entry, 'key' | 'value'>>): References {
+    const references = new References();
+    for (const entry of entries) references.add(entry);
+    return references;
+  }
+
   /** Ignores entries that refer to nothing. */
   add({ key, value }: Pick<Entry, 'key' | 'value'>): void {
     if (key.startsWith(KEYSPACE.allS3Versions)) {
@@ -47,9 +53,8 @@ export class References {
 }
 
 /**
- * Deletes the files that no record refers to, and the parts of uploads that have ended. A killed
- * daemon leaves both behind. Requests may go on meanwhile, but only in this daemon: it knows
- * nothing of the files that another daemon is writing.
+ * Deletes the suspects that no record refers to, and the parts of uploads that have ended. A killed
+ * daemon leaves both behind. Requests may go on meanwhile.
  * @returns the number of deleted files
  */
 export async function removeOrphans(
@@ -59,13 +64,35 @@ export async function removeOrphans(
 ): Promise<number> {
   const isIdle = (file: string): boolean => !files.isInUse(file);
   // a file that no request holds now is either in a record already, or never will be
-  const candidates = (await files.list()).filter(isIdle);
+  const suspects = [...files.listSuspects()].filter(([file]) => isIdle(file));
   const { files: needed, endedParts } = (await findReferences(store, signal)).resolve();
-  const keys = endedParts.filter(({ file }) => isIdle(file)).map(({ key }) => key);
-  const orphans = candidates.filter((file) => !needed.has(file));
+  for (const [file, intent] of suspects) if (needed.has(file)) await files.acquit(file, intent);
+
+  const ended = endedParts.filter(({ file }) => isIdle(file));
+  const keys = ended.map(({ key }) => key);
+  const parts = ended.map(({ file }) => file).filter((file) => !needed.has(file));
+  await files.drop(parts, () => removeAll(store, keys));
+  const unlisted = suspects.map(([file]) => file).filter((file) => !needed.has(file));
+  const orphans = [...new Set([...unlisted, ...parts])];
   await files.discard(orphans);
-  await removeAll(store, keys);
   return orphans.length;
+}
+
+/** Lists the files that this store knows nothing about. A newer store or a copy may need them. */
+export async function listUnknownFiles(
+  store: RecordStore,
+  files: ObjectFiles,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const idle = (await files.list()).filter((file) => !files.isInUse(file));
+  const { files: needed, endedParts } = (await findReferences(store, signal)).resolve();
+  const parts = new Set(endedParts.map(({ file }) => file));
+  const suspects = files.listSuspects();
+  const unlisted = idle.filter((file) => ![needed, parts, suspects].some((set) => set.has(file)));
+  if (unlisted.length === 0) return [];
+  // requests may have deleted some in the meantime
+  const present = new Set(await files.list());
+  return unlisted.filter((file) => present.has(file));
 }
 
 /**

@@ -48,3 +48,9 @@ export const unchanged = (key: string, read?: { readonly modRevision: number }):
 export async function removeAll(store: RecordStore, keys: readonly string[]): Promise<void> {
   for (const part of divideWrites(keys.map(remove))) await store.commit(part);
 }
+
+/** Runs a commit that leaves these files without a record. */
+export type DropFiles = <T>(files: readonly string[], commit: () => Promise<T>) => Promise<T>;
+
+/** For records that have no files. */
+export const commitOnly: DropFiles = (_files, commit) => commit();

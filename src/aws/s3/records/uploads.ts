@@ -9,7 +9,15 @@ import { s3Error } from '../errors.js';
 import { useBucket, type BucketRecords } from './buckets.js';
 import { entryKey, listPage, type ListQuery, type Page } from './listing.js';
 import { putManifest, type Manifest } from './manifest.js';
-import { put, remove, removeAll, unchanged, type RecordStore } from './record-store.js';
+import {
+  commitOnly,
+  put,
+  remove,
+  removeAll,
+  unchanged,
+  type DropFiles,
+  type RecordStore,
+} from './record-store.js';
 import {
   partSchema,
   UPLOAD_VERSION,
@@ -45,11 +53,13 @@ const uploadPath = ({ bucket, key }: Target, id: string): string =>
 export class UploadRecords {
   readonly #store: RecordStore;
   readonly #buckets: BucketRecords;
+  readonly #dropFiles: DropFiles;
   readonly #turns = new KeyedQueue();
 
-  constructor(store: RecordStore, buckets: BucketRecords) {
+  constructor(store: RecordStore, buckets: BucketRecords, dropFiles = commitOnly) {
     this.#store = store;
     this.#buckets = buckets;
+    this.#dropFiles = dropFiles;
   }
 
   /** @returns the upload's id */
@@ -91,11 +101,11 @@ export class UploadRecords {
       const replaced = await this.#store.get(key);
       // rewriting the upload fails a completion that has read the replaced part
       const touch = { op: 'put', key: entry.key, value: entry.value } as const;
-      await this.#store.commit({
-        compares: [unchanged(entry.key, entry), unchanged(key, replaced)],
-        writes: [put(key, record), ...(replaced ? [touch] : [])],
-      });
-      return replaced ? [decodeValue(replaced.value, partSchema).file] : [];
+      const compares = [unchanged(entry.key, entry), unchanged(key, replaced)];
+      const writes = [put(key, record), ...(replaced ? [touch] : [])];
+      const unused = replaced ? [decodeValue(replaced.value, partSchema).file] : [];
+      await this.#dropFiles(unused, () => this.#store.commit({ compares, writes }));
+      return unused;
     });
   }
 
@@ -125,14 +135,17 @@ export class UploadRecords {
 
   /**
    * Deletes the parts' records of an upload that has ended. There may be too many for one commit.
-   * @returns their files
+   * @param kept the parts that have become an object
+   * @returns the files of the other parts
    */
-  async removeParts(upload: Upload): Promise<string[]> {
+  async removeParts(upload: Upload, kept?: Manifest): Promise<string[]> {
     const parts: Part[] = [];
     for await (const part of this.parts(upload)) parts.push(part);
     const keys = parts.map(({ number }) => KEYSPACE.s3Part(upload.id, number));
-    await removeAll(this.#store, keys);
-    return parts.map(({ file }) => file);
+    const needed = new Set(kept?.segments.map(({ file }) => file));
+    const unused = parts.map(({ file }) => file).filter((file) => !needed.has(file));
+    await this.#dropFiles(unused, () => removeAll(this.#store, keys));
+    return unused;
   }
 
   #change<T>({ id, path }: Upload, change: (entry: Entry) => Promise<T>): Promise<T> {

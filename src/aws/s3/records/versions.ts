@@ -7,7 +7,15 @@ import type { WriteCondition } from '../formats/preconditions.js';
 import { useBucket, type Bucket, type BucketRecords } from './buckets.js';
 import { listPage, type ListQuery, type ListSource, type Page } from './listing.js';
 import { findManifest, type Manifest } from './manifest.js';
-import { decodeOnce, put, remove, unchanged, type RecordStore } from './record-store.js';
+import {
+  commitOnly,
+  decodeOnce,
+  put,
+  remove,
+  unchanged,
+  type DropFiles,
+  type RecordStore,
+} from './record-store.js';
 import { versionSchema, type Content, type Version } from './schemas.js';
 import {
   addNullVersion,
@@ -70,11 +78,13 @@ const readListed = (entry: Entry, { key, suffix }: { key: string; suffix: string
 export class VersionRecords {
   readonly #store: RecordStore;
   readonly #buckets: BucketRecords;
+  readonly #dropFiles: DropFiles;
   readonly #turns = new KeyedQueue();
 
-  constructor(store: RecordStore, buckets: BucketRecords) {
+  constructor(store: RecordStore, buckets: BucketRecords, dropFiles = commitOnly) {
     this.#store = store;
     this.#buckets = buckets;
+    this.#dropFiles = dropFiles;
   }
 
   /** @param id absent for the latest version */
@@ -199,7 +209,8 @@ export class VersionRecords {
       const older = read.flatMap((one) => (one && one !== latest ? unchanged(one.path, one) : []));
       const own = { compares: [unchanged(path, latest), ...older], writes };
       const { part, unused } = await this.#drop(dropped?.content);
-      await this.#store.commit(joinParts(useBucket(bucket), own, part, other));
+      const whole = joinParts(useBucket(bucket), own, part, other);
+      await this.#dropFiles(unused, () => this.#store.commit(whole));
       return { version: subject, unused };
     };
     return this.#turns.run(path, () => this.#buckets.retrying(target.bucket, attempt));

@@ -1,0 +1,31 @@
+// What `cluster check` and `cluster discard-unknown` say about files of unknown S3 objects.
+import { line } from '../../core/text/printable-text.js';
+import { formatOptions, sh } from '../../core/text/shell-words.js';
+import type { UnknownObjectFiles } from '../../protocol/keyspan/repair-actions.js';
+import { addHome } from '../../terminal/advised-home.js';
+
+const SHARED =
+  'They stay, because they may belong to the home from which this one was copied. To separate ' +
+  'the two, stop this one, copy that folder, and point s3Directory at the copy.';
+
+const countFiles = ({ count, directory }: UnknownObjectFiles): string =>
+  line`${count} unknown S3 ${count === 1 ? 'file' : 'files'} in ${directory}`;
+
+export function describeUnknownFiles(
+  files: UnknownObjectFiles | undefined,
+  cluster: string | undefined,
+): string[] {
+  if (!files) return [];
+  const option = formatOptions({ cluster });
+  const advice =
+    'A newer database, or a copy of this home, may need them. To delete them and all ' +
+    `unknown keys for good: ${addHome(sh`keyspan cluster discard-unknown --all` + option)}`;
+  return [countFiles(files), files.isShared ? SHARED : advice];
+}
+
+export function describeDiscardedFiles(files: UnknownObjectFiles | undefined): string[] {
+  if (!files) return [];
+  return files.isShared
+    ? [`skipped ${countFiles(files)}`, SHARED]
+    : [`deleted ${countFiles(files)}`];
+}

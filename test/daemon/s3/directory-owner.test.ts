@@ -1,0 +1,56 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { newHome } from '../../../src/core/home-paths.js';
+import { DirectoryOwner } from '../../../src/daemon/s3/directory-owner.js';
+import { MemoryStore } from '../../../src/store/memory.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+function prepare() {
+  const folder = temporaryDirectory();
+  const shell = (script: string) => execFileSync('sh', ['-ec', script], { cwd: folder });
+  shell('mkdir -p home/secrets home/inside/id outside/id; ln -s "$PWD/outside" home/link');
+  const store = new MemoryStore();
+  const start = async (home: string, directory: string, isNewCopy = false) => {
+    const owner = new DirectoryOwner(store, newHome(join(folder, home)), join(folder, directory));
+    await owner.settle({ isNewCopy });
+    return owner;
+  };
+  return { shell, start };
+}
+
+const describeOwner = ({ isShared, mayHaveOriginal }: DirectoryOwner): string =>
+  mayHaveOriginal ? 'a guest' : isShared ? 'a guest that may claim it' : 'its owner';
+
+test.each([
+  ['true', 'outside/id', 'home', 'outside/id', 'its owner'],
+  ['mv home moved', 'outside/id', 'moved', 'outside/id', 'its owner'],
+  ['ln -s home alias', 'outside/id', 'alias', 'outside/id', 'its owner'],
+  ['cp -a home copy', 'outside/id', 'copy', 'outside/id', 'a guest'],
+  ['cp -a home copy', 'home/link/id', 'copy', 'copy/link/id', 'a guest'],
+  ['cp -a home copy', 'home/objects/id', 'copy', 'copy/objects/id', 'its owner'],
+  ['cp -a home copy', 'home/inside/id', 'copy', 'copy/inside/id', 'its owner'],
+  ['cp -a home copy', 'home/inside/id', 'copy', 'home/inside/id', 'a guest'],
+  ['cp -a home copy; cp -a outside own', 'outside/id', 'copy', 'own/id', 'its owner'],
+  ['mv home old; cp -a old home', 'outside/id', 'home', 'outside/id', 'a guest that may claim it'],
+])('after %s and a start with %s, %s with %s is %s', async (script, first, home, next, role) => {
+  const { shell, start } = prepare();
+  await start('home', first);
+  shell(script);
+  expect(describeOwner(await start(home, next))).toBe(role);
+  expect(describeOwner(await start(home, next))).toBe(role);
+});
+
+test('a copy of an older home stays a guest after its first start', async () => {
+  const { start } = prepare();
+  expect(describeOwner(await start('home', 'outside/id', true))).toBe('a guest');
+  expect(describeOwner(await start('home', 'outside/id'))).toBe('a guest');
+});
+
+test('a restored home keeps the directory that it has claimed', async () => {
+  const { shell, start } = prepare();
+  await start('home', 'outside/id');
+  shell('mv home old; cp -a old home');
+  await (await start('home', 'outside/id')).claim();
+  expect(describeOwner(await start('home', 'outside/id'))).toBe('its owner');
+});
