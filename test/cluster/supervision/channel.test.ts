@@ -6,6 +6,7 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { newBootId, newClusterId, newHsmId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { Channel } from '../../../src/cluster/supervision/channel.js';
+import { RegularChecks } from '../../../src/cluster/supervision/regular-checks.js';
 import { FrameReader } from '../../../src/protocol/hsm/frame-codec.js';
 import { WAKE_UP } from '../../../src/protocol/hsm/frames.js';
 import { FRAME_VERSION, RECORD_VERSION } from '../../../src/protocol/hsm/handshake.js';
@@ -89,6 +90,14 @@ const ask = (channel: Channel, ms = 30_000): Promise<unknown> =>
 const { channel_inflight_max } = LIMITS;
 beforeEach(() => void Object.assign(LIMITS, { channel_inflight_max: 10 }));
 afterEach(() => void Object.assign(LIMITS, { channel_inflight_max }));
+
+test('a request that waits ends the rest of the checks of HSM processes', async () => {
+  const resume = vi.spyOn(RegularChecks, 'resume');
+  onTestFinished(() => resume.mockRestore());
+  const channel = await connect((await newFakeHsm()).path);
+  ask(channel).catch(() => undefined);
+  await expect.poll(() => resume.mock.calls.length, { timeout: 30_000 }).toBeGreaterThan(0);
+});
 
 describe('connecting', () => {
   test('a leader announces its term, and sends nothing once it may have been deposed', async () => {

@@ -3,9 +3,10 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { packageFile } from '../../../src/core/package-file.js';
+import { HeartbeatMonitor } from '../../../src/cluster/supervision/heartbeat-monitor.js';
 import { dismiss, takeProcess, warm } from '../../../src/cluster/supervision/process-pool.js';
 import { startTime } from '../../../src/core/processes/process-identity.js';
 import { killLeftover } from '../../../src/cluster/supervision/process.js';
@@ -54,6 +55,19 @@ describe('an HSM process', () => {
     hsm.process?.signal('SIGCONT');
     await expect.poll(() => hsm.happened, POLLING).toEqual(['silent', 'heard']);
     expect(getPid(hsm)).toBe(pid);
+  });
+
+  test('is not checked while it is idle, but again as soon as it is stopped', async () => {
+    const hsm = await host.newHsm().start();
+    hsm.process?.watchHeartbeat();
+    const rest = vi.spyOn(HeartbeatMonitor.prototype, 'rest');
+    onTestFinished(() => rest.mockRestore());
+    await expect.poll(() => rest.mock.calls.length, POLLING).toBeGreaterThan(0);
+    const signalled = once(process, 'SIGCHLD');
+    process.kill(getPid(hsm), 'SIGSTOP');
+    await signalled;
+    // during a rest, this is 0
+    expect(hsm.process?.silentMs).toBeGreaterThan(0);
   });
 
   test('is killed if it is stopped and does not exit by the deadline', async () => {
