@@ -6,6 +6,7 @@ import { monotonic } from '../../core/clock.js';
 import { pause, type Deadline, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { MemoryKillWatch } from '../../core/processes/memory-kills.js';
 import { isRunning } from '../../core/processes/process-identity.js';
 import { HSM_PID_FILE } from '../../core/home-paths.js';
 import { accept } from '../../protocol/schema.js';
@@ -69,6 +70,8 @@ export class HsmProcess {
   readonly #environment: Environment;
   readonly #exit: Promise<void>;
   readonly #checks: RegularChecks;
+  readonly #memoryKills = new MemoryKillWatch();
+  #wasKilledByDaemon = false;
   #launch: Launch;
   /** replaced whenever the main thread's event loop has run */
   #progressWatch = this.#watchProgress();
@@ -104,7 +107,9 @@ export class HsmProcess {
     }
     this.#exit = new Promise((resolve) => this.#child.once('exit', () => resolve()));
     this.#child.once('error', ({ message }) => this.#ended(message));
-    this.#child.once('exit', (code, signal) => this.#ended(describeExit(code, signal)));
+    this.#child.once('exit', (code, signal) => {
+      this.#ended(this.wasKilledForMemory ? KILLED_FOR_MEMORY : describeExit(code, signal));
+    });
     this.#listen();
     this.#child.stdin?.on('error', () => undefined);
     this.#send(launch);
@@ -142,7 +147,9 @@ export class HsmProcess {
   }
 
   signal(name: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT'): void {
-    if (this.pid !== undefined) this.#child.kill(name);
+    if (this.pid === undefined) return;
+    if (name === 'SIGKILL') this.#wasKilledByDaemon = true;
+    this.#child.kill(name);
   }
 
   /**
@@ -232,6 +239,12 @@ export class HsmProcess {
     return signalCode === null ? exitCode !== null && exitCode > 1 : CRASHES.has(signalCode);
   }
 
+  /** Whether it got a SIGKILL that the daemon did not send, while its cgroup lacked memory. */
+  get wasKilledForMemory(): boolean {
+    if (this.#child.signalCode !== 'SIGKILL' || this.#wasKilledByDaemon) return false;
+    return this.#memoryKills.hasKilled;
+  }
+
   #ended(how?: string): void {
     running.delete(this);
     this.#checks.end();
@@ -262,6 +275,7 @@ export class HsmProcess {
   }
 
   #beat(marks: Buffer): void {
+    this.#memoryKills.noteAlive(monotonic());
     const mark = String.fromCharCode(marks.at(-1) ?? 0);
     if (mark === STAGE_MARK) return this.#noteProgress();
     const beat = BEATS[mark] ?? 'turned';
@@ -282,6 +296,9 @@ export class HsmProcess {
     return this.#heartbeats.mayRest;
   }
 }
+
+const KILLED_FOR_MEMORY =
+  'the kernel killed its process for lack of memory; raise the memory limit, or use fewer HSMs';
 
 /** Describes an unexpected exit. */
 function describeExit(code: number | null, signal: string | null): string | undefined {

@@ -320,6 +320,8 @@ export class Supervisor {
   /** @param how describes the exit; ignored if the process already reported a reason */
   #exited(how?: string): void {
     if (this.#process?.hasCrashed) this.#crashes += 1;
+    // an HSM that was in service restarts at once, and then only the log has the reason
+    if (this.#process?.wasKilledForMemory) this.#log.warn(`the HSM has exited: ${how}`);
     if (how !== undefined && this.#explained !== this.#starts) this.#setReason(how);
     this.#dispatch({ type: 'exited' });
   }

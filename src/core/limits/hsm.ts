@@ -110,6 +110,8 @@ export const HSM_LIMITS = {
    * else this often
    */
   hsm_recheck_ms: 100,
+  /** how often the daemon reads its cgroup's count of kills for lack of memory, for each HSM */
+  memory_kills_sample_ms: 5_000,
   hsm_busy_max_ms: 15_000,
   /** how often the daemon looks for progress in an HSM that sends no heartbeats */
   hsm_progress_sample_ms: 1_000,
