@@ -11,6 +11,8 @@ import { packageFile } from '../core/package-file.js';
 import { isErrorCode, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
 import { isPermanent } from '../home/home-contents.js';
+import { MEMORY_KILL } from '../home/killed-daemon.js';
+import { hasKilledSince, readMemoryKills } from '../core/processes/memory-kills.js';
 import { LIMITS } from '../core/limits.js';
 import { ownNode } from '../core/packaging/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';
@@ -148,13 +150,15 @@ export function daemonArgs(home: Home, options: DaemonOptions): string[] {
 /** Waits until the daemon reports its status, or exits without doing so. */
 async function readReady(child: ChildProcess): Promise<StatusDocument> {
   const pipe = child.stdio[READY_FD] as Readable;
+  const memoryKills = readMemoryKills();
   try {
     const line = await new Promise<string>((resolve, reject) => {
       createInterface({ input: pipe }).once('line', resolve);
       child.once('error', reject);
       child.once('exit', (code, signal) => {
         const how = signal ?? `exit code ${code}`;
-        const message = `the daemon exited before it was ready (${how})`;
+        const cause = signal === 'SIGKILL' && hasKilledSince(memoryKills) ? `. ${MEMORY_KILL}` : '';
+        const message = `the daemon exited before it was ready (${how})${cause}`;
         // a line written before the exit may still be unread
         setImmediate(() => setImmediate(() => reject(new KeyspanError('KeyspanConfig', message))));
       });

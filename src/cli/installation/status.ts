@@ -1,5 +1,6 @@
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
+import { explainKilledDaemon } from '../../home/killed-daemon.js';
 import { line } from '../../core/text/printable-text.js';
 import { findService, suggestStart } from '../../home/service.js';
 import { sh } from '../../core/text/shell-words.js';
@@ -11,7 +12,7 @@ import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { refreshHealth } from '../../installation/proxy-health.js';
 import { statusText } from '../status-text.js';
-import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
+import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
 import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
 import { addHome } from '../../terminal/advised-home.js';
@@ -53,6 +54,8 @@ async function status(options: SharedOptions): Promise<number> {
   if (!last) {
     if (options.json) printJson({ state: 'STOPPED' });
     else print(describeStopped(home));
+    const cause = explainKilledDaemon(home);
+    if (cause) note(cause);
     return EXIT.notRunning;
   }
   const found = await addWarnings(home, await refreshHealth(home, noticeDeletion(home, last)));

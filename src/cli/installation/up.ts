@@ -6,6 +6,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
+import { explainKilledDaemon } from '../../home/killed-daemon.js';
 import { findOwnService } from '../../home/service.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
@@ -281,6 +282,8 @@ async function start(
   release();
   await following;
   if (child.signalCode) note(`Keyspan's daemon was killed by ${child.signalCode}.`);
+  const cause = child.signalCode === 'SIGKILL' && explainKilledDaemon(home);
+  if (cause) note(cause);
   return code;
 }
 

@@ -27,6 +27,7 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import type { DaemonConfig } from '../config.js';
 import { tryOr } from '../../core/fallback.js';
 import { flushPathSync } from '../../core/files/flush.js';
+import { readMemoryKills } from '../../core/processes/memory-kills.js';
 import {
   describeProcess,
   findDaemon,
@@ -138,6 +139,7 @@ export function recordDaemon(home: Home): void {
     ...describeProcess(home.root),
     runtime,
     stopSignal: STOP_SIGNAL,
+    memoryKills: readMemoryKills(),
     storeFiles: identifyStoreFiles(home),
   };
   try {
