@@ -14,6 +14,12 @@ import { compare, measure } from './softhsm.mjs';
 const SUITE = new URL('./cold_suite.py', import.meta.url).pathname;
 export const LOCAL_KMS = process.env.BENCH_LOCAL_KMS;
 const ROUNDS = 5;
+export const MINISTACK = {
+  name: 'ministack',
+  python: process.env.BENCH_MINISTACK,
+  module: 'ministack',
+  toVariables: (port) => ({ GATEWAY_PORT: String(port), BIND_HOST: '127.0.0.1' }),
+};
 /** The variables switch off their telemetry, their downloads and their other servers. */
 const EMULATORS = [
   {
@@ -27,12 +33,7 @@ const EMULATORS = [
       SKIP_SSL_CERT_DOWNLOAD: '1',
     }),
   },
-  {
-    name: 'ministack',
-    python: process.env.BENCH_MINISTACK,
-    module: 'ministack',
-    toVariables: (port) => ({ GATEWAY_PORT: String(port) }),
-  },
+  MINISTACK,
 ].filter(({ python }) => python);
 const WORK = {
   'cold encrypt': 'Encrypt',
@@ -102,7 +103,7 @@ const emulator =
     };
     try {
       await waitFor('the emulator', isReady);
-      return await use(client, begin);
+      return await use(client, begin, child.pid);
     } finally {
       child.kill();
       await exit;
@@ -129,6 +130,9 @@ const startInPython =
     };
     return spawn(python, ['-m', module], { env, cwd: folder, stdio: 'ignore' });
   };
+
+export const withPythonEmulator = (context, description, use) =>
+  emulator(context, startInPython(description))(use);
 
 async function bare(use) {
   const server = await bareServer(ANY_RESPONSE);

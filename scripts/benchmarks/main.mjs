@@ -20,6 +20,7 @@ import { failover } from './failover.mjs';
 import { flush } from './flush.mjs';
 import { awsSdk } from './aws-sdk.mjs';
 import { growth } from './growth.mjs';
+import { idle } from './idle.mjs';
 import { install } from './install.mjs';
 import { jce } from './jce.mjs';
 import { http, https, manyKeys, policies } from './kms.mjs';
@@ -261,6 +262,7 @@ const LONG = {
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
   'aws-sdk': () => awsSdk({ root }),
   cold: () => cold({ root, program: CLI }),
+  idle: () => idle({ root, program: CLI }),
   pytest: () => pytest({ root, program: CLI }),
   vitest: () => vitest({ root }),
   archive: () => archive({ root }),
