@@ -203,7 +203,7 @@ export const WAL_FILE = `${DATABASE_FILE}-wal`;
 
 /** The file by which a running daemon and its HSMs recognize their home. */
 export const locateWitness = (home: Home): string =>
-  isEphemeral(home) ? home.ephemeralMark : join(home.store, DATABASE_FILE);
+  isEphemeral(home) ? home.secrets : join(home.store, DATABASE_FILE);
 
 /** The audit log of an HSM, which the operator may read. */
 export const hsmAuditPath = (home: Home, hsm: HsmId): string => join(home.audit, `${hsm}.jsonl`);

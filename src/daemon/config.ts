@@ -82,6 +82,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const startedWith = {
     ...listOrigins(settings, sources),
     isDetached: 'detached' in values,
+    hasOwner: 'lifeline-fd' in values,
     service: findOwnService(),
   };
   const softhsm = settings.softhsm || settings.module !== undefined;

@@ -44,7 +44,17 @@ export function findStaleWal(home: Home): string | undefined {
   if (recorded?.wal === undefined) return undefined;
   const database = identify(join(home.store, DATABASE_FILE));
   if (database === undefined || database === recorded.database) return undefined;
-  return identify(join(home.store, WAL_FILE)) === recorded.wal ? recorded.wal : undefined;
+  if (identify(join(home.store, WAL_FILE)) !== recorded.wal) return undefined;
+  return database === MISSING || predatesDatabase(home) ? recorded.wal : undefined;
+}
+
+/** `cp` may have restored the log too, into its old inode. It then has changed since the daemon. */
+function predatesDatabase({ store }: Home): boolean {
+  return tryOr(() => {
+    const wal = statSync(join(store, WAL_FILE), { bigint: true });
+    const database = statSync(join(store, DATABASE_FILE), { bigint: true });
+    return wal.ctimeNs === wal.mtimeNs && wal.ctimeNs < database.birthtimeNs;
+  }, false);
 }
 
 /**

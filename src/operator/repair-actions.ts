@@ -4,6 +4,7 @@ import type { Clusters } from '../cluster/clusters.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { HsmKeyId } from '../core/ids.js';
+import { requireHomeInPlace } from '../core/files/home-guard.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { LostKey, UnknownObjectFiles } from '../protocol/keyspan/repair-actions.js';
 import { selectCluster } from './cluster-actions.js';
@@ -41,6 +42,8 @@ export function repairHandlers(parts: RepairParts) {
   return {
     ClusterCheck: async ({ cluster: id, repair }) => {
       const cluster = selectCluster(clusters, id);
+      // the HSMs would take their missing files for damage
+      requireHomeInPlace('KeyspanRefused');
       const keys = await cluster.check(repair);
       // the check of the keys must not depend on S3's directory
       const files = await findFiles(cluster)

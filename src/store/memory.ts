@@ -3,7 +3,6 @@ import { monotonic } from '../core/clock.js';
 import type { CommitPart, Write } from '../core/commit.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { requireHomeNotLost } from '../core/files/home-guard.js';
 import { applyPart, checkKey, checkPart, checkPrefix } from './conditional-commit.js';
 import { History } from './history.js';
 import { pageSize, SortedKeys } from './key-order.js';
@@ -109,7 +108,6 @@ export class MemoryStore implements Store {
   async commit(part: CommitPart): Promise<number> {
     this.#assertOpen();
     checkPart(part);
-    if (part.writes.length > 0) requireHomeNotLost();
     this.#leases.check(part);
     const owned = { ...part, writes: part.writes.map(copyValue) };
     this.#record(applyPart(this.#table, owned, this.#revision + 1));

@@ -1,6 +1,7 @@
 import type { ErrorDetail } from '../../core/errors/detail.js';
 import { InjectedError } from '../../core/faults/application-faults.js';
 import { isKeyspanError } from '../../core/errors.js';
+import { readUnavailableCause } from '../../core/errors/unavailable.js';
 import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
 
 /** S3's error codes, with their status and usual message (API reference, "Error responses"). */
@@ -199,6 +200,9 @@ export function toS3Error(cause: unknown): S3Error {
   if (isKeyspanError(cause, 'KeyspanFileFormat')) {
     const message = 'The object cannot be decrypted: its data was changed or removed on disk.';
     return new S3Error('InternalError', message, { cause });
+  }
+  if (isKeyspanError(cause) && readUnavailableCause(cause.detail) === 'home-changed') {
+    return new S3Error('InternalError', cause.message, { cause });
   }
   const isFull = DISK_FULL.has((cause as NodeJS.ErrnoException | undefined)?.code);
   const message = isFull ? "The disk that holds Keyspan's objects is full." : undefined;

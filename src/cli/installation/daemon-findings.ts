@@ -13,7 +13,8 @@ export const judgeDaemon = (status: InstallationStatus): Finding[] => [
 export const formatWarning = ({ what, advice }: Finding): string =>
   line`Warning: ${what}. ${advice ?? ''}`;
 
-function judgeHome({ home, homeChange, homeRenamedTo }: InstallationStatus): Finding[] {
+function judgeHome(status: InstallationStatus): Finding[] {
+  const { home, homeChange, homeRenamedTo, machine } = status;
   if (homeChange === undefined) return [];
   if (homeChange === 'renamed') {
     const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
@@ -21,10 +22,12 @@ function judgeHome({ home, homeChange, homeRenamedTo }: InstallationStatus): Fin
     const restart = sh`keyspan restart --home ${homeRenamedTo ?? 'NEW_PATH'}`;
     return [warning(what, `Run: ${restart}`)];
   }
-  const what = line`${home} was ${homeChange} while the daemon was running, so it stores nothing`;
+  const what = line`${home} was ${homeChange}, at least in part, so the daemon saves nothing`;
   const advice =
     'Keys that it has used recently may still work, and it may have their only copy. ' +
-    'To end it, and start what is in the folder now, run: keyspan restart';
+    (machine === undefined
+      ? 'To end it, and start what is in the folder now, run: keyspan restart'
+      : 'The records are safe in etcd. To end this daemon, run: keyspan down');
   return [wrong(what, advice)];
 }
 

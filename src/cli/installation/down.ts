@@ -19,6 +19,7 @@ import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
 import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import { waitForRestart } from '../../home/restart-lock.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { findDaemon, findStopSignal } from '../../home/home-processes.js';
 import { setAsideStaleWal } from '../../home/stale-wal.js';
@@ -94,8 +95,8 @@ function describeService(service: string, hasStopped: boolean): string {
 const stopTimeoutMs = ({ timeout }: DownOptions): number =>
   timeout === undefined ? LIMITS.work_timeout_ms : timeout * 1000;
 
-/** `stopped homeless` if the daemon no longer served the folder at this path. */
-type StopOutcome = 'not running' | 'stopped' | 'stopped homeless';
+/** `stopped elsewhere` if the daemon's home has been renamed, and so still has its keys. */
+type StopOutcome = 'not running' | 'stopped' | 'stopped elsewhere';
 
 /** @param known what the caller has found out about the daemon's home */
 export async function stop(
@@ -118,7 +119,26 @@ export async function stop(
   // a copy of the folder could no longer tell that the log is stale
   const setAside = setAsideStaleWal(home);
   if (setAside) note(setAside);
-  return 'stopped homeless';
+  return report.homeChange === 'renamed' ? 'stopped elsewhere' : 'stopped';
+}
+
+/**
+ * Ends a daemon that no longer serves the folder at this path, so that a new one can.
+ * @throws KeyspanError KeyspanRefused if the new one would outlive the old one's owner
+ */
+export async function stopBeforeStart(
+  home: Home,
+  options: DownOptions,
+  status: InstallationStatus,
+): Promise<void> {
+  const settings = status.ephemeral ? await callOperator(home, 'StartSettings') : undefined;
+  if (settings?.hasOwner) {
+    const message =
+      line`${home.root} was ${status.homeChange ?? ''}, but belongs to a command or a test that ` +
+      'is still running. Choose another home with --home.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  await stop(home, options, status);
 }
 
 /** @returns the process that was told to stop */

@@ -27,5 +27,6 @@ export function noticeDeletion(home: Home, status: InstallationStatus): Installa
 
 export function describeStop({ pid, homeChange, homeRenamedTo }: HomeReport): string {
   const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
-  return `Stopped the old daemon (process ${pid}), whose home had been ${homeChange}${name}.`;
+  const kept = homeChange === 'renamed' ? ' Its keys remain there.' : '';
+  return `Stopped the old daemon (process ${pid}), whose home had been ${homeChange}${name}.${kept}`;
 }

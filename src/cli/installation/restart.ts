@@ -71,9 +71,9 @@ async function replaceHomelessDaemon(
   given: UpOptions,
 ): Promise<number> {
   const last = describeStart(status, await callOperator(home, 'StartSettings'));
-  const options = inherit(last, given);
-  await stop(home, given, status);
-  return await up(options);
+  const hsms = isHome(home) ? undefined : status.cluster?.hsms.length;
+  // it reads its seed and tokens before it ends the old daemon
+  return await up({ ...(hsms && { hsms }), ...inherit(last, given) });
 }
 
 /** A daemon that this command started would run outside the service, and block it. */

@@ -14,7 +14,7 @@ import { refreshHealth } from '../../installation/proxy-health.js';
 import { statusText } from '../status-text.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
-import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
+import { warnOfExpiringClients, warnOfMissingKey, warnOfReadableSecret } from './upkeep.js';
 import { addHome } from '../../terminal/advised-home.js';
 import { formatWarning, judgeDaemon } from './daemon-findings.js';
 import { noticeDeletion } from './homeless-daemon.js';
@@ -42,7 +42,7 @@ async function addWarnings(home: Home, found: InstallationStatus): Promise<Insta
       ? [judgeClusterCertificates(home, found, judgeValidity), warnOfExpiringClients(home)]
       : [];
   const upkeep = await Promise.all([...certificates, warnOfReadableSecret(home)]);
-  const findings = [...judgeDaemon(found), ...upkeep.flat()];
+  const findings = [...judgeDaemon(found), ...warnOfMissingKey(home, found), ...upkeep.flat()];
   if (findings.length === 0) return found;
   const added = findings.map(formatWarning);
   return { ...found, warnings: [...(found.warnings ?? []), ...added] };

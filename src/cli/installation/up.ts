@@ -107,7 +107,8 @@ export async function up(flags: UpOptions): Promise<number> {
     const answer = await awaitRunning(home, deadline);
     const running = answer && noticeDeletion(home, answer);
     if (running && isHomeless(home, running)) {
-      await (await import('./down.js')).stop(home, options, running);
+      await checkRequirements(home);
+      await (await import('./down.js')).stopBeforeStart(home, options, running);
       continue;
     }
     if (running) {

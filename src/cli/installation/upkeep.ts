@@ -9,6 +9,7 @@ import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { ClientCertificateStatus } from '../../protocol/keyspan/credential-actions.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { warning, type Finding } from '../finding.js';
 
 const NAMED_CERTIFICATES_MAX = 5;
@@ -53,6 +54,14 @@ export function warnOfRootCertificate({ clientCertificate: path }: Home): Findin
   if (now < from) return [warning(line`${path} is not valid before ${from.toISOString()}`, advice)];
   if (now > to) return [warning(line`${path} expired at ${to.toISOString()}`, advice)];
   return [];
+}
+
+/** A running daemon still has the key in memory, but the next one could not start. */
+export function warnOfMissingKey({ installationKey }: Home, status: InstallationStatus): Finding[] {
+  const isMissing = tryOr(() => !statSync(installationKey, { throwIfNoEntry: false }), false);
+  if (!isMissing || status.ephemeral || status.homeChange || status.state === 'STARTING') return [];
+  const advice = 'Put it back before you stop the daemon, or all keys and backups are lost.';
+  return [warning(line`${installationKey} is missing`, advice)];
 }
 
 export async function warnOfReadableSecret({ config }: Home): Promise<Finding[]> {

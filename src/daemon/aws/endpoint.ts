@@ -131,7 +131,7 @@ async function listenOnAnyPort(
   if (hasUsualPort(options)) {
     warnings.push(
       `Warning: port ${port} is in use, so the AWS endpoint listens on ${moved} from now on. ` +
-        `To use ${port} anyway, free it and pass --port ${port}.`,
+        `To use ${port} anyway, free it and run: keyspan restart --port ${port}`,
     );
   }
   return url;

@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs';
 import { relative } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
-import { HeldFile } from '../../core/files/held-file.js';
+import { HeldFile, type Presence } from '../../core/files/held-file.js';
 import { findHomeChange, guardHome, type HomeChange } from '../../core/files/home-guard.js';
 import { locateWitness, type Home } from '../../core/home-paths.js';
 import { tellHsmsOfLostHome } from '../../cluster/supervision/process.js';
@@ -9,13 +9,19 @@ import { findStaleWal, setAsideWal } from '../../home/stale-wal.js';
 import type { StatusDocument } from '../../protocol/keyspan/operator.js';
 import type { OverwriteWatch } from '../../store/sqlite/overwrite-watch.js';
 
+/** The latest changes are only in the write-ahead log. */
+const WAL_CHANGES: Partial<Record<Presence, HomeChange>> = {
+  missing: 'deleted',
+  other: 'replaced',
+};
+
 /** Notices when the daemon's home is deleted, replaced or renamed (src/home/DESIGN.md). */
 export class HomeWatch {
   readonly #home: Home;
   readonly #path: string;
   readonly #witness: HeldFile | undefined;
   readonly #database: OverwriteWatch | undefined;
-  #hasToldHsms = false;
+  #wasOverwritten = false;
 
   /**
    * Begins to guard a home whose store is open.
@@ -31,17 +37,24 @@ export class HomeWatch {
 
   #findChange(): HomeChange | undefined {
     if (this.#database?.isOverwritten) {
-      // the HSMs only compare inodes, and these are unchanged
-      if (!this.#hasToldHsms) tellHsmsOfLostHome();
-      this.#hasToldHsms = true;
+      if (!this.#wasOverwritten) this.#handleOverwrite(this.#database);
       return 'replaced';
     }
     const presence = this.#witness?.compare(this.#path);
     if (presence === 'other') return 'replaced';
-    if (presence !== 'missing') return undefined;
+    if (presence !== 'missing') return WAL_CHANGES[this.#database?.walPresence ?? 'unknown'];
     // the daemon's working directory is its home, and follows a rename
     const moved = this.#witness?.compare(relative(this.#home.root, this.#path));
     return moved === 'same' ? 'renamed' : 'deleted';
+  }
+
+  #handleOverwrite(database: OverwriteWatch): void {
+    this.#wasOverwritten = true;
+    // the HSMs only compare inodes, and these are unchanged
+    tellHsmsOfLostHome();
+    // if this daemon were killed, no later start could tell that the log is stale
+    if (database.hasLostMark && database.isWalStale)
+      tryOr(() => setAsideWal(this.#home), undefined);
   }
 
   /** Call this last, just before the process exits. */

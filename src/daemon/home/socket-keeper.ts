@@ -1,4 +1,4 @@
-import { existsSync, lstatSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { locateRuntime, prepareRuntime, relocateRuntime } from '../../core/files/runtime-folder.js';
@@ -23,7 +23,8 @@ const hasVanished = ({ listPaths }: KeptSocket): boolean => !listPaths().every(i
 
 /**
  * Creates the daemon's sockets, and the record that leads to them, again when they vanish. A logout
- * removes XDG_RUNTIME_DIR with everything in it.
+ * removes XDG_RUNTIME_DIR with everything in it. A daemon whose home has changed still restores its
+ * sockets, so that commands can find and end it.
  */
 export class SocketKeeper implements AsyncDisposable {
   readonly #home: Home;
@@ -32,6 +33,8 @@ export class SocketKeeper implements AsyncDisposable {
   #timer: NodeJS.Timeout | undefined;
   #checking: Promise<void> | undefined;
   #hasFailed = false;
+  /** the inode and time of the record, when it last named this daemon */
+  #ownRecord: string | undefined;
 
   constructor(home: Home, log: Logger) {
     this.#home = home;
@@ -59,14 +62,14 @@ export class SocketKeeper implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
-    if (!isHomeInPlace()) return;
-    const { installationKey } = this.#home;
-    const recorded = findDaemon(this.#home)?.pid;
-    // the home is just being deleted, or has another daemon
-    if (!existsSync(installationKey) || (recorded ?? process.pid) !== process.pid) return;
+    // this also notices an overwritten home while no request arrives
+    const mayRecord = isHomeInPlace() && existsSync(this.#home.installationKey);
+    const recorded = this.#findRecordedPid();
+    // the home has been deleted, and has another daemon by now
+    if ((recorded ?? process.pid) !== process.pid) return;
     const areIntact = !this.#hasFailed && !this.#sockets.some(hasVanished);
     try {
-      if (areIntact && recorded === undefined) recordDaemon(this.#home);
+      if (areIntact && recorded === undefined && mayRecord) recordDaemon(this.#home);
       if (areIntact) return;
       await this.#reopen();
       this.#hasFailed = false;
@@ -86,6 +89,16 @@ export class SocketKeeper implements AsyncDisposable {
     // opening an intact socket again would drop the clients that are just connecting
     await Promise.all(this.#sockets.filter(hasVanished).map(({ open }) => open()));
     // this comes last, because commands follow the record
-    recordDaemon(home);
+    if (isHomeInPlace()) recordDaemon(home);
+  }
+
+  /** Reads this daemon's own record only once, because that would fill the heap with garbage. */
+  #findRecordedPid(): number | undefined {
+    const file = tryOr(() => statSync(this.#home.daemonRecord), undefined);
+    const version = file && `${file.ino}:${file.ctimeMs}`;
+    if (version !== undefined && version === this.#ownRecord) return process.pid;
+    const pid = findDaemon(this.#home)?.pid;
+    this.#ownRecord = pid === process.pid ? version : undefined;
+    return pid;
   }
 }

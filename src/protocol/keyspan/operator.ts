@@ -110,6 +110,8 @@ export interface StartSettings {
   readonly secretVariables?: readonly string[];
   /** false if a terminal, a container or a service manager waits for it */
   readonly isDetached: boolean;
+  /** whether a command or a test has started it, and will remove it; absent up to 0.13.0 */
+  readonly hasOwner?: boolean;
   /** the systemd unit that runs it */
   readonly service?: string | undefined;
 }

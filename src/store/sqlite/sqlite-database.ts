@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { chmodSync, closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBuffer } from '../../core/bytes.js';
@@ -96,6 +97,19 @@ function openFile(directory: string): Database {
   return openDatabase(file);
 }
 
+/**
+ * Makes the start of the file differ from every earlier copy, so that the daemon notices when one
+ * is written over it (overwrite-watch.ts).
+ */
+function markOpening(db: Database, mark: string): void {
+  try {
+    db.prepare<[string], never>("INSERT OR REPLACE INTO meta VALUES ('opening', ?)").run(mark);
+    db.exec('PRAGMA wal_checkpoint');
+  } catch {
+    // a store must open on a full disk
+  }
+}
+
 /** Maps SQLite's errors on opening a store to KeyspanErrors. */
 function openError(error: unknown, directory: string): unknown {
   const code = getResultCode(error);
@@ -121,6 +135,8 @@ export class SqliteDatabase {
   readonly id: string;
   /** the revision before this process changed anything */
   readonly openedAt: number;
+  /** random for each opening, and stored near the start of the file */
+  readonly mark = randomBytes(8).toString('hex');
   readonly #db: Database;
   readonly #statements: ReturnType<typeof prepare>;
   readonly #table: EntryTable;
@@ -155,6 +171,7 @@ export class SqliteDatabase {
       db.close();
       throw openError(error, directory);
     }
+    markOpening(db, this.mark);
   }
 
   get revision(): number {

@@ -35,7 +35,12 @@ export type WorkerResponse =
 
 /** A message from the worker thread. */
 export type WorkerMessage =
-  | { readonly type: 'opened'; readonly storeId: string; readonly openedAt: number }
+  | {
+      readonly type: 'opened';
+      readonly storeId: string;
+      readonly openedAt: number;
+      readonly mark: string;
+    }
   | { readonly type: 'refused'; readonly failure: WorkerFailure }
   /** a durable transaction: its commits in order, and the responses */
   | {
@@ -129,7 +134,7 @@ function main(directory: string): void {
     post({ type: 'closed' });
     port.close();
   });
-  post({ type: 'opened', storeId: db.id, openedAt: db.openedAt });
+  post({ type: 'opened', storeId: db.id, openedAt: db.openedAt, mark: db.mark });
 }
 
 if (!isMainThread) main((workerData as { directory: string }).directory);

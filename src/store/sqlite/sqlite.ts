@@ -66,6 +66,7 @@ export class SqliteStore implements Store {
   readonly id: string;
   readonly openedAt: number;
   readonly isShared = false;
+  readonly #mark: string;
   readonly #worker: Worker;
   readonly #hub = new WatchHub();
   readonly #leases: LeaseTable;
@@ -77,12 +78,13 @@ export class SqliteStore implements Store {
   #closing: Promise<void> | undefined;
 
   private constructor(
-    opened: { storeId: string; openedAt: number },
+    opened: { storeId: string; openedAt: number; mark: string },
     worker: Worker,
     now: () => number,
   ) {
     this.id = opened.storeId;
     this.openedAt = opened.openedAt;
+    this.#mark = opened.mark;
     this.#worker = worker;
     this.#leases = new LeaseTable({
       now,
@@ -90,6 +92,7 @@ export class SqliteStore implements Store {
     });
     worker.on('message', (message: WorkerMessage) => this.#receive(message));
     worker.on('error', (cause) => {
+      this.#files?.end();
       this.#fail(new KeyspanError('StoreFailed', `The store stopped: ${cause.message}`, { cause }));
     });
     worker.on('exit', () => this.#fail(new KeyspanError('StoreFailed', 'The store stopped.')));
@@ -161,13 +164,13 @@ export class SqliteStore implements Store {
    * this, because the files then stay open until the process exits.
    */
   watchFiles(directory: string): OverwriteWatch {
-    this.#files = new OverwriteWatch(directory);
+    this.#files = new OverwriteWatch(directory, this.#mark);
     return this.#files;
   }
 
   /**
-   * Closes the store. Requests that were already made still complete. In a home that has changed,
-   * the database stays open, because closing it could remove another store's write-ahead log.
+   * Closes the store. Requests that were already made still complete. A database that has left its
+   * path stays open, because closing it could remove another store's write-ahead log.
    */
   [Symbol.asyncDispose](): Promise<void> {
     this.#closing ??= this.#close();
@@ -176,9 +179,10 @@ export class SqliteStore implements Store {
 
   async #close(): Promise<void> {
     if (this.#closed) return;
-    if (!isHomeInPlace()) return this.#fail(new KeyspanError('StoreClosed'));
-    // closing is a write too, and the files are anyone's after it
-    this.#files?.beginWrite();
+    if (this.#files && !isHomeInPlace() && !this.#files.isDatabaseIntact) {
+      return this.#fail(new KeyspanError('StoreClosed'));
+    }
+    this.#files?.end();
     const exit = once(this.#worker, 'exit');
     this.#send('close');
     this.#closed = new KeyspanError('StoreClosed');

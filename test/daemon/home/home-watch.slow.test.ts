@@ -1,8 +1,9 @@
 // A home is deleted, replaced or renamed while its daemon runs.
 // @module-tag linux
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, symlinkSync } from 'node:fs';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { CreateAliasCommand, CreateKeyCommand, EncryptCommand } from '@aws-sdk/client-kms';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
@@ -136,7 +137,7 @@ test.each([...REGRESSIONS, ...sample(OTHERS, 1)])(
     await step('changes are refused, and a key in memory still works', async () => {
       await expect(running.createKey()).rejects.toThrow(CHANGED);
       await expect(running.addAlias('refused')).rejects.toThrow(CHANGED);
-      await expect(running.putObject()).rejects.toMatchObject({ $fault: 'server' });
+      await expect(running.putObject()).rejects.toThrow(CHANGED);
       await running.encrypt();
     });
     await step('an HSM is not started again', async () => {
@@ -185,6 +186,69 @@ test("a killed daemon's log is applied only to its own database", MANY_STEPS, as
   expect(await listAliases(moved)).toEqual(['later', 'saved']);
 });
 
+test("a killed daemon's log is applied if it was restored with its database", async () => {
+  const running = await startCopy();
+  const { home, shell } = running;
+  await signal(running, 'SIGKILL');
+  shell('cp -a home/store copied; rm home/store/store.db; cp -a copied/. home/store');
+  await run(home, ...UP);
+  expect(await listAliases(home)).toEqual(['later', 'saved']);
+});
+
+test('a copy is noticed between any two commits, and a kill then does no harm', async () => {
+  const running = await startCopy();
+  const { home, shell } = running;
+  const copying = promisify(execFile)('cp', ['-a', `${saved.home}/.`, home]);
+  const addUntilRefused = async (worker: string): Promise<void> => {
+    for (let count = 0; count < 40; count += 1) await running.addAlias(`${worker}${count}`);
+  };
+  await Promise.allSettled([copying, addUntilRefused('a'), addUntilRefused('b')]);
+  await expect(running.addAlias('refused')).rejects.toThrow(CHANGED);
+  expect(shell('ls home/store')).toContain('store.db-wal.stale-');
+  await signal(running, 'SIGKILL');
+  await run(home, ...UP);
+  expect(await listAliases(home)).toEqual(['saved']);
+});
+
+test('a deleted log or key is reported, and a clean stop saves the changes', async () => {
+  const { home, shell, addAlias } = await startCopy();
+  shell('mv home/secrets/installation.key key');
+  expect((await run(home, 'status')).stdout).toContain('installation.key is missing');
+  shell('mv key home/secrets/installation.key; rm home/store/store.db-wal');
+  await expect(addAlias('refused')).rejects.toThrow(CHANGED);
+  await run(home, ...UP);
+  expect(await listAliases(home)).toEqual(['later', 'saved']);
+});
+
+test('a home that gets its name back creates keys again', async () => {
+  const { shell, createKey } = await startCopy();
+  shell('mv home moved');
+  await expect(createKey()).rejects.toThrow(CHANGED);
+  shell('mv moved home');
+  await eventually(() => createKey().catch(() => undefined), 'a new key');
+  await expect(createKey()).resolves.toHaveProperty('KeyMetadata');
+});
+
+test('a mistaken restart leaves the daemon of a deleted home running', async () => {
+  const { home, pid, shell } = await startCopy();
+  const { runtime, operatorSocket } = findHome(home);
+  shell(CHANGES['rm -rf']);
+  rmSync(runtime, { recursive: true });
+  await eventually(async () => existsSync(operatorSocket) || undefined, 'the socket is back');
+  const { stderr } = await keyspan(['restart', '--seed', join(home, 'missing')], { home });
+  expect(stderr).toContain('ENOENT');
+  expect(await waitForExit(pid, 0)).toBe(false);
+  const { stdout } = await run(home, 'down', '--delete', '--yes', '--json');
+  expect(JSON.parse(stdout)).toEqual({ state: 'STOPPED', deleted: true });
+});
+
+test('up does not replace the installation of a surrounding command', async () => {
+  const script = 'rm -rf "$KEYSPAN_HOME"; "$0" "$1" up --detach';
+  const program = [testedNode(), testedFile('dist/cli/keyspan.cjs')];
+  const { stderr } = await keyspan(['run', '--hsms', '1', '--', 'sh', '-c', script, ...program]);
+  expect(stderr).toContain('belongs to a command or a test that is still running');
+});
+
 test('a renamed home keeps its records, and its old path gets no files', MANY_STEPS, async () => {
   const running = await startCopy();
   const { home, moved, pid, shell } = running;
@@ -210,6 +274,7 @@ test('an ephemeral daemon does not delete the home that has taken its place', as
   running.shell(CHANGES['rm -rf and cp']);
   const files = running.describeFiles();
   await expect(running.createKey()).rejects.toThrow(CHANGED);
+  await running.addAlias('remembered');
   await signal(running, 'SIGTERM');
   expect(running.describeFiles()).toBe(files);
 });

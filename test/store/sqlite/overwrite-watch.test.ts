@@ -1,0 +1,56 @@
+import { chmodSync, copyFileSync, truncateSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { DATABASE_FILE, WAL_FILE } from '../../../src/core/home-paths.js';
+import { SqliteStore } from '../../../src/store/sqlite/sqlite.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+/** Opens a store for the second time, and keeps a copy of its database from the first. */
+async function reopen() {
+  const directory = temporaryDirectory();
+  const [database, wal] = [join(directory, DATABASE_FILE), join(directory, WAL_FILE)];
+  const earlier = join(directory, 'earlier');
+  const first = await SqliteStore.open(directory);
+  copyFileSync(database, earlier);
+  await first[Symbol.asyncDispose]();
+  const store = await SqliteStore.open(directory);
+  onTestFinished(() => store[Symbol.asyncDispose]());
+  const put = (key: string, bytes: number) =>
+    store.commit({ compares: [], writes: [{ op: 'put', key, value: new Uint8Array(bytes) }] });
+  return { watch: store.watchFiles(directory), put, database, wal, earlier };
+}
+
+test("the store's own commits and checkpoints are no foreign writes", async () => {
+  const { watch, put, database } = await reopen();
+  for (let round = 0; round < 12; round += 1) {
+    const commits = Promise.all([put(`a${round}`, 200_000), put(`b${round}`, 200_000)]);
+    expect(watch.isOverwritten).toBe(false);
+    await commits;
+    expect(watch.isOverwritten).toBe(false);
+  }
+  utimesSync(database, 1, 1);
+  chmodSync(database, 0o640);
+  expect(watch.isOverwritten).toBe(false);
+});
+
+test('a copy from an earlier opening is noticed, even without a change of records', async () => {
+  const { watch, database, earlier } = await reopen();
+  copyFileSync(earlier, database);
+  expect([watch.isOverwritten, watch.isWalStale]).toEqual([true, true]);
+});
+
+test('such a copy is also noticed during a write', async () => {
+  const { watch, database, earlier } = await reopen();
+  watch.beginWrite();
+  copyFileSync(earlier, database);
+  watch.endWrite();
+  expect(watch.isOverwritten).toBe(true);
+});
+
+test('a log that was overwritten too is not stale', async () => {
+  const { watch, put, database, wal, earlier } = await reopen();
+  await put('key', 100_000);
+  copyFileSync(earlier, database);
+  truncateSync(wal, 32);
+  expect([watch.isOverwritten, watch.isWalStale]).toEqual([true, false]);
+});
