@@ -100,7 +100,6 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
     openLocalStore(config),
   ]);
   if (store.status === 'fulfilled') {
-    cleanup.defer(() => store.value.watch.protectNewDatabase());
     cleanup.use(store.value.local);
     // only the owner of the store may remove the sockets
     cleanup.defer(() => removeOwnRuntime(home));

@@ -11,7 +11,7 @@ import {
   takeCopiedRecords,
 } from '../../installation/nested-runs/daemon/home-copy.js';
 import { setAsideStaleWal } from '../../home/stale-wal.js';
-import { HomeWatch } from './home-watch.js';
+import { watchHome } from './home-watch.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
@@ -19,7 +19,6 @@ function refuse(message: string): never {
 
 interface LocalStore {
   readonly local: Store;
-  readonly watch: HomeWatch;
   /** for whoever has started the daemon */
   readonly notice?: string | undefined;
 }
@@ -31,12 +30,14 @@ interface LocalStore {
 export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<LocalStore> {
   if (ephemeral) {
     const local = await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
-    return { local, watch: new HomeWatch(home, undefined) };
+    watchHome(home, undefined);
+    return { local };
   }
   const notice = setAsideStaleWal(home);
   await persistCopiedRecords(home);
   const local = await SqliteStore.open(home.store);
-  return { local, watch: new HomeWatch(home, local.watchFiles(home.store)), notice };
+  watchHome(home, local.watchFiles(home.store));
+  return { local, notice };
 }
 
 /**

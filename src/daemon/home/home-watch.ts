@@ -16,26 +16,21 @@ const WAL_CHANGES: Partial<Record<Presence, HomeChange>> = {
 };
 
 /** Notices when the daemon's home is deleted, replaced or renamed (src/home/DESIGN.md). */
-export class HomeWatch {
+class HomeWatch {
   readonly #home: Home;
   readonly #path: string;
   readonly #witness: HeldFile | undefined;
   readonly #database: OverwriteWatch | undefined;
   #wasOverwritten = false;
 
-  /**
-   * Begins to guard a home whose store is open.
-   * @param database undefined for an ephemeral home
-   */
   constructor(home: Home, database: OverwriteWatch | undefined) {
     this.#home = home;
     this.#path = locateWitness(home);
     this.#witness = HeldFile.open(this.#path);
     this.#database = database;
-    guardHome(() => this.#findChange());
   }
 
-  #findChange(): HomeChange | undefined {
+  findChange(): HomeChange | undefined {
     if (this.#database?.isOverwritten) {
       if (!this.#wasOverwritten) this.#handleOverwrite(this.#database);
       return 'replaced';
@@ -53,19 +48,32 @@ export class HomeWatch {
     // the HSMs only compare inodes, and these are unchanged
     tellHsmsOfLostHome();
     // if this daemon were killed, no later start could tell that the log is stale
-    if (database.hasLostMark && database.isWalStale)
-      tryOr(() => setAsideWal(this.#home), undefined);
+    if (database.hasLostMark && database.isWalStale) this.#setAsideWal();
   }
 
-  /** Call this last, just before the process exits. */
+  #setAsideWal(): void {
+    tryOr(() => setAsideWal(this.#home), undefined);
+  }
+
   protectNewDatabase(): void {
     const database = this.#database;
     if (!database) return;
     // otherwise the next start does this, and the daemon need not touch the folder
-    if (database.isWalStale && findStaleWal(this.#home) === undefined) setAsideWal(this.#home);
+    if (database.isWalStale && findStaleWal(this.#home) === undefined) this.#setAsideWal();
     // an ordinary exit makes SQLite merge its log into a database file that has kept its inode
     if (database.isOverwritten) process.kill(process.pid, 'SIGKILL');
   }
+}
+
+/**
+ * Guards a home from now on. Its store must be open.
+ * @param database undefined for an ephemeral home
+ */
+export function watchHome(home: Home, database: OverwriteWatch | undefined): void {
+  const watch = new HomeWatch(home, database);
+  guardHome(() => watch.findChange());
+  // this also runs after an uncaught error
+  process.once('exit', () => watch.protectNewDatabase());
 }
 
 /** The fields that a status gets if the home has changed. */

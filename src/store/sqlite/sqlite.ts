@@ -5,7 +5,7 @@ import type { CommitPart, Write } from '../../core/commit.js';
 import { DAEMON_THREAD_LIMITS } from '../../core/processes/node-flags.js';
 import { startThread } from '../../core/processes/thread.js';
 import { KeyspanError } from '../../core/errors.js';
-import { isHomeInPlace, requireHomeNotLost } from '../../core/files/home-guard.js';
+import { isHomeInPlace, isHomeLost, requireHomeNotLost } from '../../core/files/home-guard.js';
 import { checkKey, checkPart, checkPrefix } from '../conditional-commit.js';
 import { LeaseTable } from '../lease-table.js';
 import { OverwriteWatch } from './overwrite-watch.js';
@@ -88,7 +88,9 @@ export class SqliteStore implements Store {
     this.#worker = worker;
     this.#leases = new LeaseTable({
       now,
-      deleteEntries: (lease) => this.#write({ op: 'deleteLeased', lease }),
+      // in a lost home they can stay, because the next opening ends every lease
+      deleteEntries: async (lease) =>
+        isHomeLost() ? undefined : await this.#write({ op: 'deleteLeased', lease }),
     });
     worker.on('message', (message: WorkerMessage) => this.#receive(message));
     worker.on('error', (cause) => {
