@@ -35,6 +35,7 @@ export function backupHandlers(options: BackupActionsOptions) {
     state: shownBackupState(record, steady()),
     mode: record.mode,
     created: new Date(record.createdMs).toISOString(),
+    ...(record.copiedMs !== null && { copied: new Date(record.copiedMs).toISOString() }),
   });
   return {
     BackupCreate: async ({ cluster: id, skipLost = false }) => {

@@ -2,6 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
+import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import { deleteWithHsms } from '../../protocol/setup/cluster-steps.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
@@ -44,7 +45,7 @@ export async function deleteCluster(
   using _ = explainInterrupt(`To finish the deletion, run: ${addHome(finish)}`);
   await deleteWithHsms(steps, id);
   const { backups } = await callOperator(home, 'BackupList');
-  const backup = backups.findLast((one) => one.cluster === id && !one.state.includes('DELET'))?.id;
+  const backup = findFinalBackup(id, backups)?.id;
   const restore = backup && sh`keyspan cluster create --from-backup ${backup}`;
   const undo = restore ? `\nTo restore it, run: ${addHome(restore)}` : '';
   const code = steps.finish({ id, backup }, `Deleted ${id}.${undo}`);
@@ -55,4 +56,19 @@ export async function deleteCluster(
     );
   }
   return code;
+}
+
+/**
+ * Prefers the last backup that was taken here. An import with a later date may be from a copied
+ * home, and lack this one's users and keys.
+ * @param backups oldest first
+ */
+export function findFinalBackup(
+  cluster: string,
+  backups: readonly BackupStatus[],
+): BackupStatus | undefined {
+  const kept = backups.filter(
+    (backup) => backup.cluster === cluster && !backup.state.includes('DELET'),
+  );
+  return kept.findLast(({ copied }) => copied === undefined) ?? kept.at(-1);
 }

@@ -107,7 +107,7 @@ export const takenAt = ({ createdMs, rewoundMs = 0 }: BackupSortKey): number =>
 export const newestFirst = (a: BackupSortKey, b: BackupSortKey): number =>
   takenAt(b) - takenAt(a) || (a.id < b.id ? 1 : -1);
 
-const wasTakenHere = ({ copiedMs }: BackupRecord): boolean => copiedMs === null;
+export const wasTakenHere = ({ copiedMs }: BackupRecord): boolean => copiedMs === null;
 
 /**
  * Orders one cluster's backups by their watermarks, which no clock affects. An original comes
@@ -130,9 +130,16 @@ export const findLatestBackup = (
   records: readonly BackupRecord[],
 ): BackupRecord | undefined => listComplete(cluster, records).toSorted(newestContentsFirst)[0];
 
+/** Like `findLatestBackup`, but also ignores imports. */
+export const findLatestTakenHere = (
+  cluster: ClusterId,
+  records: readonly BackupRecord[],
+): BackupRecord | undefined => findLatestBackup(cluster, records.filter(wasTakenHere));
+
 /**
- * Lists a cluster's latest backup, and the last one taken here if its time is later. That one may
- * be the true latest: its file may be unreadable for now, or the other may be from a copied home.
+ * Lists the backups that may have a cluster's newest contents. An import may be from a copied home,
+ * whose watermarks and dates say nothing about this one, so it displaces no backup that was taken
+ * here. Among those, one with a later time counts too, because its file may be unreadable for now.
  */
 export function listPossiblyLatest(
   cluster: ClusterId,
@@ -140,8 +147,11 @@ export function listPossiblyLatest(
 ): BackupId[] {
   const latest = findLatestBackup(cluster, records);
   if (!latest) return [];
-  const [last] = listComplete(cluster, records).filter(wasTakenHere).toSorted(newestFirst);
-  return last && takenAt(last) > takenAt(latest) ? [latest.id, last.id] : [latest.id];
+  const own = findLatestTakenHere(cluster, records);
+  if (!own) return [latest.id];
+  const [last = own] = listComplete(cluster, records).filter(wasTakenHere).toSorted(newestFirst);
+  const later = takenAt(last) > takenAt(own) ? [last.id] : [];
+  return [...new Set([latest.id, own.id, ...later])];
 }
 
 /**

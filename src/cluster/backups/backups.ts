@@ -122,6 +122,11 @@ export class Backups implements AsyncDisposable {
     return new OpenedBackup(await this.#content(id), this.backupKey);
   }
 
+  /** @throws KeyspanError KeyspanBackupRefused */
+  async readKeys(id: BackupId): Promise<BackupContent['keys']> {
+    return (await this.#content(id)).keys;
+  }
+
   async #content(id: BackupId): Promise<BackupContent> {
     return await openBackup(await readBackupFile(this.getPath(id)), this.getSealing(id));
   }

@@ -9,12 +9,8 @@ import { backoff } from '../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import type { Store } from '../../store/store.js';
-import {
-  NEW_BACKUP,
-  findLatestBackup,
-  hasRecentBackup,
-  type BackupRecord,
-} from '../backups/backup-record.js';
+import { NEW_BACKUP, hasRecentBackup, type BackupRecord } from '../backups/backup-record.js';
+import { findBestBackup } from '../backups/best-backup.js';
 import { BackupPurge } from './backup-purge.js';
 import { findObstacle, getQuietMs, holdsEveryKey } from '../backups/backup-rules.js';
 import { dueAt, isActivated } from '../records/cluster-states.js';
@@ -149,8 +145,8 @@ export class BackupJobs implements AsyncDisposable {
     } catch (error) {
       log.warn({ err: error, cluster: cluster.id }, 'no backup could be taken');
     }
-    const latest = findLatestBackup(cluster.id, backups.present());
-    if (latest && (await this.#holdsAll(latest, cluster))) return latest.id;
+    const best = await findBestBackup(cluster.id, cluster.ledger.all(), backups);
+    if (best && (await this.#holdsAll(best, cluster))) return best;
     const recover = inlineSh`keyspan cluster recover-lost --cluster ${cluster.id}`;
     const discard = inlineSh`keyspan cluster discard-lost --cluster ${cluster.id}`;
     const message =
@@ -159,7 +155,7 @@ export class BackupJobs implements AsyncDisposable {
     throw new KeyspanError('KeyspanRefused', message);
   }
 
-  async #holdsAll({ id }: BackupRecord, { ledger }: RunningCluster): Promise<boolean> {
+  async #holdsAll(id: BackupId, { ledger }: RunningCluster): Promise<boolean> {
     const { keys } = await this.#options.backups.read(id);
     await ledger.refresh();
     return holdsEveryKey(keys, ledger.all());

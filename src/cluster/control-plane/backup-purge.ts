@@ -39,7 +39,8 @@ export class BackupPurge {
     const { backups } = this.#options;
     const own = backups.present().filter((one) => one.cluster === cluster);
     const maxKept = LIMITS.backups_per_cluster_max - 1;
-    for (const { id } of excess(own, maxKept, await this.#needed())) await backups.remove(id);
+    const needed = new Set([...(await this.#needed()), ...listPossiblyLatest(cluster, own)]);
+    for (const { id } of excess(own, maxKept, needed)) await backups.remove(id);
   }
 
   /**

@@ -56,7 +56,7 @@ export class BackupRequests {
 
   /** The HSM keys that a backup contains. */
   async readKeys(id: BackupId): Promise<ReadonlyMap<HsmKeyId, unknown>> {
-    return (await this.#options.backups.read(id)).keys;
+    return await this.#options.backups.readKeys(id);
   }
 
   /** @returns only `keys` if the backup's cluster is gone, or of another installation */

@@ -3,9 +3,10 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { BackupId } from '../../core/ids.js';
 import type { ExportedBackup } from '../../protocol/keyspan/repair-actions.js';
 import type { Store } from '../../store/store.js';
-import { newestFirst, type BackupRecord } from '../backups/backup-record.js';
+import { newestFirst, wasTakenHere, type BackupRecord } from '../backups/backup-record.js';
 import type { BackupSearch } from '../backups/backup-search.js';
 import type { Backups } from '../backups/backups.js';
+import { findBestBackup } from '../backups/best-backup.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import type { Clusters } from '../clusters.js';
 import { askFor, isBackupOf } from '../control-plane/backup-questions.js';
@@ -66,7 +67,7 @@ export class OwnBackups {
   async findRestorable(
     cluster: RunningCluster,
   ): Promise<{ backup?: BackupId; unreadable: BackupId[] }> {
-    const own = this.list(cluster);
+    const own = await this.#listForRestore(cluster);
     const source = this.#options.search.list(({ id }) => id === cluster.record.sourceBackupId);
     const unreadable: BackupId[] = [];
     // a cluster that was just created from a backup has none of its own yet
@@ -76,6 +77,14 @@ export class OwnBackups {
       unreadable.push(id);
     }
     return { unreadable };
+  }
+
+  /** Like `list`, but a later date alone does not put an import first. */
+  async #listForRestore(cluster: RunningCluster): Promise<BackupRecord[]> {
+    const own = this.list(cluster);
+    if (!own[0] || wasTakenHere(own[0])) return own;
+    const best = await findBestBackup(cluster.id, cluster.ledger.all(), this.#options.backups);
+    return own.toSorted((a, b) => Number(b.id === best) - Number(a.id === best));
   }
 
   async listClosed(cluster: RunningCluster): Promise<readonly ClosedSource[]> {

@@ -1,6 +1,6 @@
 import {
   BACKUP_INTERVAL_MS,
-  findLatestBackup,
+  findLatestTakenHere,
   takenAt,
 } from '../../cluster/backups/backup-record.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
@@ -17,7 +17,7 @@ export function listDue({ kms, hsms, steady, rewound }: ViewParts): DueItem[] {
   const clusters = hsms.control.present();
   const backups = hsms.backups.present();
   const nextBackups = clusters.flatMap(({ id, members }): DueItem[] => {
-    const latest = findLatestBackup(id, backups);
+    const latest = findLatestTakenHere(id, backups);
     if (!latest || members.length === 0) return [];
     return [{ atMs: takenAt(latest) + BACKUP_INTERVAL_MS, kind: 'backup', resource: id }];
   });

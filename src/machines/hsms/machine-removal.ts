@@ -1,4 +1,4 @@
-import { findLatestBackup } from '../../cluster/backups/backup-record.js';
+import { findBestBackup } from '../../cluster/backups/best-backup.js';
 import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import { isActivated } from '../../cluster/records/cluster-states.js';
 import type { Member } from '../../cluster/records/member.js';
@@ -55,7 +55,7 @@ export async function removeMachine(
 
 async function findLosses(cluster: RunningCluster, backups: BackupRequests): Promise<Stranded> {
   const { id, record, ledger } = cluster;
-  const backup = record.restoreFrom ?? findLatestBackup(id, backups.present())?.id ?? null;
+  const backup = record.restoreFrom ?? (await findBestBackup(id, ledger.all(), backups)) ?? null;
   const saved = backup === null ? undefined : await backups.readKeys(backup);
   const lost = [...ledger.all()].filter(([key, { state }]) => state === 'live' && !saved?.has(key));
   return { cluster, backup, lost: lost.map(([key]) => key) };

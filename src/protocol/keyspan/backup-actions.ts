@@ -16,6 +16,8 @@ export interface BackupStatus {
   readonly mode?: 'FIPS' | 'NON_FIPS';
   /** ISO 8601, UTC */
   readonly created: string;
+  /** when it was imported, or copied from another region; absent if it was taken here */
+  readonly copied?: string;
 }
 
 export interface CreatedBackup extends BackupStatus {

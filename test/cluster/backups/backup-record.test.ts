@@ -172,7 +172,7 @@ describe('the Backup object', () => {
 test.each([
   ['an import of older contents', { watermark: 4, createdMs: 9, copiedMs: 9 }, ['own']],
   ['an import of the same contents', { watermark: 5, createdMs: 9, copiedMs: 9 }, ['own']],
-  ['an import of newer contents', { watermark: 6, createdMs: 9, copiedMs: 9 }, ['other']],
+  ['an import of newer contents', { watermark: 6, createdMs: 9, copiedMs: 9 }, ['other', 'own']],
   ['an import from a copied home', { watermark: 6, createdMs: 1, copiedMs: 9 }, ['other', 'own']],
   ['a later one that cannot be read', { createdMs: 9 }, ['own', 'other']],
   ['an earlier one that cannot be read', { createdMs: 1 }, ['own']],
@@ -203,4 +203,18 @@ test.each([
   const records = [backupRecord({ cluster: CLUSTER, watermark: 2, retentionDays: last }), older];
   expect(expired(records, 379 * DAY_MS - 1, () => undefined)).toEqual([]);
   expect(expired(records, 379 * DAY_MS, () => undefined)).toEqual([older]);
+});
+
+test('imports displace neither the last readable backup taken here, nor a later one', () => {
+  const create = (fields: object) => backupRecord({ cluster: CLUSTER, ...fields });
+  const superseded = [
+    create({ watermark: 1, createdMs: 1 }),
+    create({ watermark: 8, createdMs: 8, copiedMs: 9 }),
+  ];
+  const kept = [
+    create({ watermark: 2, createdMs: 2 }),
+    create({ createdMs: 3 }),
+    create({ watermark: 9, createdMs: 9, copiedMs: 9 }),
+  ];
+  expect(expired([...superseded, ...kept], 400 * DAY_MS, () => undefined)).toEqual(superseded);
 });
