@@ -98,7 +98,7 @@ const refused = (cause?: unknown): KeyspanError =>
   new KeyspanError('KeyspanBackupRefused', undefined, { cause });
 
 /** Where a backup's file is until it is complete. */
-const getDraftPath = (path: string): string => `${path}.new`;
+export const getDraftPath = (path: string): string => `${path}.new`;
 
 /**
  * Deletes a backup's file, even if a writer is completing it. The draft goes first, so the writer

@@ -16,6 +16,7 @@ import type { Store } from '../../store/store.js';
 import {
   BackupWriter,
   SALT_BYTES,
+  getDraftPath,
   isSealedBy,
   openBackup,
   readBackupFile,
@@ -55,10 +56,11 @@ type Place = Pick<BackupRecord, 'account' | 'region'>;
 
 const EXPORTED = 'exported backup';
 const FILE_SUFFIX = '.backup';
+const DRAFT_SUFFIX = getDraftPath(FILE_SUFFIX);
 
 /**
  * The backups of an installation. Each has a record in the store and a file. The record is marked
- * complete only after the file is written, and incomplete backups are removed after a crash.
+ * complete only after the file is written. After a crash, the file decides whether a backup stays.
  */
 export class Backups implements AsyncDisposable {
   readonly backupKey: BackupKey;
@@ -368,14 +370,31 @@ export class Backups implements AsyncDisposable {
     await this.#records.waitFor(await this.#options.store.commit(part));
   }
 
-  /** Removes incomplete records and unfinished files. */
+  /**
+   * Completes a backup whose file is whole, and removes one whose file is missing or torn. The
+   * record is no evidence, because an old copy of the store may be from before its completion.
+   */
+  async #settle(id: BackupId): Promise<void> {
+    try {
+      await this.#content(id);
+    } catch (error) {
+      const systemError = toFileError((error as Error).cause, this.getPath(id), 'read');
+      // the next start may be able to read it
+      if (systemError && systemError.code !== 'ENOENT') return;
+      return await this.remove(id);
+    }
+    await this.#flushFile(id);
+    await this.#changeIfPresent(id, { readyMs: Math.floor(this.#options.steady()) });
+  }
+
+  /** Settles incomplete records, and removes drafts. */
   async #sweep(files: readonly string[]): Promise<void> {
-    for (const { id, readyMs } of this.present()) if (readyMs === null) await this.remove(id);
+    for (const { id, readyMs } of this.present()) if (readyMs === null) await this.#settle(id);
     const { backups } = this.#options.home;
-    const isOurs = (name: string): boolean => isBackupId(name.slice(0, name.indexOf('.')));
+    const isDraft = (name: string): boolean =>
+      name.endsWith(DRAFT_SUFFIX) && isBackupId(basename(name, DRAFT_SUFFIX));
     // a complete file without a record stays, because the store may be an old copy
-    const unfinished = files.filter((name) => isOurs(name) && !name.endsWith(FILE_SUFFIX));
-    for (const name of unfinished) {
+    for (const name of files.filter(isDraft)) {
       if (isHomeInPlace()) await rm(join(backups, name), { force: true });
     }
   }

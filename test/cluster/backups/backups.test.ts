@@ -1,4 +1,11 @@
-import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { BackupWriter, type BackupContent } from '../../../src/cluster/backups/backup-file.js';
@@ -92,6 +99,38 @@ describe('a backup', () => {
     expect(backups.all()).toEqual([record]);
     const files = readdirSync(shelf.home.backups).sort();
     expect(files).toEqual([`${record.id}.backup`, withoutRecord, 'notes.txt'].sort());
+  });
+
+  test('that an old store calls incomplete is kept if its file is complete', async () => {
+    const shelf = await newBackupsFixture();
+    const { record, content } = await addBackup(shelf);
+    await shelf.backups.change(record.id, (now) => ({ ...now, readyMs: null }));
+    const backups = await shelf.reopened();
+    expect(backups.all()).toEqual([{ ...record, readyMs: shelf.clock.nowMs }]);
+    expect((await backups.read(record.id)).keys.size).toBe(content.keys.size);
+  });
+
+  test('that is incomplete is left alone while its file cannot be opened', async () => {
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf);
+    await shelf.backups.change(record.id, (now) => ({ ...now, readyMs: null }));
+    const path = shelf.backups.getPath(record.id);
+    const aside = join(shelf.home.root, 'aside');
+    renameSync(path, aside);
+    // unlike a file's mode, a loop also stops root
+    symlinkSync(path, path);
+    expect((await shelf.reopened()).all()).toMatchObject([{ readyMs: null }]);
+    renameSync(aside, path);
+    expect((await shelf.reopened()).all()).toMatchObject([{ readyMs: shelf.clock.nowMs }]);
+  });
+
+  test("keeps the user's own copies of its file", async () => {
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf);
+    const copies = ['backup.bak', 'backup.gz', 'ksb'].map((suffix) => `${record.id}.${suffix}`);
+    for (const name of copies) writeFileSync(join(shelf.home.backups, name), 'x');
+    await shelf.reopened();
+    expect(readdirSync(shelf.home.backups)).toEqual(expect.arrayContaining(copies));
   });
 
   test('of the next leader is not swept by a deposed one that is still starting', async () => {

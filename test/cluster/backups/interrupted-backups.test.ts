@@ -64,11 +64,15 @@ function expectNothingLeft(): void {
   expect(fixture.parts.backups.present()).toEqual([]);
 }
 
-describe.each([
+const BEFORE_THE_FILE_IS_COMPLETE = [
   ['before it creates its file', 'before', 'open'],
   ['after it has created its file', 'after', 'open'],
   ['after it has written the keys', 'after', 'add'],
   ['before it completes its file', 'before', 'finish'],
+] as const;
+
+describe.each([
+  ...BEFORE_THE_FILE_IS_COMPLETE,
   ['after it has completed its file', 'after', 'finish'],
 ] as const)('a backup that is interrupted %s leaves nothing', (_, when, method) => {
   test('if the daemon stops', async () => {
@@ -97,17 +101,35 @@ describe.each([
     await waitForWriter();
     expectNothingLeft();
   });
+});
 
-  test('if the next daemon starts, even if the first was not dead', async () => {
+describe('if the next daemon starts, even if the first was not dead,', () => {
+  test.each(BEFORE_THE_FILE_IS_COMPLETE)(
+    'a backup that is held %s goes',
+    async (_, when, method) => {
+      const { jobs } = await openJobs();
+      const held = holdWriter(when, method);
+      const creating = jobs.create(fixture.own);
+      await held.reached;
+      await openBackups();
+      expectNothingLeft();
+      held.release();
+      const code = expect.stringMatching(/^(ENOENT|CloudHsmResourceNotFoundException)$/);
+      await expect(creating).rejects.toMatchObject({ code });
+      expectNothingLeft();
+    },
+  );
+
+  test('a backup that has completed its file stays', async () => {
     const { jobs } = await openJobs();
-    const held = holdWriter(when, method);
+    const held = holdWriter('after', 'finish');
     const creating = jobs.create(fixture.own);
     await held.reached;
-    await openBackups();
-    expectNothingLeft();
+    const next = await openBackups();
+    expect(next.present()).toMatchObject([{ readyMs: expect.any(Number) }]);
     held.release();
-    const code = expect.stringMatching(/^(ENOENT|CloudHsmResourceNotFoundException)$/);
-    await expect(creating).rejects.toMatchObject({ code });
-    expectNothingLeft();
+    const { record } = await creating;
+    expect(readdirSync(fixture.config.home.backups)).toEqual([`${record.id}.backup`]);
+    await next.remove(record.id);
   });
 });
