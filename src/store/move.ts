@@ -16,6 +16,11 @@ export interface MoveOptions {
   readonly to: string;
   /** decides what a store that leaves etcd takes along; it may throw to refuse the move */
   readonly leave?: (id: string, entries: Entries) => Promise<Entries>;
+  /**
+   * called once a move out of etcd has committed. That move may be interrupted, so this is also
+   * called by every move that finds the records in the home
+   */
+  readonly finishLeaving?: () => void;
   /** called after each step, so that tests can interrupt the move there */
   readonly step?: (name: string) => Promise<void>;
 }
@@ -45,6 +50,7 @@ export async function moveStore(options: MoveOptions): Promise<Moved> {
     const installation = db.get(LOCATION_KEY);
     if (!installation) refuse('This home has never been started, so there is nothing to move.');
     const location = decodeLocation(installation);
+    if (!location) options.finishLeaving?.();
     if (to === 'sqlite') {
       return { store, records: location ? await moveOut(db, location, options) : 0 };
     }
@@ -90,7 +96,7 @@ async function stay(location: StoreLocation, url: string): Promise<number> {
 async function moveOut(
   db: SqliteDatabase,
   location: StoreLocation,
-  { leave, step }: MoveOptions,
+  { leave, finishLeaving, step }: MoveOptions,
 ): Promise<number> {
   using transfer = new Transfer(location);
   await transfer.hold();
@@ -105,6 +111,7 @@ async function moveOut(
   db.replace({ id: location.id, entries: [...entries, ...readLocal(db)], revision });
   await step?.('switched');
   await transfer.erase();
+  finishLeaving?.();
   return entries.length;
 }
 

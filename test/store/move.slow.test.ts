@@ -1,10 +1,25 @@
 // @module-tag etcd
 // @module-tag disk
-import { cpSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cleanup } from '../../src/core/tasks/cleanup.js';
 import type { DaemonConfig } from '../../src/daemon/config.js';
 import { openHomeStore } from '../../src/daemon/home/home-store.js';
+import { finishLeaving, leaveEtcd } from '../../src/daemon/home/leave-etcd.js';
+import type { Home } from '../../src/core/home-paths.js';
+import { findHome } from '../../src/home/find-home.js';
+import { SHARED_FOLDERS } from '../../src/home/home-contents.js';
+import { SharedDirectory } from '../../src/machines/joining/shared-directory.js';
+import { loadIdentity, saveIdentity } from '../../src/machines/records/identity.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { LOCATION_KEY } from '../../src/store/location.js';
 import { moveStore } from '../../src/store/move.js';
@@ -127,4 +142,107 @@ test('no other home opens a store while it is being moved', async () => {
   const { id } = await withStore(directory, describeStore);
   await expect(moveStore({ directory, to, step: stopAt('batch') })).rejects.toThrow('killed');
   await expect(openEtcdStore(to, { id })).rejects.toThrow('is being moved');
+});
+
+describe('the files of the shared directory', () => {
+  const DELETED = ['attestation-root.pem', 'backups/deleted', 'objects/id/00/deleted'];
+  const KEPT = ['backups/kept', 'objects/id/00/kept'];
+  const ALL = [...DELETED, ...KEPT].sort();
+
+  const listFiles = (root: string): string[] =>
+    readdirSync(root, { recursive: true, encoding: 'utf8' })
+      .filter((name) => /^(backups|objects|attestation)/.test(name))
+      .filter((name) => statSync(join(root, name)).isFile())
+      .sort();
+
+  /** Does what `keyspan store move` does. */
+  const move = (home: Home, to: string, lastStep = '') =>
+    moveStore({
+      directory: home.store,
+      to,
+      leave: (id, entries) => leaveEtcd(home, id, entries),
+      finishLeaving: () => finishLeaving(home, to),
+      step: stopAt(lastStep),
+    });
+
+  /** Does what a daemon's start with `--shared` does. */
+  async function share(home: Home, shared: string): Promise<void> {
+    saveIdentity(home, loadIdentity(home, { shared }));
+    const directory = new SharedDirectory(shared);
+    directory.open(await withStore(home.store, async ({ id }) => id), { mayCreate: true });
+    for (const name of SHARED_FOLDERS) directory.link(home[name], name);
+    directory.linkFile(home.attestationRoot);
+  }
+
+  function copyHome({ root }: Home): Home {
+    const copy = findHome(temporaryDirectory());
+    cpSync(root, copy.root, { recursive: true });
+    return copy;
+  }
+
+  async function makeSharingHome(): Promise<{ home: Home; shared: string }> {
+    const home = findHome(temporaryDirectory());
+    const shared = temporaryDirectory();
+    cpSync(await makeHome(1), home.store, { recursive: true });
+    for (const path of ALL.map((name) => join(home.root, name))) {
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, 'content');
+    }
+    await move(home, etcd.url());
+    await share(home, shared);
+    return { home, shared };
+  }
+
+  test('go once the home has them', async () => {
+    const { home, shared } = await makeSharingHome();
+    await move(home, 'sqlite');
+    expect([listFiles(home.root), listFiles(shared)]).toEqual([ALL, []]);
+    expect(existsSync(home.machine)).toBe(false);
+  });
+
+  test('stay until the move has committed', async () => {
+    const { home, shared } = await makeSharingHome();
+    await expect(move(home, 'sqlite', 'read')).rejects.toThrow('killed');
+    expect(listFiles(shared)).toEqual(ALL);
+    await move(home, 'sqlite');
+    expect([listFiles(home.root), listFiles(shared)]).toEqual([ALL, []]);
+  });
+
+  test('do not return after a move that died once it had committed', async () => {
+    const { home, shared } = await makeSharingHome();
+    await expect(move(home, 'sqlite', 'switched')).rejects.toThrow('killed');
+    for (const name of DELETED) rmSync(join(home.root, name));
+    await move(home, etcd.url());
+    await share(home, shared);
+    expect(listFiles(shared)).toEqual(KEPT);
+  });
+
+  test('stay if the move did not take them along', async () => {
+    const { home, shared } = await makeSharingHome();
+    await expect(move(home, 'sqlite', 'switched')).rejects.toThrow('killed');
+    const others = ['backups/added', 'backups/kept'];
+    for (const name of others) writeFileSync(join(shared, name), 'other content');
+    await move(home, 'sqlite');
+    expect(listFiles(shared)).toEqual(others);
+  });
+
+  test('that are in use again stay when a copy of the home finishes the move', async () => {
+    const { home, shared } = await makeSharingHome();
+    await expect(move(home, 'sqlite', 'switched')).rejects.toThrow('killed');
+    const copy = copyHome(home);
+    // without its identity, the original cannot finish the move itself
+    rmSync(home.machine);
+    await move(home, etcd.url());
+    await share(home, shared);
+    await move(copy, 'sqlite');
+    expect(listFiles(shared)).toEqual(ALL);
+  });
+
+  test('stay when another machine joins', async () => {
+    const { home, shared } = await makeSharingHome();
+    await expect(move(home, 'sqlite', 'read')).rejects.toThrow('killed');
+    const joining = findHome(temporaryDirectory());
+    for (const name of SHARED_FOLDERS) new SharedDirectory(shared).link(joining[name], name);
+    expect(listFiles(shared)).toEqual(ALL);
+  });
 });

@@ -1,7 +1,11 @@
+import { rmSync } from 'node:fs';
+import { basename } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
 import { SHARED_FOLDERS } from '../../home/home-contents.js';
 import { SharedDirectory } from '../../machines/joining/shared-directory.js';
+import { TakenFiles } from '../../machines/joining/taken-files.js';
 import { loadIdentity } from '../../machines/records/identity.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
@@ -26,9 +30,29 @@ export async function leaveEtcd(home: Home, store: string, entries: Entries): Pr
   if (shared !== undefined) {
     const directory = new SharedDirectory(shared);
     directory.open(store, { mayCreate: false });
-    for (const name of SHARED_FOLDERS) directory.unlink(home[name], name);
-    directory.unlinkFile(home.attestationRoot);
+    const folders = SHARED_FOLDERS.map((name) => home[name]);
+    directory.takeBack(id, { folders, file: home.attestationRoot });
   }
   const dropped = [KEYSPACE.machine, KEYSPACE.machineActivity];
   return entries.filter(({ key }) => !dropped.some((prefix) => key.startsWith(prefix)));
+}
+
+/**
+ * Removes the shared files that the home has taken along, and then the home's identity as a
+ * machine. Call it only while the records are in the home. If a file cannot be removed, the
+ * identity stays, so that the next move tries again.
+ * @param to where the records are being moved
+ */
+export function finishLeaving(home: Home, to: string): void {
+  const identity = tryOr(() => loadIdentity(home, {}), undefined);
+  const names = [...SHARED_FOLDERS, basename(home.attestationRoot)];
+  let wasLeaving: boolean;
+  try {
+    wasLeaving =
+      identity?.shared !== undefined && new TakenFiles(identity.shared).remove(identity.id, names);
+  } catch {
+    // the home is complete without this
+    return;
+  }
+  if (wasLeaving || to === 'sqlite') rmSync(home.machine, { force: true });
 }

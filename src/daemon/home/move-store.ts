@@ -1,8 +1,7 @@
-import { rmSync } from 'node:fs';
 import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { moveStore } from '../../store/move.js';
-import { leaveEtcd } from './leave-etcd.js';
+import { finishLeaving, leaveEtcd } from './leave-etcd.js';
 import { setAsideStaleWal } from '../../home/stale-wal.js';
 
 /**
@@ -17,8 +16,8 @@ async function main([root, to = '']: readonly string[]): Promise<object> {
       directory: home.store,
       to,
       leave: (id, entries) => leaveEtcd(home, id, entries),
+      finishLeaving: () => finishLeaving(home, to),
     });
-    if (to === 'sqlite') rmSync(home.machine, { force: true });
     return { moved };
   } catch (error) {
     const code = isKeyspanError(error) ? error.code : 'StoreFailed';

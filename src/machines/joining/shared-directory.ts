@@ -1,14 +1,21 @@
 import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
-import { copyAndFlush } from '../../core/files/flush.js';
+import { copyAndFlush, flushPathSync } from '../../core/files/flush.js';
+import { TakenFiles } from './taken-files.js';
 
 /** names the installation, so that a missing mount is not taken for an empty directory */
 const MARKER = 'installation';
 const EXCHANGE = 'exchange';
+
+/** What a home shares. Each has the same name in the shared directory. */
+export interface SharedPaths {
+  readonly folders: readonly string[];
+  readonly file: string;
+}
 
 /** The directory that all machines mount, for backups, S3 objects and the attestation root. */
 export class SharedDirectory {
@@ -37,7 +44,12 @@ export class SharedDirectory {
   /** Replaces a folder of the home with a link to the shared one, and moves its files there. */
   link(folder: string, name: string): void {
     const target = resolve(this.path, name);
+    if (isSameFolder(folder, target)) {
+      const message = `${target} is the home's own folder. Give --shared a directory outside the home.`;
+      throw new KeyspanError('KeyspanConfig', message);
+    }
     this.#attempt(() => {
+      new TakenFiles(this.path).forget();
       fs.mkdirSync(target, { recursive: true, mode: 0o700 });
       const found = fs.lstatSync(folder, { throwIfNoEntry: false });
       if (found?.isSymbolicLink() && fs.readlinkSync(folder) === target) return;
@@ -49,18 +61,33 @@ export class SharedDirectory {
   }
 
   /**
+   * Replaces a home's links with copies of the shared folders and file, and records which files it
+   * has taken along. It removes none of them, because the move may still fail.
+   */
+  takeBack(machine: string, { folders, file }: SharedPaths): void {
+    for (const folder of folders) this.link(folder, basename(folder));
+    this.linkFile(file);
+    this.#attempt(() => {
+      const taken = new TakenFiles(this.path);
+      const links = [...folders, file].filter((path) => fs.lstatSync(path).isSymbolicLink());
+      const files = taken.describe(links.map((path) => basename(path)));
+      for (const folder of folders) this.#unlink(folder);
+      this.#unlinkFile(file);
+      for (const path of links) flushPathSync(dirname(path));
+      taken.record(machine, [...files.keys()]);
+    });
+  }
+
+  /**
    * Replaces the link with a copy of the shared folder. The copy appears only when it is complete,
    * because `link` would write a partial file over the shared one.
    */
-  unlink(folder: string, name: string): void {
-    this.link(folder, name);
-    this.#attempt(() => {
-      const copy = `${folder}.new`;
-      fs.rmSync(copy, { recursive: true, force: true });
-      copyAndFlush(resolve(this.path, name), copy);
-      fs.unlinkSync(folder);
-      fs.renameSync(copy, folder);
-    });
+  #unlink(folder: string): void {
+    const copy = `${folder}.new`;
+    fs.rmSync(copy, { recursive: true, force: true });
+    copyAndFlush(resolve(this.path, basename(folder)), copy);
+    fs.unlinkSync(folder);
+    fs.renameSync(copy, folder);
   }
 
   /**
@@ -83,14 +110,11 @@ export class SharedDirectory {
   }
 
   /** Replaces the link with a copy of the shared file. */
-  unlinkFile(file: string): void {
-    this.linkFile(file);
-    this.#attempt(() => {
-      if (!fs.lstatSync(file).isSymbolicLink()) return;
-      const content = fs.existsSync(file) ? fs.readFileSync(file) : undefined;
-      fs.unlinkSync(file);
-      if (content) createExclusively(file, content);
-    });
+  #unlinkFile(file: string): void {
+    if (!fs.lstatSync(file).isSymbolicLink()) return;
+    const content = fs.existsSync(file) ? fs.readFileSync(file) : undefined;
+    fs.unlinkSync(file);
+    if (content) createExclusively(file, content);
   }
 
   /** A name for a file that one machine hands to another. It is deleted when disposed. */
@@ -129,3 +153,10 @@ export class SharedDirectory {
     return new KeyspanError('KeyspanConfig', message);
   }
 }
+
+/** Whether replacing the folder with a link would delete the link's target. */
+const isSameFolder = (folder: string, target: string): boolean =>
+  tryOr(
+    () => fs.lstatSync(folder).isDirectory() && fs.realpathSync(folder) === fs.realpathSync(target),
+    false,
+  );

@@ -65,6 +65,7 @@ test('a home of the first release moves to etcd and back, and keeps working', as
   await run('down');
 
   await run('store', 'move', '--to', 'sqlite');
+  expect(readdirSync(join(shared, 'backups'))).toEqual([]);
   rmSync(shared, { recursive: true });
   expect(readdirSync(join(home, 'backups'))).toEqual(expect.arrayContaining(backups));
   await run(...UP);
