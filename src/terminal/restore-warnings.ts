@@ -1,10 +1,26 @@
 import { line } from '../core/text/printable-text.js';
 import { inlineSh } from '../core/text/shell-words.js';
-import type { RestoredSnapshot } from '../protocol/keyspan/operator.js';
+import type {
+  KeyStoreWithoutCredential,
+  KeyWithoutMaterial,
+  RestoredSnapshot,
+} from '../protocol/keyspan/snapshots.js';
 
-/** One warning for each KMS key that a restore could not make usable. */
-export const listMaterialWarnings = ({ keysWithoutMaterial = [] }: RestoredSnapshot): string[] =>
-  keysWithoutMaterial.map(({ keyId, keyStore }) => {
-    const show = inlineSh`keyspan key-store show ${keyStore}`;
-    return line`Warning: the key ${keyId} has no material in its key store. See ${show}.`;
-  });
+/** One warning for each KMS key and key store that a restore has left unusable. */
+export const listRestoreWarnings = ({
+  keysWithoutMaterial = [],
+  keyStoresWithoutCredential = [],
+}: RestoredSnapshot): string[] => [
+  ...keysWithoutMaterial.map(warnOfMaterial),
+  ...keyStoresWithoutCredential.map(warnOfCredential),
+];
+
+function warnOfMaterial({ keyId, keyStore }: KeyWithoutMaterial): string {
+  const show = inlineSh`keyspan key-store show ${keyStore}`;
+  return line`Warning: the key ${keyId} has no material in its key store. See ${show}.`;
+}
+
+const warnOfCredential = ({ id, name, accessKeyId }: KeyStoreWithoutCredential): string =>
+  line`Warning: the key store ${name} (${id}) can no longer use Keyspan's XKS proxy, ` +
+  line`because the snapshot lacks its credential ${accessKeyId}. ` +
+  'Create one with `keyspan xks credential create`, and pass it to UpdateCustomKeyStore.';

@@ -28,7 +28,7 @@ import { listActiveHsms, TestHsm } from './test-hsm.js';
 import { TestScope, type Runner, type TestKind } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
 import { note } from '../terminal/output.js';
-import { listMaterialWarnings } from '../terminal/restore-warnings.js';
+import { listRestoreWarnings } from '../terminal/restore-warnings.js';
 import { findJestTest } from './jest-test.js';
 import { warnOfUnwatched } from './test-warnings.js';
 
@@ -335,7 +335,7 @@ export class Keyspan implements AsyncDisposable {
   async restore(snapshot: Pick<InstallationSnapshot, 'id'>): Promise<void> {
     await this.#test?.claim();
     const restored = await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
-    for (const warning of listMaterialWarnings(restored)) {
+    for (const warning of listRestoreWarnings(restored)) {
       if (this.#test) this.#test.warn(warning);
       else note(warning);
     }

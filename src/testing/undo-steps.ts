@@ -3,7 +3,7 @@ import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../installation/operator-client.js';
 import type { Orphan, UndoStep } from '../protocol/keyspan/test-actions.js';
-import { listMaterialWarnings } from '../terminal/restore-warnings.js';
+import { listRestoreWarnings } from '../terminal/restore-warnings.js';
 import { startHsms } from './test-hsm.js';
 
 /** A fault, or an HSM that is down, would make the other steps fail. */
@@ -25,7 +25,7 @@ export async function takeStep(home: Home, test: number, step: UndoStep): Promis
   const restored =
     restoreSnapshot && (await callLongRunning(home, 'SnapshotRestore', { id: restoreSnapshot }));
   if (deleteSnapshot) await deleteUnlessGone(home, deleteSnapshot);
-  return restored ? listMaterialWarnings(restored) : [];
+  return restored ? listRestoreWarnings(restored) : [];
 }
 
 /**

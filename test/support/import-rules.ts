@@ -90,7 +90,9 @@ export const PROCESSES: ImportRulesByProcess = {
     'operator/seeds': rule(
       'core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator',
     ),
-    'operator/snapshots': rule('core protocol store auth audit cluster aws/kms aws/s3 operator'),
+    'operator/snapshots': rule(
+      'core protocol store auth audit cluster aws/kms aws/s3 aws/xks-proxy/tenants operator',
+    ),
     machines: rule('core protocol store cluster/supervision cluster'),
     'machines/forwarding': rule(
       'core protocol store audit cluster aws/endpoint aws/kms aws/logs cluster/users/actions ' +

@@ -4,7 +4,7 @@ import { callOperator, callLongRunning } from '../../installation/operator-clien
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { EXIT, print, printJson, printResult, note } from '../../terminal/output.js';
-import { listMaterialWarnings } from '../../terminal/restore-warnings.js';
+import { listRestoreWarnings } from '../../terminal/restore-warnings.js';
 
 interface OneSnapshot extends SharedOptions {
   readonly id: string;
@@ -57,7 +57,7 @@ async function restoreSnapshot({ id, ...options }: OneSnapshot): Promise<number>
   for (const { accessKeyId, principal } of options.json ? [] : (restored.revivedAccessKeys ?? [])) {
     note(line`Warning: the withdrawn access key ${accessKeyId} of ${principal} works again.`);
   }
-  if (!options.json) for (const warning of listMaterialWarnings(restored)) note(warning);
+  if (!options.json) for (const warning of listRestoreWarnings(restored)) note(warning);
   return code;
 }
 

@@ -17,7 +17,7 @@ import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { OLD_STORE_ADVICE } from '../../core/recovery/recovery-advice.js';
 import type { KmsMemory } from '../../aws/kms/kms.js';
-import type { SnapshotStatus, RestoredSnapshot } from '../../protocol/keyspan/operator.js';
+import type { SnapshotStatus, RestoredSnapshot } from '../../protocol/keyspan/snapshots.js';
 import type { S3 } from '../../aws/s3/s3.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import {
@@ -35,6 +35,7 @@ import {
   findMovedKeys,
   listKeysWithoutMaterial,
   listStoreMaterials,
+  listStoresWithoutCredential,
   requireKeyStores,
 } from './key-stores.js';
 import { classifyChange, type RestoreGuard } from './restore-guard.js';
@@ -225,7 +226,9 @@ export class InstallationSnapshots implements AsyncDisposable {
       const serving = await this.#servingClusters(clusters);
       const now = await this.#readForRestore(id);
       requireKeyStores(image, now);
-      const revived = listRevivedKeys({ earlier: image, present: now }, this.#options.sealer);
+      const images = { earlier: image, present: now };
+      const revived = listRevivedKeys(images, this.#options.sealer);
+      const cutOff = listStoresWithoutCredential(images, this.#options.sealer);
       this.#options.kms.forget();
       const materials = listStoreMaterials(image, now);
       const movedKeys = findMovedKeys(materials, clusters);
@@ -237,6 +240,7 @@ export class InstallationSnapshots implements AsyncDisposable {
         created,
         ...(revived.length > 0 && { revivedAccessKeys: revived }),
         ...(lost.length > 0 && { keysWithoutMaterial: lost }),
+        ...(cutOff.length > 0 && { keyStoresWithoutCredential: cutOff }),
       };
     });
   }

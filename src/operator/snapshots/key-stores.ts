@@ -2,9 +2,14 @@ import { diagnoseMaterial } from '../../cluster/keys/key-diagnosis.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
-import type { KeyWithoutMaterial } from '../../protocol/keyspan/operator.js';
+import type {
+  KeyStoreWithoutCredential,
+  KeyWithoutMaterial,
+} from '../../protocol/keyspan/snapshots.js';
 import { decodeRecord, type StoredRecord } from '../../aws/kms/records/records.js';
+import { decodeTenant } from '../../aws/xks-proxy/tenants/tenant-record.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import type { Sealer } from '../../store/sealed.js';
 import type { ImageEntry, StateImage } from '../../store/state-image.js';
 import type { SavedCluster, SavedKey } from './saved-cluster.js';
 
@@ -85,6 +90,30 @@ export function listKeysWithoutMaterial(
   };
   return materials.filter(isLost).map(({ keyId, keyStore }) => ({ keyId, keyStore }));
 }
+
+/**
+ * Lists the external key stores that a restore cuts off from Keyspan's own proxy. It restores the
+ * proxy's credentials, but a key store keeps the one that it has now.
+ */
+export function listStoresWithoutCredential(
+  { earlier, present }: Readonly<Record<'earlier' | 'present', StateImage>>,
+  sealer: Sealer,
+): KeyStoreWithoutCredential[] {
+  const restored = listProxyCredentials(earlier, sealer);
+  const removed = listProxyCredentials(present, sealer).filter((id) => !restored.includes(id));
+  return keyStoresIn(present).flatMap(({ id, name, place }) =>
+    place.type === 'EXTERNAL_KEY_STORE' && removed.includes(place.accessKeyId)
+      ? { id, name, accessKeyId: place.accessKeyId }
+      : [],
+  );
+}
+
+/** The access key ids that Keyspan's XKS proxy accepts. */
+const listProxyCredentials = (image: StateImage, sealer: Sealer): string[] =>
+  [...image.values()]
+    .filter(({ key }) => key.startsWith(KEYSPACE.xksTenants))
+    .flatMap(({ key, value }) => decodeTenant(sealer.open(value, key)).credentials)
+    .map(({ id }) => id);
 
 /**
  * @throws KeyspanError KeyspanRefused if a key store that holds keys in the snapshot has been

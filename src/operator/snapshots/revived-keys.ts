@@ -1,6 +1,6 @@
 // A restore brings back access keys that were deleted or deactivated, so it names them.
 import { decodeAccessKey, type StoredAccessKey } from '../../auth/callers/credentials.js';
-import type { RevivedAccessKey } from '../../protocol/keyspan/operator.js';
+import type { RevivedAccessKey } from '../../protocol/keyspan/snapshots.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
 import { differences, type ImageEntry, type StateImage } from '../../store/state-image.js';

@@ -20,6 +20,7 @@ import { tokenSpecs } from './token-specs.js';
 import { type TracedCall, type TracePage } from './pkcs11-trace.js';
 import { RECORD_ACTIONS } from './record.js';
 import { ROLE_ACTIONS } from './role-actions.js';
+import type { RestoredSnapshot, SnapshotStatus } from './snapshots.js';
 import { TEST_ACTIONS } from './test-actions.js';
 import { MACHINE_ACTIONS, type MachineStatus } from './machines.js';
 import type { Leniencies } from './request-check.js';
@@ -289,30 +290,6 @@ export interface ClockLosses {
 interface NamedKmsKey {
   readonly arn: string;
   readonly aliases: readonly string[];
-}
-
-/** A snapshot: the state that users had created at some point in time. */
-export interface SnapshotStatus {
-  readonly id: string;
-  /** ISO 8601, UTC, by the machine's clock */
-  readonly created: string;
-}
-
-export interface RevivedAccessKey {
-  readonly accessKeyId: string;
-  readonly principal: string;
-}
-
-export interface RestoredSnapshot extends SnapshotStatus {
-  /** the access keys that were deleted or inactive, and work again; absent if there are none */
-  readonly revivedAccessKeys?: readonly RevivedAccessKey[];
-  /** the KMS keys whose key store lacks their material; absent if there are none */
-  readonly keysWithoutMaterial?: readonly KeyWithoutMaterial[];
-}
-
-export interface KeyWithoutMaterial {
-  readonly keyId: string;
-  readonly keyStore: string;
 }
 
 const snapshot = object({ id: text({ max: 64 }) });
