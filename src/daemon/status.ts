@@ -2,7 +2,7 @@ import { connectionState } from '../aws/kms/records/key-store-records.js';
 import type { ServedClusters } from '../cluster/clusters.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
-import { listTokens } from '../operator/token-actions.js';
+import { listHiddenTokens, listTokens } from '../operator/token-actions.js';
 import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { KeyStoreSummary } from '../protocol/keyspan/key-stores.js';
 import { findNextStep } from '../protocol/setup/next-step.js';
@@ -42,9 +42,14 @@ export async function collectStatus(
   const endpoints = { websocket: [], aws: '', pkcs11: getPkcs11SocketPath(config) };
   for (const { urls } of context.endpoints) Object.assign(endpoints, urls);
   const others = hsms.control.present().filter((one) => one !== own);
+  const describeCluster = async (served: ServedCluster): Promise<ClusterStatus> => {
+    const status = await clusterStatus(served, nowMs, hsms.account);
+    const hiddenTokens = listHiddenTokens(served, hsms.clusters.all, config.pkcs11Profile);
+    return { ...status, ...(hiddenTokens.length > 0 && { hiddenTokens }) };
+  };
   const [cluster, clusters, activeFaults] = await Promise.all([
-    own && clusterStatus(own, nowMs, hsms.account),
-    Promise.all(others.map((one) => clusterStatus(one, nowMs, hsms.account))),
+    own && describeCluster(own),
+    Promise.all(others.map(describeCluster)),
     countActiveFaults(context, hsms),
   ]);
   // a home keeps the ENI mode of its first start

@@ -60,6 +60,16 @@ export function requireToken<P extends Partition>(
 export const listTokens = (clusters: readonly ServedCluster[]): TokenStatus[] =>
   findTokenCluster(clusters)?.partitions.list().map(describeToken) ?? [];
 
+/** Lists the labels of a cluster's tokens, unless applications see them. */
+export function listHiddenTokens(
+  cluster: ServedCluster,
+  clusters: readonly ServedCluster[],
+  profile: string,
+): string[] {
+  if (profile === 'softhsm' && cluster === findTokenCluster(clusters)) return [];
+  return cluster.partitions.list().flatMap(({ info }) => info?.label ?? []);
+}
+
 export const describeToken = ({
   serial,
   slot,

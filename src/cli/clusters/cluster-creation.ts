@@ -1,5 +1,6 @@
 import { KeyspanError, rewordError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
+import { describeHiddenTokens } from '../../core/recovery/token-advice.js';
 import { inlineSh, sh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
@@ -136,6 +137,10 @@ async function report(
   const code = steps.finish(cluster, process.stdout.isTTY ? text : id);
   if (options.json) return code;
   noteNextSteps([cluster]);
+  if (cluster.hiddenTokens) {
+    const advice = describeHiddenTokens(cluster.hiddenTokens);
+    note(line`${advice} See docs/guides/switch-from-softhsm.md, "Restore tokens from a backup".`);
+  }
   if (options.initialize) {
     note("The installation's CA signed its certificate, so no files were written.");
   }

@@ -141,6 +141,8 @@ export interface ClusterStatus {
   readonly mtlsEnforced?: true;
   /** whether the cluster is in FIPS mode */
   readonly fips?: true;
+  /** the labels of its `softhsm` tokens, if it has any and applications do not see them */
+  readonly hiddenTokens?: readonly string[];
 }
 
 /** How clients connect to a cluster's HSMs. */

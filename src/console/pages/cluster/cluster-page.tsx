@@ -1,3 +1,4 @@
+import { describeHiddenTokens } from '../../../core/recovery/token-advice.js';
 import { printableName } from '../../../core/text/printable-text.js';
 import type { LiveCluster, LiveFrame } from '../../../protocol/console/frames.js';
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
@@ -73,6 +74,9 @@ export function ClusterPage() {
           {cluster.nextStep.text}{' '}
           <a href={link('initialization', { cluster: cluster.id })}>Continue the initialization</a>
         </Notice>
+      )}
+      {cluster.hiddenTokens && cluster.sourceBackup && (
+        <Notice tone="warn">{describeHiddenTokens(cluster.hiddenTokens.map(printableName))}</Notice>
       )}
       <TrafficSummary cluster={cluster} />
       <Zones cluster={cluster} frame={latest} />
