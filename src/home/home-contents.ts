@@ -65,10 +65,16 @@ const IGNORED = new Set(['lost+found', '.gitignore', '.gitkeep', '.keep', '.DS_S
 export function isHome(home: Home): boolean {
   return (
     exists(home.installationKey) ||
-    exists(join(home.store, 'store.db')) ||
+    hasDatabase(home) ||
     readIdentity(home.ephemeralMark) !== undefined
   );
 }
+
+/**
+ * An ephemeral installation has no database, so one outweighs a marker file. A saved home may have
+ * been unpacked over what a killed daemon had left.
+ */
+export const hasDatabase = (home: Home): boolean => exists(join(home.store, 'store.db'));
 
 /**
  * How long a starting daemon may take to replace the marker file of a killed one, in milliseconds.
@@ -80,8 +86,9 @@ const MARK_CHANGE_MS = 500;
  */
 export async function isPermanent(home: Home): Promise<boolean> {
   const isUnmarked = (): boolean => exists(home.store) && !exists(home.ephemeralMark);
+  if (hasDatabase(home)) return true;
   if (!isUnmarked()) return false;
-  if (!exists(join(home.store, 'store.db'))) await pause(MARK_CHANGE_MS);
+  await pause(MARK_CHANGE_MS);
   return isUnmarked();
 }
 

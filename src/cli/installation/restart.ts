@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError, rewordError } from '../../core/errors.js';
 import { readVariable } from '../../core/processes/environment.js';
-import { isHome } from '../../home/home-contents.js';
+import { hasDatabase, isHome } from '../../home/home-contents.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findService } from '../../home/service.js';
@@ -105,7 +105,7 @@ function inherit({ options, variables, secretVariables }: LastStart, given: UpOp
 
 /** Starts a daemon that has crashed or was stopped. */
 async function startAgain(home: Home, given: UpOptions): Promise<number> {
-  if (existsSync(home.ephemeralMark)) {
+  if (existsSync(home.ephemeralMark) && !hasDatabase(home)) {
     const message = 'The installation was ephemeral, so its keys are gone. Use `keyspan up`.';
     throw new KeyspanError('KeyspanRefused', message);
   }

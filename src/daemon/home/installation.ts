@@ -11,7 +11,7 @@ import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
 import { prepareRuntime } from '../../core/files/runtime-folder.js';
 import { newHome, type Home } from '../../core/home-paths.js';
-import { isPermanent, removeState } from '../../home/home-contents.js';
+import { hasDatabase, isPermanent, removeState } from '../../home/home-contents.js';
 import {
   blockName,
   canListen,
@@ -58,6 +58,7 @@ const schema = object({
  */
 export async function prepareHome(config: DaemonConfig): Promise<void> {
   const { home, ephemeral } = config;
+  if (existsSync(home.ephemeralMark) && hasDatabase(home)) removeStaleMark(home);
   const marked = existsSync(home.ephemeralMark);
   if (ephemeral && !marked && existsSync(home.store)) {
     // if it is not persistent after all, another daemon has just replaced the marker file

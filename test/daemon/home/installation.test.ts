@@ -1,5 +1,6 @@
 import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { readConfig, type DaemonConfig } from '../../../src/daemon/config.js';
@@ -141,4 +142,17 @@ test('an ephemeral home counts as in use while its marker file is being replaced
   await expect(refused).rejects.toMatchObject({ code: 'StoreInUse' });
   rmSync(home.ephemeralMark);
   await expect(prepareHome(config)).rejects.toThrow(/permanent installation/);
+});
+
+test("a killed ephemeral daemon's marker does not delete a home that was put there", async () => {
+  const { config } = await newScene();
+  const { home } = config;
+  const saved = [join(home.store, 'store.db'), home.installationKey];
+  for (const path of saved) writeFileSync(path, 'saved');
+  writeFileSync(home.ephemeralMark, '');
+  await expect(prepareHome({ ...config, ephemeral: true })).rejects.toThrow(/permanent/);
+  writeFileSync(home.ephemeralMark, '');
+  await prepareHome(config);
+  expect(saved.filter(existsSync)).toEqual(saved);
+  expect(existsSync(home.ephemeralMark)).toBe(false);
 });
