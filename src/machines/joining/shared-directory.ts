@@ -45,7 +45,7 @@ export class SharedDirectory {
   link(folder: string, name: string): void {
     const target = resolve(this.path, name);
     if (isSameFolder(folder, target)) {
-      const message = `${target} is the home's own folder. Give --shared a directory outside the home.`;
+      const message = `${target} is the home's own folder. Give --shared another directory.`;
       throw new KeyspanError('KeyspanConfig', message);
     }
     this.#attempt(() => {
