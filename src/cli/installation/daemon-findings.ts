@@ -10,8 +10,14 @@ export const judgeDaemon = (status: InstallationStatus): Finding[] => [
   ...judgeProgram(status),
 ];
 
-export const formatWarning = ({ what, advice }: Finding): string =>
-  line`Warning: ${what}. ${advice ?? ''}`;
+export function withWarnings(
+  status: InstallationStatus,
+  findings: readonly Finding[],
+): InstallationStatus {
+  if (findings.length === 0) return status;
+  const added = findings.map(({ what, advice }) => line`Warning: ${what}. ${advice ?? ''}`);
+  return { ...status, warnings: [...(status.warnings ?? []), ...added] };
+}
 
 function judgeHome(status: InstallationStatus): Finding[] {
   const { home, homeChange, homeRenamedTo, machine } = status;

@@ -16,7 +16,7 @@ import { EXIT, note, print, printJson, printResult } from '../../terminal/output
 import { describeVersion } from '../version-text.js';
 import { warnOfExpiringClients, warnOfMissingKey, warnOfReadableSecret } from './upkeep.js';
 import { addHome } from '../../terminal/advised-home.js';
-import { formatWarning, judgeDaemon } from './daemon-findings.js';
+import { judgeDaemon, withWarnings } from './daemon-findings.js';
 import { noticeDeletion } from './homeless-daemon.js';
 
 export function define(program: Command): void {
@@ -43,9 +43,7 @@ async function addWarnings(home: Home, found: InstallationStatus): Promise<Insta
       : [];
   const upkeep = await Promise.all([...certificates, warnOfReadableSecret(home)]);
   const findings = [...judgeDaemon(found), ...warnOfMissingKey(home, found), ...upkeep.flat()];
-  if (findings.length === 0) return found;
-  const added = findings.map(formatWarning);
-  return { ...found, warnings: [...(found.warnings ?? []), ...added] };
+  return withWarnings(found, findings);
 }
 
 async function status(options: SharedOptions): Promise<number> {

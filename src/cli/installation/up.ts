@@ -57,7 +57,7 @@ import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 import { findDaemon } from '../../home/home-processes.js';
 import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
 import { describeLoggedProblems } from './logged-problems.js';
-import { formatWarning, judgeDaemon } from './daemon-findings.js';
+import { judgeDaemon, withWarnings } from './daemon-findings.js';
 import { isHomeless, noticeDeletion } from './homeless-daemon.js';
 
 const POLL_MS = 100;
@@ -112,7 +112,6 @@ export async function up(flags: UpOptions): Promise<number> {
       continue;
     }
     if (running) {
-      for (const finding of judgeDaemon(running)) note(addHomeToMessage(formatWarning(finding)));
       refuseSecondDaemon(home, running.pid);
       requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);
@@ -122,7 +121,8 @@ export async function up(flags: UpOptions): Promise<number> {
         await (await import('./recovery.js')).recoverHsms(home, running, backup?.request);
       }
       const { status, code } = await recoverIfAsked(home, running, options);
-      announce(home, await addTokens(tokens, home, status), { ...options, already: true });
+      const whole = withWarnings(await addTokens(tokens, home, status), judgeDaemon(running));
+      announce(home, whole, { ...options, already: true });
       return code;
     }
     if (options.ephemeral) await checkEphemeral(home);

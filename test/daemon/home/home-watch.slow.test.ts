@@ -259,7 +259,7 @@ test('a renamed home keeps its records, and its old path gets no files', MANY_ST
   await expect(running.putObject()).rejects.toMatchObject({ $fault: 'server' });
   const underNewName = await run(moved, ...UP);
   expect(JSON.parse(underNewName.stdout)).toMatchObject({ pid, state: 'READY' });
-  expect(underNewName.stderr).toContain(`keyspan restart --home ${moved}`);
+  expect(underNewName.stdout).toContain(`keyspan restart --home ${moved}`);
   expect(existsSync(home)).toBe(false);
 
   expect((await run(home, ...UP)).stderr).toContain(`renamed to ${moved}`);
