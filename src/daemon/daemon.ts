@@ -154,9 +154,8 @@ export async function startDaemon(
     cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const warnings = [...recoveryChanges, ...context.warnings];
-    if (parts.notice) warnings.unshift(parts.notice);
-    if (seedWarning) warnings.push(seedWarning);
+    const messages = [parts.notice, ...recoveryChanges, ...context.warnings, seedWarning];
+    const warnings = messages.filter((message) => message !== undefined);
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();

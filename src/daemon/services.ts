@@ -106,13 +106,7 @@ export async function startServices(
   await openPkcs11Port(context, pkcs11.endpoint);
   await others;
   const parts = { ...context, ...served, hsms, operator, dataPlane, status };
-  const loadViews = async (): Promise<ServiceViews> =>
-    (await import('../console/views/views.js')).createViews({
-      ...parts,
-      // an open console must not do a script's waiting for it
-      cloudHsm: createCloudHsmService({ ...parts, waits: undefined }),
-      listKeyStores: () => summarizeKeyStores(served.kms, hsms, context),
-    });
+  const loadViews = (): Promise<ServiceViews> => createViews(parts);
   if (!context.isUnlisted) {
     const tags = new ResourceTags(context.store);
     context.endpoints.push(await prepareConsole({ ...parts, tags, pkcs11, loadViews }));
@@ -120,6 +114,20 @@ export async function startServices(
     cleanup.use(recorder);
   }
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, seedWarning, loadViews };
+}
+
+type ViewParts = DaemonContext &
+  LeaderServices &
+  Pick<Services, 'hsms' | 'operator' | 'dataPlane' | 'status'>;
+
+/** The console's code is loaded only when a page needs it. */
+async function createViews(parts: ViewParts): Promise<ServiceViews> {
+  return (await import('../console/views/views.js')).createViews({
+    ...parts,
+    // an open console must not do a script's waiting for it
+    cloudHsm: createCloudHsmService({ ...parts, waits: undefined }),
+    listKeyStores: () => summarizeKeyStores(parts.kms, parts.hsms, parts),
+  });
 }
 
 /** With several machines, each one asks the leader for this instead, as it starts. */

@@ -85,6 +85,15 @@ function readLines(take: (line: string) => void): void {
   process.stdin.setEncoding('utf8').on('data', split).resume();
 }
 
+/** @param reopen called with the socket's path when the daemon has restored its folder */
+function readNotices(reopen: (socket: string) => void): void {
+  readLines((line) => {
+    const { socket, isHomeLost } = notice(JSON.parse(line));
+    if (isHomeLost) giveUpHome();
+    if (socket !== undefined) reopen(socket);
+  });
+}
+
 /**
  * Sends heartbeats from the main thread, to show that its event loop is running. The daemon reads
  * everything else from the process state. On systems that do not expose it, a worker thread takes
@@ -294,11 +303,8 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   };
   if (!process.stdin.readable) return stop();
   process.stdin.once('end', stop).once('error', stop);
-  readLines((line) => {
-    const said = notice(JSON.parse(line));
-    if (said.isHomeLost) giveUpHome();
-    if (said.socket === undefined) return;
-    ({ socket } = said);
+  readNotices((path) => {
+    socket = path;
     service.reopen(socket).catch((err: unknown) => log.warn({ err }, 'the socket stays closed'));
   });
   process.once('SIGTERM', stop);

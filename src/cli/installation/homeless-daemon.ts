@@ -28,5 +28,6 @@ export function noticeDeletion(home: Home, status: InstallationStatus): Installa
 export function describeStop({ pid, homeChange, homeRenamedTo }: HomeReport): string {
   const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
   const kept = homeChange === 'renamed' ? ' Its keys remain there.' : '';
-  return `Stopped the old daemon (process ${pid}), whose home had been ${homeChange}${name}.${kept}`;
+  const reason = `whose home had been ${homeChange}${name}`;
+  return `Stopped the old daemon (process ${pid}), ${reason}.${kept}`;
 }

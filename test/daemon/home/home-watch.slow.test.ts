@@ -161,10 +161,9 @@ test.each([...REGRESSIONS, ...sample(OTHERS, 1)])(
       expect(stderr).toContain(`the old daemon (process ${pid}), whose home had been ${kind}`);
       expect(await waitForExit(pid, 0)).toBe(true);
     });
-    if (ending === 'down' || ending === 'SIGTERM') {
-      await step('its end has written nothing', () => expect(describeFiles()).toBe(files));
-      await run(home, ...UP);
-    }
+    const isStopped = ending === 'down' || ending === 'SIGTERM';
+    await step('only a new start writes', () => expect(describeFiles() === files).toBe(isStopped));
+    if (isStopped) await run(home, ...UP);
     await step('what is in the folder now runs', async () => {
       expect(await listAliases(home)).toEqual(kind === 'replaced' ? ['saved'] : []);
       await run(home, 'key', 'create');

@@ -58,7 +58,7 @@ test('an old store takes over none, even after its revision has caught up', asyn
   expect((await restart(folder, other.content)).files).toEqual([]);
 });
 
-test('a torn intent names no files, and a folder that cannot be written fails nothing', async () => {
+test('a torn intent names no files, and an unwritable folder fails nothing', async () => {
   const { folder, last } = await crash();
   const path = join(folder, readdirSync(folder)[0]!);
   writeFileSync(path, '{"v":1,');
