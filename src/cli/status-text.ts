@@ -8,6 +8,7 @@ import type {
 } from '../protocol/keyspan/operator.js';
 import { line } from '../core/text/printable-text.js';
 import { OLD_STORE_ADVICE } from '../core/recovery/recovery-advice.js';
+import { describeHiddenTokens } from '../core/recovery/token-advice.js';
 import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
 import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
@@ -95,6 +96,9 @@ export function tokenTable(tokens: readonly TokenStatus[]): string {
   return [rows, '', ...losses, ...formatRemedy(TOKEN_LOSS_REMEDY)].join('\n');
 }
 
+const formatHiddenTokens = ({ id, hiddenTokens }: ClusterStatus): string[] =>
+  hiddenTokens ? ['', line`${id}: ${describeHiddenTokens(hiddenTokens)}`] : [];
+
 /** Collapses a reason to one line, because it may contain another program's output. */
 const inOneLine = (text: string): string => text.replace(/[\p{C}\p{Z}]+/gu, ' ');
 
@@ -154,6 +158,7 @@ export function statusText(status: InstallationStatus): string {
     ...advised.filter(isUnexplained).flatMap(formatOutage),
     ...advised.flatMap((shown) => formatAbsentHsms(status, shown)),
     ...(tokens ? ['', tokenTable(tokens)] : []),
+    ...clusters.flatMap(formatHiddenTokens),
     ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
     ...(keyStores ?? []).flatMap((store) => describeTrouble(store)),
     ...formatTroubles(status.keyTroubles?.filter(({ keyStore }) => keyStore === undefined)),

@@ -201,6 +201,9 @@ export const isIntentFile = (name: string): boolean => /^[0-9a-f]{16}-\d+\.json$
 export const DATABASE_FILE = 'store.db';
 export const WAL_FILE = `${DATABASE_FILE}-wal`;
 
+/** The first pages of a database have its header, its table `meta` and the roots of the others. */
+export const DATABASE_START_BYTES = 65_536;
+
 /** The file by which a running daemon and its HSMs recognize their home. */
 export const locateWitness = (home: Home): string =>
   isEphemeral(home) ? home.secrets : join(home.store, DATABASE_FILE);

@@ -1,5 +1,5 @@
 import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { INTENTS_FOLDER, isIntentFile, TRIAL_FOLDER, type Home } from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
@@ -128,6 +128,10 @@ export function removeHome(home: Home): string[] {
 
 /** The folders that are links into the shared directory if a home is one of several machines. */
 export const SHARED_FOLDERS = ['backups', 'objects'] as const;
+
+/** Whether Keyspan writes an entry of this name into one of a home's folders. */
+export const isOwnEntry = (folder: string, name: string): boolean =>
+  FOLDERS.get(basename(folder))?.(name, folder) ?? false;
 
 /** Their files belong to the other machines too. */
 function unlinkShared(home: Home): void {

@@ -1,10 +1,10 @@
 // `tar` replaces a home's database, but leaves the write-ahead log of the previous one beside it.
 // SQLite would apply that log to the new database, and damage it (src/home/DESIGN.md).
 import { randomBytes } from 'node:crypto';
-import { readFileSync, renameSync, statSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { DATABASE_FILE, WAL_FILE, type Home } from '../core/home-paths.js';
+import { DATABASE_FILE, DATABASE_START_BYTES, WAL_FILE, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import { formatIdentity, hasCreationTime } from '../core/files/file-identity.js';
 
@@ -12,6 +12,8 @@ import { formatIdentity, hasCreationTime } from '../core/files/file-identity.js'
 interface StoreFiles {
   readonly database: string;
   readonly wal: string;
+  /** the text that the daemon's opening has written into the database */
+  readonly mark?: string | undefined;
 }
 
 const MISSING = 'missing';
@@ -25,12 +27,12 @@ function identify(path: string): string | undefined {
 }
 
 /** @returns undefined if the home has no such files, or they could not be recognized later */
-export function identifyStoreFiles(home: Home): StoreFiles | undefined {
+export function identifyStoreFiles(home: Home, mark: string | undefined): StoreFiles | undefined {
   const root = tryOr(() => statSync(home.root, { bigint: true }), undefined);
   if (!root || !hasCreationTime(root)) return undefined;
   const database = identify(join(home.store, DATABASE_FILE)) ?? MISSING;
   const wal = identify(join(home.store, WAL_FILE)) ?? MISSING;
-  return database === MISSING || wal === MISSING ? undefined : { database, wal };
+  return database === MISSING || wal === MISSING ? undefined : { database, wal, mark };
 }
 
 /**
@@ -45,16 +47,29 @@ export function findStaleWal(home: Home): string | undefined {
   const database = identify(join(home.store, DATABASE_FILE));
   if (database === undefined || database === recorded.database) return undefined;
   if (identify(join(home.store, WAL_FILE)) !== recorded.wal) return undefined;
-  return database === MISSING || predatesDatabase(home) ? recorded.wal : undefined;
+  return tryOr(() => isWalRestored(home, recorded.mark), false) ? undefined : recorded.wal;
 }
 
-/** `cp` may have restored the log too, into its old inode. It then has changed since the daemon. */
-function predatesDatabase({ store }: Home): boolean {
-  return tryOr(() => {
-    const wal = statSync(join(store, WAL_FILE), { bigint: true });
-    const database = statSync(join(store, DATABASE_FILE), { bigint: true });
-    return wal.ctimeNs === wal.mtimeNs && wal.ctimeNs < database.birthtimeNs;
-  }, false);
+/** `cp` may have restored a log together with its database, into the old log's inode. */
+function isWalRestored({ store }: Home, mark: string | undefined): boolean {
+  const path = join(store, DATABASE_FILE);
+  const wal = statSync(join(store, WAL_FILE), { bigint: true });
+  // only a copy can be older than its inode
+  if (wal.mtimeNs < wal.birthtimeNs) return true;
+  const isOfSameOpening = mark !== undefined && readStart(path).includes(mark);
+  const database = statSync(path, { bigint: true });
+  const isUntouched = wal.ctimeNs === wal.mtimeNs && wal.ctimeNs < database.ctimeNs;
+  return isOfSameOpening && !isUntouched;
+}
+
+function readStart(path: string): Buffer {
+  const start = Buffer.alloc(DATABASE_START_BYTES);
+  const file = openSync(path, 'r');
+  try {
+    return start.subarray(0, readSync(file, start));
+  } finally {
+    closeSync(file);
+  }
 }
 
 /**

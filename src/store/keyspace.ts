@@ -18,7 +18,7 @@ export const KEYSPACE = {
   auditSeal: 'meta/audit-seal',
   /** the last run of a daemon that has changed S3's files */
   s3Run: 'meta/s3-run',
-  /** the home that owns a directory of S3's files which is outside it */
+  /** which home owns each directory of S3's files that is outside the home */
   s3Owner: 'meta/s3-owner',
   /** the emulated certificate authorities: certificates in plaintext, keys encrypted */
   authority: (name: string): string => `meta/authority/${name}`,

@@ -145,8 +145,10 @@ test('no other home opens a store while it is being moved', async () => {
 });
 
 describe('the files of the shared directory', () => {
-  const DELETED = ['attestation-root.pem', 'backups/deleted', 'objects/id/00/deleted'];
-  const KEPT = ['backups/kept', 'objects/id/00/kept'];
+  const OBJECTS = `objects/${'0'.repeat(32)}`;
+  const backup = (letter: string): string => `backups/backup-${letter.repeat(11)}.backup`;
+  const DELETED = ['attestation-root.pem', backup('d'), `${OBJECTS}/deleted`];
+  const KEPT = [backup('k'), `${OBJECTS}/kept`];
   const ALL = [...DELETED, ...KEPT].sort();
 
   const listFiles = (root: string): string[] =>
@@ -170,6 +172,7 @@ describe('the files of the shared directory', () => {
     saveIdentity(home, loadIdentity(home, { shared }));
     const directory = new SharedDirectory(shared);
     directory.open(await withStore(home.store, async ({ id }) => id), { mayCreate: true });
+    directory.register(loadIdentity(home, {}).id);
     for (const name of SHARED_FOLDERS) directory.link(home[name], name);
     directory.linkFile(home.attestationRoot);
   }
@@ -200,6 +203,13 @@ describe('the files of the shared directory', () => {
     expect(existsSync(home.machine)).toBe(false);
   });
 
+  test("stay if they are the user's own", async () => {
+    const { home, shared } = await makeSharingHome();
+    writeFileSync(join(shared, 'backups/export.backup'), 'content');
+    await move(home, 'sqlite');
+    expect(listFiles(shared)).toEqual(['backups/export.backup']);
+  });
+
   test('stay until the move has committed', async () => {
     const { home, shared } = await makeSharingHome();
     await expect(move(home, 'sqlite', 'read')).rejects.toThrow('killed');
@@ -220,7 +230,7 @@ describe('the files of the shared directory', () => {
   test('stay if the move did not take them along', async () => {
     const { home, shared } = await makeSharingHome();
     await expect(move(home, 'sqlite', 'switched')).rejects.toThrow('killed');
-    const others = ['backups/added', 'backups/kept'];
+    const others = [backup('a'), backup('k')];
     for (const name of others) writeFileSync(join(shared, name), 'other content');
     await move(home, 'sqlite');
     expect(listFiles(shared)).toEqual(others);
@@ -236,6 +246,21 @@ describe('the files of the shared directory', () => {
     await share(home, shared);
     await move(copy, 'sqlite');
     expect(listFiles(shared)).toEqual(ALL);
+  });
+
+  test('stay while a copy of the home uses them with another etcd', async () => {
+    const { home, shared } = await makeSharingHome();
+    const copy = findHome(temporaryDirectory());
+    await move(home, 'sqlite');
+    cpSync(home.root, copy.root, { recursive: true });
+    for (const each of [home, copy]) {
+      await move(each, etcd.url());
+      await share(each, shared);
+    }
+    await move(copy, 'sqlite');
+    expect([listFiles(copy.root), listFiles(shared)]).toEqual([ALL, ALL]);
+    await move(home, 'sqlite');
+    expect([listFiles(home.root), listFiles(shared)]).toEqual([ALL, []]);
   });
 
   test('stay when another machine joins', async () => {

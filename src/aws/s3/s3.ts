@@ -47,7 +47,7 @@ export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' |
   readonly region: string;
   /** whether other services have requests in progress, to which transfers give way */
   readonly isBusy: () => boolean;
-  /** whether the store may be an old copy, in which case no file counts as orphaned */
+  /** whether the store may be an old copy, in which case no file is deleted */
   readonly isStoreBehind: () => boolean;
   readonly events: Pick<Events, 'apiCallEvent'>;
   readonly log: Logger;
@@ -63,11 +63,11 @@ export class S3 implements AsyncDisposable {
 
   constructor(options: S3Options) {
     const { directory, isBusy, kms, sealer, identities, simulated, requiresTls, step } = options;
-    const { isLocal, isShared, flushes, journal } = options;
+    const { isLocal, isShared, isStoreBehind, flushes, journal } = options;
     const store = withDeadlines(journal?.observe(options.store) ?? options.store);
     const requestSweep = (): void => this.sweep();
     const place = { directory, isLocal, isShared, flushes };
-    const files = new ObjectFiles({ ...place, journal, isBusy, requestSweep });
+    const files = new ObjectFiles({ ...place, journal, isBusy, isStoreBehind, requestSweep });
     const dropFiles: DropFiles = (names, commit) => files.drop(names, commit);
     const buckets = new BucketRecords(store);
     this.#options = options;
@@ -75,7 +75,7 @@ export class S3 implements AsyncDisposable {
     this.bucketKeys = new BucketKeys(store, simulated);
     this.#sweeper = new Sweeper({
       sweep: (signal) => removeOrphans(store, files, signal),
-      isHeld: options.isStoreBehind,
+      isHeld: isStoreBehind,
       log: options.log,
     });
     this.context = {
@@ -152,7 +152,7 @@ export class S3 implements AsyncDisposable {
     const newer = [...new Set(listed.filter((file) => !restored.has(file)))];
     const suspects = files.listSuspects();
     const result = await files.drop(newer, commit);
-    for (const [file, intent] of suspects) if (restored.has(file)) await files.acquit(file, intent);
+    await files.revive([...suspects].filter(([file]) => restored.has(file)));
     this.sweep();
     return result;
   }

@@ -6,7 +6,7 @@ import { addHome } from '../../terminal/advised-home.js';
 
 const SHARED =
   'They stay, because they may belong to the home from which this one was copied. To separate ' +
-  'the two, stop this one, copy that folder, and point s3Directory at the copy.';
+  'the two, stop this one, copy the folder around that one, and point s3Directory at the copy.';
 
 const countFiles = ({ count, directory }: UnknownObjectFiles): string =>
   line`${count} unknown S3 ${count === 1 ? 'file' : 'files'} in ${directory}`;

@@ -45,7 +45,7 @@ const NEWER_KEYS = [
   'Keys that are newer than this store stay on the HSMs, as unknown copies.',
   KEEP_UNKNOWN_KEYS,
   'The files of newer S3 objects stay too.',
-  '`keyspan cluster discard-unknown` would destroy the newer keys for good, and those files.',
+  '`keyspan cluster discard-unknown --all` would destroy the newer keys for good, and those files.',
 ].join('\n');
 
 const OLDER_SETTINGS = [

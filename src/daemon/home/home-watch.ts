@@ -65,12 +65,18 @@ class HomeWatch {
   }
 }
 
+let databaseMark: string | undefined;
+
+/** The text by which a copy of the open database can be recognized. */
+export const getDatabaseMark = (): string | undefined => databaseMark;
+
 /**
  * Guards a home from now on. Its store must be open.
  * @param database undefined for an ephemeral home
  */
 export function watchHome(home: Home, database: OverwriteWatch | undefined): void {
   const watch = new HomeWatch(home, database);
+  databaseMark = database?.mark;
   guardHome(() => watch.findChange());
   // this also runs after an uncaught error
   process.once('exit', () => watch.protectNewDatabase());

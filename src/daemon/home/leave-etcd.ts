@@ -1,9 +1,9 @@
-import { rmSync } from 'node:fs';
-import { basename } from 'node:path';
+import { readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
-import { SHARED_FOLDERS } from '../../home/home-contents.js';
+import { isOwnEntry, SHARED_FOLDERS } from '../../home/home-contents.js';
 import { SharedDirectory } from '../../machines/joining/shared-directory.js';
 import { TakenFiles } from '../../machines/joining/taken-files.js';
 import { loadIdentity } from '../../machines/records/identity.js';
@@ -37,6 +37,16 @@ export async function leaveEtcd(home: Home, store: string, entries: Entries): Pr
   return entries.filter(({ key }) => !dropped.some((prefix) => key.startsWith(prefix)));
 }
 
+/** Keyspan's entries of the shared directory. A user's own files stay there. */
+function listOwnEntries(shared: string, { attestationRoot }: Home): string[] {
+  const entries = SHARED_FOLDERS.flatMap((folder) =>
+    tryOr(() => readdirSync(join(shared, folder)), [])
+      .filter((name) => isOwnEntry(join(shared, folder), name))
+      .map((name) => join(folder, name)),
+  );
+  return [...entries, basename(attestationRoot)];
+}
+
 /**
  * Removes the shared files that the home has taken along, and then the home's identity as a
  * machine. Call it only while the records are in the home. If a file cannot be removed, the
@@ -45,14 +55,16 @@ export async function leaveEtcd(home: Home, store: string, entries: Entries): Pr
  */
 export function finishLeaving(home: Home, to: string): void {
   const identity = tryOr(() => loadIdentity(home, {}), undefined);
-  const names = [...SHARED_FOLDERS, basename(home.attestationRoot)];
   let wasLeaving: boolean;
   try {
+    const { id = '', shared } = identity ?? {};
     wasLeaving =
-      identity?.shared !== undefined && new TakenFiles(identity.shared).remove(identity.id, names);
+      shared !== undefined && new TakenFiles(shared).remove(id, listOwnEntries(shared, home));
   } catch {
     // the home is complete without this
     return;
   }
-  if (wasLeaving || to === 'sqlite') rmSync(home.machine, { force: true });
+  if (!wasLeaving && to !== 'sqlite') return;
+  if (identity?.shared !== undefined) new SharedDirectory(identity.shared).unregister(identity.id);
+  rmSync(home.machine, { force: true });
 }

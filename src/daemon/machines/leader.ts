@@ -144,7 +144,9 @@ async function takeOver(
       return invitation;
     },
     MachineRemove: async ({ name, force }) => {
+      const removed = roster.machines.find((known) => known.name === name);
       await removeMachine({ name, force }, { ...placement, backups });
+      if (removed) shared?.unregister(removed.id);
       events.operatorEvent({ action: 'machine remove', target: name });
       return { name };
     },

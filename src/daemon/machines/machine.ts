@@ -143,6 +143,7 @@ function openShared(
   if (identity.shared === undefined) return undefined;
   const shared = new SharedDirectory(identity.shared);
   shared.open(store.id, { mayCreate: roster.machines.length === 1 });
+  shared.register(identity.id);
   for (const name of SHARED_FOLDERS) shared.link(home[name], name);
   shared.linkFile(home.attestationRoot);
   return shared;

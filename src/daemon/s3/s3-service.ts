@@ -29,6 +29,7 @@ export class S3Service implements AsyncDisposable {
   /** named after the store, so that installations that share a directory keep apart */
   readonly #directory: string;
   readonly #owner: DirectoryOwner;
+  #settling: Promise<void> | undefined;
   #s3: Promise<S3> | undefined;
   #codec: Promise<Codec> | undefined;
 
@@ -54,6 +55,8 @@ export class S3Service implements AsyncDisposable {
 
   /** Deletes in the background the files that an earlier daemon has left behind. */
   start(): void {
+    // a copy of the home must find the record even if S3 has not been used yet
+    this.#settling ??= this.#settleOwner();
     if (!existsSync(this.#directory)) return;
     const { log } = this.#context;
     this.load().then(
@@ -81,7 +84,8 @@ export class S3Service implements AsyncDisposable {
    */
   async discardUnknownFiles(): Promise<UnknownObjectFiles | undefined> {
     const found = await this.countUnknownFiles();
-    if (!found || found.isShared) return found;
+    await this.#settling;
+    if (this.#owner.mayHaveOriginal || (!found && !this.#owner.isShared)) return found;
     if (this.#parts.clusters.all.some(({ isStoreBehind }) => isStoreBehind)) {
       const message = "The store is an old copy: it cannot tell which of S3's files are unknown.";
       throw new KeyspanError('KeyspanRefused', message);
@@ -97,14 +101,26 @@ export class S3Service implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await (await this.#s3?.catch(() => undefined))?.[Symbol.asyncDispose]();
+    await this.#settling;
+    // the directory may have been created since the start
+    if (this.#s3) await this.#settleOwner();
     const { ephemeral, s3Directory } = this.#context.config;
     // deleting the home does not reach a directory outside it
     if (ephemeral && s3Directory) await rm(this.#directory, { recursive: true, force: true });
   }
 
+  /** Never rejects, because objects must stay readable on a full disk. */
+  async #settleOwner(): Promise<void> {
+    const { config, log } = this.#context;
+    if (config.ephemeral) return;
+    await this.#owner.settle(this.#parts).catch((err: unknown) => {
+      log.warn({ err }, "could not record the owner of S3's directory");
+    });
+  }
+
   async #openS3(): Promise<S3> {
     const { config, store, sealer, simulated, events, log, endpoints, faults } = this.#context;
-    const { kms, callers, clusters, isNewCopy } = this.#parts;
+    const { kms, callers, clusters } = this.#parts;
     const [{ S3 }, { IntentJournal }] = await Promise.all([
       import('../../aws/s3/s3.js'),
       import('../../aws/s3/files/intents.js'),
@@ -112,12 +128,7 @@ export class S3Service implements AsyncDisposable {
     const { home, ephemeral } = config;
     const intents = store.isShared ? join(home.objects, INTENTS_FOLDER) : home.intents;
     const journal = ephemeral ? undefined : new IntentJournal(intents, store);
-    if (!ephemeral) {
-      // objects must stay readable on a full disk
-      await this.#owner.settle({ isNewCopy }).catch((err: unknown) => {
-        log.warn({ err }, "could not record the owner of S3's directory");
-      });
-    }
+    await (this.#settling ??= this.#settleOwner());
     // a shared store was opened before the last leader wrote its intents
     const openedAt = store.isShared ? await currentRevision(store) : store.openedAt;
     const left = await journal?.takeOver(openedAt);

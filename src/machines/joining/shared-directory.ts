@@ -10,6 +10,8 @@ import { TakenFiles } from './taken-files.js';
 /** names the installation, so that a missing mount is not taken for an empty directory */
 const MARKER = 'installation';
 const EXCHANGE = 'exchange';
+/** has an empty file for each machine that uses the directory, including those of a home's copy */
+const USERS = 'machines';
 
 /** What a home shares. Each has the same name in the shared directory. */
 export interface SharedPaths {
@@ -39,6 +41,23 @@ export class SharedDirectory {
       fs.mkdirSync(join(this.path, EXCHANGE), { recursive: true, mode: 0o700 });
       fs.writeFileSync(marker, `${installation}\n`, { flush: true });
     });
+  }
+
+  register(machine: string): void {
+    this.#attempt(() => {
+      fs.mkdirSync(join(this.path, USERS), { recursive: true, mode: 0o700 });
+      fs.closeSync(fs.openSync(join(this.path, USERS, machine), 'a', 0o600));
+    });
+  }
+
+  /** Never throws, because an entry that stays only keeps files. */
+  unregister(machine: string): void {
+    tryOr(() => fs.rmSync(join(this.path, USERS, machine)), undefined);
+  }
+
+  #hasOtherUser(machine: string): boolean {
+    const folder = join(this.path, USERS);
+    return fs.existsSync(folder) && fs.readdirSync(folder).some((name) => name !== machine);
   }
 
   /** Replaces a folder of the home with a link to the shared one, and moves its files there. */
@@ -74,7 +93,8 @@ export class SharedDirectory {
       for (const folder of folders) this.#unlink(folder);
       this.#unlinkFile(file);
       for (const path of links) flushPathSync(dirname(path));
-      taken.record(machine, [...files.keys()]);
+      // a copy of this home has the same store id, and may use the directory with another etcd
+      taken.record(machine, this.#hasOtherUser(machine) ? [] : [...files.keys()]);
     });
   }
 

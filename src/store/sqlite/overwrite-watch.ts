@@ -1,10 +1,8 @@
 import { join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { HeldFile, type Presence } from '../../core/files/held-file.js';
-import { DATABASE_FILE, WAL_FILE } from '../../core/home-paths.js';
+import { DATABASE_FILE, DATABASE_START_BYTES, WAL_FILE } from '../../core/home-paths.js';
 
-/** The first pages of a database have its header, its table `meta` and the roots of the others. */
-const DATABASE_SAMPLE_BYTES = 65_536;
 /** The header of a write-ahead log has a random salt. */
 const WAL_SAMPLE_BYTES = 32;
 
@@ -58,7 +56,7 @@ export class OverwriteWatch {
   readonly #database: WatchedFile;
   readonly #wal: WatchedFile;
   /** undefined if a full disk has kept it out of the file */
-  readonly #mark: string | undefined;
+  readonly mark: string | undefined;
   #hasLostMark = false;
   #writes = 0;
   #hasEnded = false;
@@ -68,14 +66,14 @@ export class OverwriteWatch {
    * @param mark a text that only this opening has written into the database
    */
   constructor(directory: string, mark: string) {
-    this.#database = new WatchedFile(join(directory, DATABASE_FILE), DATABASE_SAMPLE_BYTES);
+    this.#database = new WatchedFile(join(directory, DATABASE_FILE), DATABASE_START_BYTES);
     this.#wal = new WatchedFile(join(directory, WAL_FILE), WAL_SAMPLE_BYTES);
-    this.#mark = this.#database.read()?.start.includes(mark) ? mark : undefined;
+    this.mark = this.#database.read()?.start.includes(mark) ? mark : undefined;
   }
 
   /** Whether the database is now a copy from another opening. This holds during writes too. */
   get hasLostMark(): boolean {
-    const mark = this.#mark;
+    const { mark } = this;
     if (mark === undefined || this.#hasEnded) return this.#hasLostMark;
     const isMissing = (): boolean => this.#database.read()?.start.includes(mark) === false;
     // a read may overlap the store's own write of that page

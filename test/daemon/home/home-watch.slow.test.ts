@@ -177,7 +177,7 @@ test("a killed daemon's log is applied only to its own database", MANY_STEPS, as
   const running = await startCopy();
   const { home, moved, shell } = running;
   await signal(running, 'SIGKILL');
-  shell(`cp -a home moved; ${TAR}`);
+  shell(`cp -a home moved; ${TAR}; chmod -R go= home`);
   expect((await run(home, ...UP)).stderr).toContain('The write-ahead log');
   expect(await listAliases(home)).toEqual(['saved']);
   expect(readdirSync(join(home, 'store')).join()).toContain('store.db-wal.stale-');

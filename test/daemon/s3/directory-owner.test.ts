@@ -27,6 +27,8 @@ test.each([
   ['mv home moved', 'outside/id', 'moved', 'outside/id', 'its owner'],
   ['ln -s home alias', 'outside/id', 'alias', 'outside/id', 'its owner'],
   ['cp -a home copy', 'outside/id', 'copy', 'outside/id', 'a guest'],
+  ['cp -a home copy; mkdir -p later/id', 'later/id', 'copy', 'later/id', 'a guest'],
+  ['cp -a home copy; mv home moved', 'outside/id', 'copy', 'outside/id', 'a guest'],
   ['cp -a home copy', 'home/link/id', 'copy', 'copy/link/id', 'a guest'],
   ['cp -a home copy', 'home/objects/id', 'copy', 'copy/objects/id', 'its owner'],
   ['cp -a home copy', 'home/inside/id', 'copy', 'copy/inside/id', 'its owner'],
@@ -45,6 +47,17 @@ test('a copy of an older home stays a guest after its first start', async () => 
   const { start } = prepare();
   expect(describeOwner(await start('home', 'outside/id', true))).toBe('a guest');
   expect(describeOwner(await start('home', 'outside/id'))).toBe('a guest');
+});
+
+test('a copy is still a guest after a start with another directory, or none', async () => {
+  const { shell, start } = prepare();
+  await start('home', 'outside/id');
+  shell('cp -a home copy');
+  expect(describeOwner(await start('copy', 'other/id'))).toBe('its owner');
+  shell('mv outside unmounted');
+  await start('copy', 'outside/id');
+  shell('mv unmounted outside');
+  expect(describeOwner(await start('copy', 'outside/id'))).toBe('a guest');
 });
 
 test('a restored home keeps the directory that it has claimed', async () => {

@@ -30,6 +30,8 @@ export interface ObjectFilesOptions {
   readonly journal?: Pick<IntentJournal, 'record'> | undefined;
   /** whether this home is a copy that shares the directory with its original */
   readonly isShared?: () => boolean;
+  /** whether the store may be an old copy, so that a newer one may still need any file */
+  readonly isStoreBehind?: () => boolean;
   /** called when a suspect's fate can be decided */
   readonly requestSweep: () => void;
 }
@@ -155,6 +157,19 @@ export class ObjectFiles {
     return new Map(this.#suspects);
   }
 
+  /**
+   * Acquits suspects that a restore has given their records back. The other files of their intents
+   * get a new one, so that no intent on the disk still names a file that is in use.
+   */
+  async revive(revived: readonly (readonly [string, Intent])[]): Promise<void> {
+    for (const [name, intent] of revived) await this.acquit(name, intent);
+    const intents = new Set(revived.map(([, intent]) => intent));
+    const others = [...this.#suspects].flatMap(([name, intent]) =>
+      intents.has(intent) ? name : [],
+    );
+    await this.suspect(others, await this.#recordIntent(others));
+  }
+
   /** Notes that a suspect has a record, unless another change has suspected it since. */
   async acquit(name: string, intent: Intent): Promise<void> {
     if (this.#suspects.get(name) === intent) this.#suspects.delete(name);
@@ -269,6 +284,7 @@ export class ObjectFiles {
   }
 
   async #delete(names: readonly string[]): Promise<void> {
+    if (names.length > 0 && this.#options.isStoreBehind?.()) return this.#options.requestSweep();
     for (const name of names) {
       if (this.#options.isLocal ? !isHomeInPlace() : isHomeLost()) return;
       try {

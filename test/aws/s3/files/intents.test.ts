@@ -2,6 +2,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { IntentJournal } from '../../../../src/aws/s3/files/intents.js';
+import { ObjectFiles } from '../../../../src/aws/s3/files/object-files.js';
 import { put } from '../../../../src/aws/s3/records/record-store.js';
 import { MemoryStore, type StoreContent } from '../../../../src/store/memory.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -56,6 +57,16 @@ test('an old store takes over none, even after its revision has caught up', asyn
   const other = new MemoryStore({ content: beforeRun });
   while ((await commit(other)) <= last.revision);
   expect((await restart(folder, other.content)).files).toEqual([]);
+});
+
+test('no intent names a file that a restore has brought back', async () => {
+  const [folder, store] = [temporaryDirectory(), new MemoryStore()];
+  const journal = new IntentJournal(folder, store);
+  const idle = { isBusy: () => false, requestSweep: () => undefined };
+  const files = new ObjectFiles({ directory: temporaryDirectory(), journal, ...idle });
+  await files.drop([FIRST, SECOND], () => commit(journal.observe(store)));
+  await files.revive([...files.listSuspects()].filter(([name]) => name === FIRST));
+  expect((await restart(folder, store.content)).files).toEqual([SECOND]);
 });
 
 test('a torn intent names no files, and an unwritable folder fails nothing', async () => {

@@ -58,6 +58,19 @@ test('a write whose flush fails is an error, and leaves no file', async () => {
   expect(await files.list()).toEqual([FIRST]);
 });
 
+test('a file stays while the store is an old copy, and a sweep is requested', async () => {
+  const { directory, write } = openFiles({ flushes: false });
+  await write(FIRST);
+  const [isStoreBehind, requestSweep] = [vi.fn(() => true), vi.fn()];
+  const files = new ObjectFiles({ directory, isBusy: () => false, isStoreBehind, requestSweep });
+  await files.discard([FIRST]);
+  expect(await files.list()).toEqual([FIRST]);
+  expect(requestSweep).toHaveBeenCalledOnce();
+  isStoreBehind.mockReturnValue(false);
+  await files.discard([FIRST]);
+  expect(await files.list()).toEqual([]);
+});
+
 test('an ephemeral installation flushes nothing', async () => {
   await openFiles({ flushes: false }).write(FIRST);
   expect(listFlushed()).toEqual([]);
