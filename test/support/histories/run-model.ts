@@ -1,7 +1,8 @@
 // Runs generated histories on the product and on a model of it, and shrinks one that fails.
 import * as fc from 'fast-check';
+import { assert } from 'vitest';
 import { fuzzSeed } from '../faults/mutation.js';
-import { MANY_STEPS } from '../step.js';
+import { MANY_STEPS, step as namedStep } from '../step.js';
 
 const SCALE = Number(process.env['FUZZ_SCALE'] ?? 1);
 /** Each attempt at a shorter history starts HSMs, so their number is limited. */
@@ -18,12 +19,7 @@ export interface Step<Model, Real> {
   run(model: Model, real: Real, choice: number): Promise<void>;
 }
 
-export interface Histories<Model, Real> {
-  /** `FUZZ_SEED` replaces them */
-  readonly seeds: readonly number[];
-  /** the histories for each seed; `FUZZ_SCALE` multiplies them */
-  readonly runs: number;
-  readonly maxSteps: number;
+export interface Rules<Model, Real> {
   /** by title */
   readonly steps: Readonly<Record<string, Step<Model, Real>>>;
   start(): Promise<{ model: Model; real: Real }>;
@@ -31,6 +27,14 @@ export interface Histories<Model, Real> {
   check(model: Model, real: Real): Promise<void>;
   /** Runs after the last step. */
   finish?(model: Model, real: Real): Promise<void>;
+}
+
+export interface Histories<Model, Real> extends Rules<Model, Real> {
+  /** `FUZZ_SEED` replaces them */
+  readonly seeds: readonly number[];
+  /** the histories for each seed; `FUZZ_SCALE` multiplies them */
+  readonly runs: number;
+  readonly maxSteps: number;
 }
 
 export function pick<Item>(items: readonly Item[], choice: number): Item {
@@ -72,4 +76,24 @@ export async function runModel<Model extends object, Real extends AsyncDisposabl
   for (const seed of new Set(histories.seeds.map((usual) => fuzzSeed(usual)))) {
     await fc.assert(property, { seed, numRuns, unbiased: true, includeErrorInReport: true });
   }
+}
+
+/** Runs a fixed history, written as a failure shows it. A line without a choice takes 0. */
+export async function runHistory<Model, Real extends AsyncDisposable>(
+  rules: Rules<Model, Real>,
+  history: readonly string[],
+): Promise<void> {
+  const started = await rules.start();
+  const { model } = started;
+  await using real = started.real;
+  for (const line of history) {
+    const [, title = '', choice = 0] = /^(.*?)(?: \((\d+)\))?$/.exec(line) ?? [];
+    const step = rules.steps[title];
+    assert(step && (step.isPossible?.(model) ?? true), `this step is not possible: ${line}`);
+    await namedStep(line, async () => {
+      await step.run(model, real, Number(choice));
+      await rules.check(model, real);
+    });
+  }
+  await rules.finish?.(model, real);
 }
