@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { freePort } from '../../support/free-port.js';
 import {
+  adopt,
   createHome,
   discardUnknown,
   isCurrent,
@@ -62,11 +63,12 @@ async function putBack({ home, real }: Place<Home>, saved: Home['saved'][number]
   home.snapshots = [];
   // only an HSM can reveal that a database is old
   home.isBehind = await real.isStoreBehind();
+  if (!home.isBehind) adopt(home);
 }
 
 async function adoptDatabase({ home, real }: Place<Home>): Promise<void> {
   await real.run('store adopt');
-  home.isBehind = false;
+  adopt(home);
 }
 
 async function discardUnknownData({ home, real }: Place<Home>, model: Model): Promise<void> {
@@ -251,6 +253,16 @@ test('the newer database can be put back after an adoption', MODEL_TEST, async (
     'original: restart, or kill the daemon',
     'original: put the last database back',
     'original: adopt the database',
+  ]);
+});
+
+test('an old database destroys nothing before it is adopted', MODEL_TEST, async () => {
+  await runHistory(IN_HOME, [
+    'original: save the database',
+    'original: generate a key on a token',
+    'original: put a saved database back',
+    'original: delete an object',
+    'original: put the last database back',
   ]);
 });
 

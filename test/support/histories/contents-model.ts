@@ -13,6 +13,8 @@ export type Contents = Record<Kind, Map<string, Version>>;
 
 export interface Database {
   contents: Contents;
+  /** deleted while the database counted as old, so that only its adoption may destroy them */
+  readonly deferred: Set<Version>;
   /** the access key id that the external key store was last given */
   credential: string;
 }
@@ -42,7 +44,7 @@ export type Steps = Record<string, HomeStep<Model>>;
 
 export function createHome(): Home {
   const contents = Object.fromEntries(KINDS.map((kind) => [kind, new Map()])) as Contents;
-  const database: Database = { contents, credential: '' };
+  const database: Database = { contents, deferred: new Set(), credential: '' };
   const history = { saved: [], snapshots: [], seen: new Set<Version>() };
   return { database, isBehind: false, ...history, givenUp: new Set() };
 }
@@ -71,9 +73,9 @@ export const listSafe = (model: Model, home: Home, kind: Kind): [string, Version
   [...home.database.contents[kind]].filter(([, version]) => isSafe(model, home, version));
 
 export function remove(home: Home, kind: Kind, name: string): void {
-  const { contents } = home.database;
+  const { contents, deferred } = home.database;
   const version = contents[kind].get(name);
-  if (version) home.givenUp.add(version);
+  if (version) (home.isBehind ? deferred : home.givenUp).add(version);
   contents[kind].delete(name);
 }
 
@@ -81,6 +83,12 @@ export function put(home: Home, kind: Kind, [name, version]: [string, Version]):
   remove(home, kind, name);
   home.database.contents[kind].set(name, version);
   home.seen.add(version);
+}
+
+export function adopt(home: Home): void {
+  home.isBehind = false;
+  for (const version of home.database.deferred) home.givenUp.add(version);
+  home.database.deferred.clear();
 }
 
 /** To the original, the files that a copy has written into their shared folder are unknown too. */
