@@ -3,6 +3,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { isDefaultHome } from '../../core/home-paths.js';
 import { isWildcardAddress, isLoopback, originAt } from '../../core/network/server.js';
 import { resolveAddress } from '../../core/network/resolve-address.js';
+import { sh } from '../../core/text/shell-words.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
 import { objectToAwsEndpoint } from '../../auth/remote-access.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
@@ -131,7 +132,7 @@ async function listenOnAnyPort(
   if (hasUsualPort(options)) {
     warnings.push(
       `Warning: port ${port} is in use, so the AWS endpoint listens on ${moved} from now on. ` +
-        `To use ${port} anyway, free it and run: keyspan restart --port ${port}`,
+        `To use ${port} anyway, free it and run: ${sh`keyspan restart --port ${String(port)}`}`,
     );
   }
   return url;
