@@ -1,3 +1,4 @@
+// @ts-check
 // Measures what a daemon with three HSMs costs while nobody uses it, and the memory that an HSM
 // keeps after ten new users. BENCH_MINISTACK and BENCH_MOTO each name a Python that has that
 // emulator, and add it as a reference. Linux only.
@@ -8,20 +9,28 @@ import { MINISTACK, runIsolated, withPythonEmulator } from './cold.mjs';
 import { execFileSync } from './deadlines.mjs';
 import { listProcesses, readUsage } from './process-usage.mjs';
 
+/** @typedef {{ root: string, program: string }} Context */
+
 const MINUTE_MS = 60_000;
 const USERS = 10;
 const MOTO = {
   name: 'moto',
   python: process.env.BENCH_MOTO,
   module: 'moto.server',
+  /** @param {number} port */
   toVariables: (port) => ({ MOTO_PORT: String(port) }),
 };
 const REFERENCES = [MINISTACK, MOTO].filter(({ python }) => python);
 
+/** @param {Context} context */
 export const idle = (context) =>
   REFERENCES.length === 0 ? measureAll(context) : runIsolated(import.meta.url, context);
 
-/** Measures the second minute, because the first one has the work that a start leaves for later. */
+/**
+ * Measures the second minute, because the first one has the work that a start leaves for later.
+ * @param {string} name
+ * @param {number[]} pids
+ */
 async function measureIdleMinute(name, pids) {
   await sleep(MINUTE_MS);
   const before = readUsage(pids);
@@ -35,12 +44,14 @@ async function measureIdleMinute(name, pids) {
   return { name: `idle ${name}`, wakeUps, cpuSeconds, memoryMib, lines };
 }
 
+/** @param {string} home */
 async function measureNewUsers(home) {
   // the library has no option for the home
   process.env.KEYSPAN_HOME = home;
   const keyspan = await connectKeyspan();
   delete process.env.KEYSPAN_HOME;
   const { pid } = await keyspan.hsm('a').status();
+  if (pid === null) throw new Error('the HSM is not running');
   const before = readUsage([pid]).memoryMib;
   for (let count = 0; count < USERS; count += 1) {
     const test = await keyspan.beginTest(`test ${count}`);
@@ -54,8 +65,10 @@ async function measureNewUsers(home) {
   return { name: 'new users', unit: 'MiB', value, lines };
 }
 
+/** @param {Context} context */
 async function measureKeyspan({ root, program }) {
   const home = join(root, 'idle');
+  /** @param {string[]} words */
   const cli = (...words) => execFileSync(process.execPath, [program, ...words, '--home', home]);
   cli('up', '--detach', '--port', '0');
   try {
@@ -65,12 +78,20 @@ async function measureKeyspan({ root, program }) {
   }
 }
 
-const measureReference = (context, emulator) =>
-  withPythonEmulator(context, emulator, (_client, _begin, pid) =>
-    measureIdleMinute(emulator.name, [pid]),
-  );
+/**
+ * @param {Context} context
+ * @param {(typeof REFERENCES)[number]} emulator
+ */
+function measureReference(context, emulator) {
+  /** @type {(client: unknown, begin: unknown, pid: number) => Promise<object>} */
+  const measure = (_client, _begin, pid) => measureIdleMinute(emulator.name, [pid]);
+  return withPythonEmulator(context, emulator, measure);
+}
 
-/** All servers are measured side by side, since idle ones do not disturb each other. */
+/**
+ * Measures all servers side by side, since idle ones do not disturb each other.
+ * @param {Context} context
+ */
 export async function measureAll(context) {
   const references = REFERENCES.map((emulator) => measureReference(context, emulator));
   return (await Promise.all([measureKeyspan(context), ...references])).flat();

@@ -64,8 +64,8 @@ test('removes a whole home', () => {
 test("removes every file that a home's layout names", () => {
   const home = findHome(temporaryDirectory());
   const inHome = Object.values(home).filter((path) => path.startsWith(`${home.root}/`));
-  const { secrets, store, hsms, backups, objects, logs, audit } = home;
-  const folders = [secrets, home.public, store, hsms, backups, objects, logs, audit];
+  const { secrets, store, hsms, backups, objects, intents, logs, audit } = home;
+  const folders = [secrets, home.public, store, hsms, backups, objects, intents, logs, audit];
   const own = inHome.filter((path) => !folders.includes(path) && path !== home.config);
   const names = own.map((path) => relative(home.root, path));
   expect(names).toContain('cloudhsm-cli-history');
