@@ -145,10 +145,10 @@ export class ObjectFiles {
 
   /** Leaves these files to `discard`, or else to a sweep. */
   async suspect(names: readonly string[], intent: Intent): Promise<void> {
-    const replaced = names.map((name) => {
+    const replaced = names.flatMap((name) => {
       const earlier = this.#suspects.get(name);
       this.#suspects.set(name, intent);
-      return earlier?.settle([name]);
+      return earlier ? [earlier.settle([name])] : [];
     });
     await Promise.all(replaced);
   }
