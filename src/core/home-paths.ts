@@ -193,7 +193,7 @@ export function layOut(root: string, runtime: string): Home {
 /** Whether the installation is deleted when it stops, so that none of its files needs flushing. */
 export const isEphemeral = (home: Home): boolean => existsSync(home.ephemeralMark);
 
-/** With etcd, this folder is in `objects`, where the next leader finds it. */
+/** The folder of S3's intents, in a home or in the directory that several machines share. */
 export const INTENTS_FOLDER = 'intents';
 export const isIntentFile = (name: string): boolean => /^[0-9a-f]{16}-\d+\.json$/.test(name);
 

@@ -42,7 +42,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['store', matching(/^store\.db(-wal(\.stale-[0-9a-f]{12})?|-shm|-journal)?$/)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
-  ['objects', (name) => name === INTENTS_FOLDER || /^[0-9a-f]{32}$/.test(name)],
+  ['objects', matching(/^[0-9a-f]{32}$/)],
   [INTENTS_FOLDER, isIntentFile],
   ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],

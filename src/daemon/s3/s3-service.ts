@@ -118,6 +118,14 @@ export class S3Service implements AsyncDisposable {
     });
   }
 
+  /** With several machines, they are in the shared directory, where the next leader finds them. */
+  async #locateIntents(): Promise<string> {
+    const { config, store } = this.#context;
+    if (!store.isShared) return config.home.intents;
+    const { loadIdentity } = await import('../../machines/records/identity.js');
+    return join(loadIdentity(config.home, {}).shared ?? config.home.root, INTENTS_FOLDER);
+  }
+
   async #openS3(): Promise<S3> {
     const { config, store, sealer, simulated, events, log, endpoints, faults } = this.#context;
     const { kms, callers, clusters } = this.#parts;
@@ -125,9 +133,8 @@ export class S3Service implements AsyncDisposable {
       import('../../aws/s3/s3.js'),
       import('../../aws/s3/files/intents.js'),
     ]);
-    const { home, ephemeral } = config;
-    const intents = store.isShared ? join(home.objects, INTENTS_FOLDER) : home.intents;
-    const journal = ephemeral ? undefined : new IntentJournal(intents, store);
+    const intents = await this.#locateIntents();
+    const journal = config.ephemeral ? undefined : new IntentJournal(intents, store);
     await (this.#settling ??= this.#settleOwner());
     // a shared store was opened before the last leader wrote its intents
     const openedAt = store.isShared ? await currentRevision(store) : store.openedAt;
