@@ -26,9 +26,9 @@ export const findDaemon = (home: Home): ProcessIdentity | undefined =>
 
 /**
  * Stops a daemon cleanly, however many commands send it. A second SIGTERM or SIGINT would end the
- * daemon at once.
+ * daemon at once, and preloaded tools often listen for SIGUSR2.
  */
-export const STOP_SIGNAL = 'SIGUSR2';
+export const STOP_SIGNAL = 'SIGALRM';
 
 /** Daemons up to 0.13.0 do not handle `STOP_SIGNAL`. */
 export const findStopSignal = (home: Home): NodeJS.Signals =>
