@@ -1,6 +1,6 @@
 // A copy of a home shares a directory of objects that lies outside it. Only the original may delete
 // the files that both of them know (src/aws/s3/DESIGN.md, "A directory that a copy shares").
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { tryOr } from '../../core/fallback.js';
@@ -15,9 +15,15 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 const UNKNOWN = '';
 const DIRECTORIES_MAX = 16;
 
-const folderSchema = object({ identity: text({ min: 0, max: 128 }), path: text({ max: 4_096 }) });
-/** A home has the identity of its folder `secrets`, which a restore into a mount replaces too. */
-const ownershipSchema = object({ directory: folderSchema, home: folderSchema });
+const identitySchema = text({ min: 0, max: 128 });
+const folderSchema = object({ identity: identitySchema, path: text({ max: 4_096 }) });
+const ownershipSchema = object({
+  directory: folderSchema,
+  /** A home has the identity of its folder `secrets`, which a restore into a mount replaces too. */
+  home: folderSchema,
+  /** the identity of the home's volume, since two containers may have their homes at one path */
+  volume: identitySchema,
+});
 const schema = object({ v: oneOf(1), owned: list(ownershipSchema, { max: DIRECTORIES_MAX }) });
 type Folder = Infer<typeof folderSchema>;
 type Ownership = Infer<typeof ownershipSchema>;
@@ -35,12 +41,33 @@ const isSameDirectory = (first: Folder, second: Folder): boolean =>
     ? first.path === second.path
     : isSameFolder(first.identity, second.identity);
 
+function findMountPoint(path: string): string {
+  const parent = dirname(path);
+  return parent === path || statSync(parent).dev !== statSync(path).dev
+    ? path
+    : findMountPoint(parent);
+}
+
+/** Whether a home is in the folder of its last path, under any name. */
+function isNearby({ identity, path }: Folder): boolean {
+  const parent = dirname(path);
+  return readdirSync(parent)
+    .flatMap((name) => identifyFolder(newHome(join(parent, name)).secrets) ?? [])
+    .some((found) => isSameFolder(found, identity));
+}
+
+/** Whether a home was restored in the owner's place, and the owner was not just set aside. */
+const hasReplaced = (own: Ownership, owner: Ownership): boolean =>
+  owner.home.identity !== UNKNOWN &&
+  owner.home.path === own.home.path &&
+  isSameFolder(owner.volume, own.volume) &&
+  !tryOr(() => isNearby(owner.home), true);
+
 export class DirectoryOwner {
   readonly #store: Store;
   readonly #home: Home;
   readonly #directory: string;
-  /** the home of which this one is a copy, if they share the directory */
-  #original: Folder | undefined;
+  #isShared = false;
 
   constructor(store: Store, home: Home, directory: string) {
     this.#store = store;
@@ -48,14 +75,9 @@ export class DirectoryOwner {
     this.#directory = directory;
   }
 
+  /** Whether this home is a copy, and its original may still use the directory. */
   get isShared(): boolean {
-    return this.#original !== undefined;
-  }
-
-  /** Whether the original may still exist. Only a home in its place has replaced it. */
-  get mayHaveOriginal(): boolean {
-    if (!this.#original) return false;
-    return this.#original.identity === UNKNOWN || this.#original.path !== this.#home.root;
+    return this.#isShared;
   }
 
   /**
@@ -70,19 +92,14 @@ export class DirectoryOwner {
       isSameDirectory(directory, own.directory),
     );
     if (known && !isSameFolder(known.home.identity, own.home.identity)) {
-      this.#original = known.home;
+      this.#isShared = !hasReplaced(own, known);
+      if (!this.#isShared) await this.#save(own);
     } else if (!known && isNewCopy && own.directory.identity !== UNKNOWN) {
-      this.#original = { ...own.home, identity: UNKNOWN };
-      await this.#save({ ...own, home: this.#original });
+      this.#isShared = true;
+      await this.#save({ ...own, home: { ...own.home, identity: UNKNOWN } });
     } else if (!known || own.directory.identity !== UNKNOWN) {
       await this.#save(own);
     }
-  }
-
-  /** Makes this home the owner, at the operator's request. */
-  async claim(): Promise<void> {
-    await this.#save(this.#describeOwn());
-    this.#original = undefined;
   }
 
   #describeOwn(): Ownership {
@@ -94,6 +111,7 @@ export class DirectoryOwner {
         path: resolveExisting(directory),
       },
       home: { identity: identifyFolder(secrets) ?? UNKNOWN, path: root },
+      volume: tryOr(() => identifyFolder(findMountPoint(realpathSync(root))), undefined) ?? UNKNOWN,
     };
   }
 

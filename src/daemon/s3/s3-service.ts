@@ -73,7 +73,7 @@ export class S3Service implements AsyncDisposable {
     return {
       count,
       directory: this.#directory,
-      ...(this.#owner.mayHaveOriginal && { isShared: true }),
+      ...(this.#owner.isShared && { isShared: true }),
     };
   }
 
@@ -84,13 +84,11 @@ export class S3Service implements AsyncDisposable {
    */
   async discardUnknownFiles(): Promise<UnknownObjectFiles | undefined> {
     const found = await this.countUnknownFiles();
-    await this.#settling;
-    if (this.#owner.mayHaveOriginal || (!found && !this.#owner.isShared)) return found;
+    if (!found || found.isShared) return found;
     if (this.#parts.clusters.all.some(({ isStoreBehind }) => isStoreBehind)) {
       const message = "The store is an old copy: it cannot tell which of S3's files are unknown.";
       throw new KeyspanError('KeyspanRefused', message);
     }
-    if (this.#owner.isShared) await this.#owner.claim();
     const s3 = await this.load();
     await s3.context.files.discard(await s3.listUnknownFiles());
     return found;

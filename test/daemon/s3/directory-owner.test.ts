@@ -19,8 +19,8 @@ function prepare() {
   return { shell, start };
 }
 
-const describeOwner = ({ isShared, mayHaveOriginal }: DirectoryOwner): string =>
-  mayHaveOriginal ? 'a guest' : isShared ? 'a guest that may claim it' : 'its owner';
+const describeOwner = ({ isShared }: DirectoryOwner): string =>
+  isShared ? 'a guest' : 'its owner';
 
 test.each([
   ['true', 'outside/id', 'home', 'outside/id', 'its owner'],
@@ -34,7 +34,8 @@ test.each([
   ['cp -a home copy', 'home/inside/id', 'copy', 'copy/inside/id', 'its owner'],
   ['cp -a home copy', 'home/inside/id', 'copy', 'home/inside/id', 'a guest'],
   ['cp -a home copy; cp -a outside own', 'outside/id', 'copy', 'own/id', 'its owner'],
-  ['mv home old; cp -a old home', 'outside/id', 'home', 'outside/id', 'a guest that may claim it'],
+  ['mv home old; cp -a old home', 'outside/id', 'home', 'outside/id', 'a guest'],
+  ['tar cf h.tar home; rm -r home; tar xf h.tar', 'outside/id', 'home', 'outside/id', 'its owner'],
 ])('after %s and a start with %s, %s with %s is %s', async (script, first, home, next, role) => {
   const { shell, start } = prepare();
   await start('home', first);
@@ -60,10 +61,11 @@ test('a copy is still a guest after a start with another directory, or none', as
   expect(describeOwner(await start('copy', 'outside/id'))).toBe('a guest');
 });
 
-test('a restored home keeps the directory that it has claimed', async () => {
+test('a restored home owns the directory once the original beside it is gone', async () => {
   const { shell, start } = prepare();
   await start('home', 'outside/id');
   shell('mv home old; cp -a old home');
-  await (await start('home', 'outside/id')).claim();
+  expect(describeOwner(await start('home', 'outside/id'))).toBe('a guest');
+  shell('rm -r old');
   expect(describeOwner(await start('home', 'outside/id'))).toBe('its owner');
 });
