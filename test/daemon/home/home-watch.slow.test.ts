@@ -1,13 +1,13 @@
 // A home is deleted, replaced or renamed while its daemon runs.
 // @module-tag linux
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { CreateAliasCommand, CreateKeyCommand, EncryptCommand } from '@aws-sdk/client-kms';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
@@ -207,6 +207,18 @@ test('a copy is noticed between any two commits, and a kill then does no harm', 
   await signal(running, 'SIGKILL');
   await run(home, ...UP);
   expect(await listAliases(home)).toEqual(['saved']);
+});
+
+test('a daemon that crashes does not merge its log into an overwritten database', async () => {
+  const preload = join(temporaryDirectory(), 'crash.cjs');
+  writeFileSync(preload, "process.on('SIGUSR2', () => { throw new Error('a crash'); });");
+  vi.stubEnv('NODE_OPTIONS', `${process.env['NODE_OPTIONS'] ?? ''} --require "${preload}"`);
+  const running = await startCopy().finally(() => vi.unstubAllEnvs());
+  running.shell(CHANGES['cp over its files']);
+  await signal(running, 'SIGUSR2');
+  running.shell('cmp "$SAVED/store/store.db" home/store/store.db');
+  await run(running.home, ...UP);
+  expect(await listAliases(running.home)).toEqual(['saved']);
 });
 
 test('a deleted log or key is reported, and a clean stop saves the changes', async () => {

@@ -1,9 +1,13 @@
-import { chmodSync, copyFileSync, truncateSync, utimesSync } from 'node:fs';
+import { once } from 'node:events';
+import { appendFileSync, chmodSync, copyFileSync, truncateSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { guardHome } from '../../../src/core/files/home-guard.js';
 import { DATABASE_FILE, WAL_FILE } from '../../../src/core/home-paths.js';
 import { SqliteStore } from '../../../src/store/sqlite/sqlite.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const nextWorker = () => once(process, 'worker');
 
 /** Opens a store for the second time, and keeps a copy of its database from the first. */
 async function reopen() {
@@ -13,11 +17,11 @@ async function reopen() {
   const first = await SqliteStore.open(directory);
   copyFileSync(database, earlier);
   await first[Symbol.asyncDispose]();
-  const store = await SqliteStore.open(directory);
+  const [store, [worker]] = await Promise.all([SqliteStore.open(directory), nextWorker()]);
   onTestFinished(() => store[Symbol.asyncDispose]());
   const put = (key: string, bytes: number) =>
     store.commit({ compares: [], writes: [{ op: 'put', key, value: new Uint8Array(bytes) }] });
-  return { watch: store.watchFiles(directory), put, database, wal, earlier };
+  return { watch: store.watchFiles(directory), store, worker, put, database, wal, earlier };
 }
 
 test("the store's own commits and checkpoints are no foreign writes", async () => {
@@ -53,4 +57,21 @@ test('a log that was overwritten too is not stale', async () => {
   copyFileSync(earlier, database);
   truncateSync(wal, 32);
   expect([watch.isOverwritten, watch.isWalStale]).toEqual([true, false]);
+});
+
+test('the merge of the log after a write error is no foreign write', async () => {
+  const { watch, worker, put, database } = await reopen();
+  await put('key', 100_000);
+  worker.emit('error', new Error('disk I/O error'));
+  // SQLite may merge the log, wholly or in part, as the failed thread closes its files
+  appendFileSync(database, new Uint8Array(4_096));
+  expect([watch.isOverwritten, watch.isWalStale]).toEqual([false, false]);
+});
+
+test('a lease ends without an error after the home was replaced', async () => {
+  const { store } = await reopen();
+  const session = await store.session(60_000);
+  onTestFinished(() => guardHome(() => undefined));
+  guardHome(() => 'replaced');
+  await expect(session[Symbol.asyncDispose]()).resolves.toBeUndefined();
 });
