@@ -13,6 +13,7 @@ import {
   type ProcessIdentity,
 } from '../core/processes/process-identity.js';
 import { isCopy, type Place } from './copy-rule.js';
+import { readRecordedField } from './recorded-field.js';
 
 /** The content of a file that names a process of the home at `root`. */
 export const describeProcess = (root: string, pid = process.pid): object => ({
@@ -109,6 +110,6 @@ function findConfiguredHome(directory: string): Folder {
 }
 
 function readText(file: string, field: 'home' | 'runtime' | 'stopSignal'): string | undefined {
-  const value: unknown = tryOr(() => JSON.parse(readFileSync(file, 'utf8'))[field], undefined);
+  const value = readRecordedField(file, field);
   return typeof value === 'string' && value !== '' ? value : undefined;
 }

@@ -1,10 +1,9 @@
 // Explains a daemon that has vanished from a cgroup in which the kernel has killed for memory.
-import { readFileSync } from 'node:fs';
-import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
 import { hasKilledSince, type MemoryKills } from '../core/processes/memory-kills.js';
 import { findRunning } from '../core/processes/process-identity.js';
 import { isFreshCopy } from './home-processes.js';
+import { readRecordedField } from './recorded-field.js';
 
 /** The counter does not name the process, so neither does this message. */
 export const MEMORY_KILL =
@@ -12,9 +11,8 @@ export const MEMORY_KILL =
   'Raise the memory limit, or use fewer HSMs.';
 
 function readRecordedKills({ daemonRecord }: Home): MemoryKills | undefined {
-  const read = (): Partial<MemoryKills> | undefined =>
-    JSON.parse(readFileSync(daemonRecord, 'utf8')).memoryKills;
-  const { file, count } = tryOr(read, undefined) ?? {};
+  const { file, count }: Partial<MemoryKills> =
+    readRecordedField(daemonRecord, 'memoryKills') ?? {};
   return typeof file === 'string' && typeof count === 'number' ? { file, count } : undefined;
 }
 

@@ -1,12 +1,13 @@
 // `tar` replaces a home's database, but leaves the write-ahead log of the previous one beside it.
 // SQLite would apply that log to the new database, and damage it (src/home/DESIGN.md).
 import { randomBytes } from 'node:crypto';
-import { closeSync, openSync, readFileSync, readSync, renameSync, statSync } from 'node:fs';
+import { closeSync, openSync, readSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { DATABASE_FILE, DATABASE_START_BYTES, WAL_FILE, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import { formatIdentity, hasCreationTime } from '../core/files/file-identity.js';
+import { readRecordedField } from './recorded-field.js';
 
 /** The identities of a database and its write-ahead log, which a daemon records. */
 interface StoreFiles {
@@ -40,10 +41,8 @@ export function identifyStoreFiles(home: Home, mark: string | undefined): StoreF
  * is not. In a copy of a home, both are other files.
  */
 export function findStaleWal(home: Home): string | undefined {
-  const read = (): Partial<StoreFiles> | undefined =>
-    JSON.parse(readFileSync(home.daemonRecord, 'utf8')).storeFiles;
-  const recorded = tryOr(read, undefined);
-  if (recorded?.wal === undefined) return undefined;
+  const recorded: Partial<StoreFiles> = readRecordedField(home.daemonRecord, 'storeFiles') ?? {};
+  if (recorded.wal === undefined) return undefined;
   const database = identify(join(home.store, DATABASE_FILE));
   if (database === undefined || database === recorded.database) return undefined;
   if (identify(join(home.store, WAL_FILE)) !== recorded.wal) return undefined;

@@ -63,7 +63,7 @@ export class SharedDirectory {
   /** Replaces a folder of the home with a link to the shared one, and moves its files there. */
   link(folder: string, name: string): void {
     const target = resolve(this.path, name);
-    if (isSameFolder(folder, target)) {
+    if (isLinkTarget(folder, target)) {
       const message = `${target} is the home's own folder. Give --shared another directory.`;
       throw new KeyspanError('KeyspanConfig', message);
     }
@@ -175,7 +175,7 @@ export class SharedDirectory {
 }
 
 /** Whether replacing the folder with a link would delete the link's target. */
-const isSameFolder = (folder: string, target: string): boolean =>
+const isLinkTarget = (folder: string, target: string): boolean =>
   tryOr(
     () => fs.lstatSync(folder).isDirectory() && fs.realpathSync(folder) === fs.realpathSync(target),
     false,
