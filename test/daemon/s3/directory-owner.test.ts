@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { newHome } from '../../../src/core/home-paths.js';
 import { DirectoryOwner } from '../../../src/daemon/s3/directory-owner.js';
 import { MemoryStore } from '../../../src/store/memory.js';
@@ -68,4 +69,14 @@ test('a restored home owns the directory once the original beside it is gone', a
   expect(describeOwner(await start('home', 'outside/id'))).toBe('a guest');
   shell('rm -r old');
   expect(describeOwner(await start('home', 'outside/id'))).toBe('its owner');
+});
+
+test("a copy at the original's path is a guest if it is on another volume", async ({ skip }) => {
+  const elsewhere = mkdtempSync('/var/tmp/keyspan-test-');
+  onTestFinished(() => rmSync(elsewhere, { recursive: true }));
+  skip(statSync(elsewhere).dev === statSync(temporaryDirectory()).dev, 'it needs two volumes');
+  const { shell, start } = prepare();
+  await start('home', 'outside/id');
+  shell(`cp -a home ${elsewhere}; rm -r home; ln -s ${elsewhere}/home home`);
+  expect(describeOwner(await start('home', 'outside/id'))).toBe('a guest');
 });
