@@ -3,7 +3,7 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { CommandRun } from '../runner/command-run.js';
 import { describeFatalGaps } from '../analysis/record-text.js';
 import type { CapturedRun } from '../runner/runner.js';
-import type { Probes } from './probing.js';
+import type { Probes } from './probes/probing.js';
 
 /** One run of a drill. */
 export interface ObservedRun extends CommandRun, DrillObservation {

@@ -12,7 +12,7 @@ import { advise, warnOfSecondKey } from './advice.js';
 import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
-import type { Probes } from './probing.js';
+import type { Probes } from './probes/probing.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {

@@ -3,7 +3,7 @@ import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { Runner } from '../runner/runner.js';
 import { observe, type ObservedRun } from './observed-run.js';
 import type { DrillPlan } from './plan.js';
-import { Prober } from './probing.js';
+import { Prober } from './probes/probing.js';
 import { chooseLimit, watchProgress } from './time-limit.js';
 
 export interface Drill extends DrillPlan {

@@ -3,7 +3,7 @@ import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import { countSuccesses } from './comparison.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
-import type { Probes } from './probing.js';
+import type { Probes } from './probes/probing.js';
 import { judgeRecovery, type Recovery } from './recovery.js';
 
 export interface Verdict {

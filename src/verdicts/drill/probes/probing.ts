@@ -1,10 +1,10 @@
 // `drill --probe`: asks a server whether it works, instead of judging that by its calls.
-import { sumCounts, type Counts } from '../../core/counts.js';
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
-import { LIMITS } from '../../core/limits.js';
-import type { DrillObservation, PlannedFailure } from '../../protocol/keyspan/drill.js';
-import type { RunningServer as Server } from '../runner/runner.js';
-import type { DrillPlan } from './plan.js';
+import { sumCounts, type Counts } from '../../../core/counts.js';
+import { deadlineIn, hasPassed, pause } from '../../../core/deadline.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { DrillObservation, PlannedFailure } from '../../../protocol/keyspan/drill.js';
+import type { RunningServer as Server } from '../../runner/runner.js';
+import type { DrillPlan } from '../plan.js';
 import { runProbe } from './probe-command.js';
 
 /** What the probes of one run have shown. */

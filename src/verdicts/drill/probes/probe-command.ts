@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
-import { pause } from '../../core/deadline.js';
-import { signalUnlessGone } from '../../core/processes/process-identity.js';
-import { waitForExit } from '../../installation/child.js';
-import { abortWhenSettled } from '../runner/command-run.js';
-import { OutputLog } from '../runner/output-log.js';
+import { pause } from '../../../core/deadline.js';
+import { signalUnlessGone } from '../../../core/processes/process-identity.js';
+import { waitForExit } from '../../../installation/child.js';
+import { abortWhenSettled } from '../../runner/command-run.js';
+import { OutputLog } from '../../runner/output-log.js';
 
 /** A process that has left the probe's group may hold its pipes open. */
 const LAST_OUTPUT_MS = 200;
