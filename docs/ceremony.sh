@@ -147,7 +147,7 @@ cloudhsm-cli user list --cluster-id "$ID"
 say 'Create a second cluster from a backup: it has the same certificate, users and keys'
 aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY
 BACKUP=$(aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY \
-  --query 'Backups[0].BackupId' --output text)
+  --query 'Backups[].[BackupId]' --output text | sed -n 1p)
 SECOND=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode FIPS --source-backup-id "$BACKUP" \
   --subnet-ids subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb \
   --query Cluster.ClusterId --output text)

@@ -123,7 +123,7 @@ IV=$(wrap | jq -r .data.iv)
 
 say 'Create a related cluster from a backup: it has the same masking keys'
 BACKUP=$(aws cloudhsmv2 describe-backups --filters "clusterIds=$ID,states=READY" \
-  --query 'Backups[0].BackupId' --output text)
+  --query 'Backups[].[BackupId]' --output text | sed -n 1p)
 MODE=$(keyspan backup list --json | jq -r --arg id "$BACKUP" '.[] | select(.id == $id).mode')
 RELATED=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$MODE" \
   --source-backup-id "$BACKUP" --subnet-ids subnet-0ddddddddddddddd subnet-0eeeeeeeeeeeeeee \

@@ -80,8 +80,12 @@ create_user() { printf '%s\n' "$(password "$2")"{,} | as admin admin cloudhsm-cl
 sign() { as crypto-user orders cloudhsm-cli crypto sign ecdsa --key-filter attr.label=orders --hash-function sha256 --data b3JkZXI=; }
 collect() { keyspan cluster review "$CLUSTER" --commands > collect.sh && mkdir "$1" && (cd "$1" && sh ../collect.sh); }
 
-# newest_backup EXPRESSION FILTER: reads only the first page, because each page would print a result of its own
-newest_backup() { query "Backups[0] | $1" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending --no-paginate; }
+# newest_backup EXPRESSION FILTER: prints None if there is no backup. Each page prints a line of its own, unless it is empty.
+newest_backup() {
+  local newest
+  newest=$(query "Backups[:1].[$1]" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending | sed -n 1p) || return
+  echo "${newest:-None}"
+}
 # await_backup_after OLDER: waits for a newer backup than that one, and sets BACKUP to its id
 await_backup_after() {
   await "a new backup of $CLUSTER" True newest_backup "BackupId != null && BackupId != '$1'" clusterIds="$CLUSTER"

@@ -217,10 +217,10 @@ export class Plan {
     return this.query(sh`cloudhsmv2 describe-clusters --filters clusterIds=${id}`, path);
   }
 
-  /** Lists backups, newest first. Pages would each print a result of their own. */
+  /** Prints the first line of a query for backups, newest first. A page may be empty. */
   describeBackups(filters: string, path: Word, region = this.region): string {
-    const options = `--filters ${filters} --no-sort-ascending --no-paginate`;
-    return this.query(`cloudhsmv2 describe-backups ${options}`, path, region);
+    const words = `cloudhsmv2 describe-backups --filters ${filters} --no-sort-ascending`;
+    return `${this.query(words, path, region)} | sed -n 1p`;
   }
 
   /** Completes a command of `cloudhsm-cli`. */
