@@ -289,10 +289,14 @@ export class Connection {
     // an injected delay does not count toward the request's deadline
     const leftMs = remainingMs(call.deadline);
     const arrived = { name: `kms:${action}`, requestId: call.requestId, socket, isShared: true };
-    try {
-      return await faults.perform(arrived, () =>
-        this.#performKms(request, Object.assign(call, { deadline: deadlineIn(leftMs) })),
+    const perform = (given: unknown): Promise<Result> =>
+      this.#performKms(
+        { ...request, params: given as typeof params },
+        Object.assign(call, { deadline: deadlineIn(leftMs) }),
       );
+    try {
+      const answer = () => faults.answer(arrived, { params, perform }) as Promise<Result>;
+      return await faults.perform(arrived, answer);
     } catch (error) {
       const failed = { action, params, encoding: this.#encoding, caller: this.#caller, call };
       if (isInjectedBefore(error)) kms.auditFault({ ...failed, error }, 'websocket');

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AccessKeys } from '../../auth/callers/credentials.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
-import type { InjectedError } from '../../core/faults/application-faults.js';
+import type { InjectedError, ListRequest } from '../../core/faults/application-faults.js';
 import type { RequestHead } from './request-head.js';
 import type { AwsAnswer, Failure } from './response.js';
 
@@ -19,6 +19,8 @@ export interface Exchange extends Received {
   readonly origin: RequestOrigin;
 }
 
+export type Intercept = (request: ListRequest) => Promise<object>;
+
 /** What the pipeline needs to know about one of AWS's protocols. */
 export interface Codec<Verified extends object = object, Failed extends Failure = Failure> {
   /**
@@ -26,8 +28,11 @@ export interface Codec<Verified extends object = object, Failed extends Failure 
    * @param nowMs real time in milliseconds since 1970
    */
   verify(exchange: Exchange, keys: AccessKeys, nowMs: number): Verified;
-  /** Passes the request to its service, which authorizes, runs and audits it. */
-  perform(request: Verified): Promise<AwsAnswer>;
+  /**
+   * Passes the request to its service, which authorizes, runs and audits it.
+   * @param intercept stands between the two. Only the protocols of KMS and CloudHSM use it
+   */
+  perform(request: Verified, intercept?: Intercept): Promise<AwsAnswer>;
   /** Lets the service audit a request that a fault has failed, without running it. */
   auditFault(request: Verified, error: InjectedError): Promise<void> | void;
   /** What a refused request asked for, or undefined if it names no known service. */

@@ -1,5 +1,5 @@
 import { isInjectedBefore, type ApplicationFaults } from '../../core/faults/application-faults.js';
-import type { Codec, Exchange } from './codec.js';
+import type { Codec, Exchange, Intercept } from './codec.js';
 import type { AwsAnswer } from './response.js';
 
 /**
@@ -14,9 +14,13 @@ export async function performWithFaults(
   const { service, action } = codec.readAction(exchange) ?? {};
   const { requestId, request } = exchange;
   const call = { name: `${service}:${action}`, requestId, socket: request.socket };
+  const intercept: Intercept = (listRequest) => faults.answer(call, listRequest);
   let answer: AwsAnswer | undefined;
   try {
-    return await faults.perform(call, async () => (answer = await codec.perform(verified)));
+    return await faults.perform(
+      call,
+      async () => (answer = await codec.perform(verified, intercept)),
+    );
   } catch (error) {
     if (isInjectedBefore(error)) await codec.auditFault(verified, error);
     // if the fault came after the work, nobody will send its stream

@@ -63,7 +63,7 @@ export function rpcCodec(
       const params = body.length === 0 ? {} : protocol.parse(body, head);
       return { requestId, service, action, params, encoding, caller };
     },
-    perform: (request) => performAction(request, encodeResult),
+    perform: (request, intercept) => performAction(request, encodeResult, intercept),
     auditFault,
     readAction({ head }) {
       const { target, action } = protocol.readOperation(head);

@@ -12,6 +12,7 @@ import type { Fields } from '../../protocol/aws/shapes.js';
 import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';
 import type { RequestOrigin, VpcEndpoint } from '../../auth/request-origin.js';
+import type { Intercept } from './codec.js';
 import type { AwsAnswer } from './response.js';
 import { getPeerAddress } from '../../core/network/server.js';
 
@@ -85,6 +86,7 @@ export interface ActionRequest {
 export async function performAction<R extends ActionRequest>(
   request: R,
   encode: (result: object, request: R, operations: AwsOperations) => AwsAnswer,
+  intercept?: Intercept,
 ): Promise<AwsAnswer> {
   const { requestId, service, action, params, encoding, caller } = request;
   const loaded = service.load();
@@ -94,7 +96,9 @@ export async function performAction<R extends ActionRequest>(
   const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
   const deadline = deadlineIn(isSlow ? long : usual);
   const call = { requestId, deadline, ...(caller.breach && { breaches: [caller.breach] }) };
-  const work = operations.perform(action, params, caller, call, encoding);
+  const perform = (given: unknown): Promise<object> =>
+    operations.perform(action, given, caller, call, encoding);
+  const work = intercept ? intercept({ params, perform }) : perform(params);
   const result = await (service.keepsDeadlines ? work : within(work, deadline, action));
   return encode(result, request, operations);
 }

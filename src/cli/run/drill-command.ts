@@ -14,19 +14,23 @@ import {
   type RunOptions,
 } from './running-command.js';
 
-type Options = RunOptions & Omit<DrillPlan, 'programs'> & { readonly program?: readonly string[] };
+type Options = RunOptions &
+  Omit<DrillPlan, 'programs' | 'calls' | 'also'> & {
+    readonly program?: readonly string[];
+    readonly call?: readonly string[];
+  };
 
 /** `keyspan drill` */
 export function define(program: Command): void {
   const description = 'run a command repeatedly, injecting a different AWS failure each time';
   const call = new Option(
     '--call <name>',
-    'inject failures only into this call, such as C_Decrypt or kms:Decrypt',
-  );
+    'inject failures only into this call, such as C_Decrypt or kms:Decrypt; repeatable',
+  ).argParser((name, earlier: string[] = []) => [...earlier, name]);
   const command = addRunningCommand(program, 'drill', description)
     .option(
       '--only <failures>',
-      'inject only these failures (example: hsm-dies,login-lost)',
+      'inject only these failures (example: hsm-dies,login-lost); repeatable',
       parseNames,
     )
     .option('--severe', 'also inject long-lasting failures; the drill can then take minutes')
@@ -74,11 +78,21 @@ export function define(program: Command): void {
 }
 
 async function drill(options: Options, command: Words): Promise<ExitStatus> {
-  const { only, report, junit, timeout, eachCall, call, strict, baseline, ...others } = options;
+  const {
+    only,
+    report,
+    junit,
+    timeout,
+    eachCall,
+    call: calls,
+    strict,
+    baseline,
+    ...others
+  } = options;
   const { mustRecover, severe, duration, all, program: programs, ...more } = others;
   const { probe, probes, recoverWithin, probeTimeout, expectErrors, ...rest } = more;
   const probing = { probe, probes, recoverWithin, probeTimeout };
-  const rows = { only, eachCall, call, severe, duration, programs, timeout };
+  const rows = { only, eachCall, calls, severe, duration, programs, timeout };
   const output = { all, report, junit };
   const plan = { ...rows, ...probing, ...output, strict, mustRecover, baseline, expectErrors };
   const { runDrill } = await import('../../verdicts/drill/drill.js');

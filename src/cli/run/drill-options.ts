@@ -4,8 +4,9 @@ import { integer } from '../../terminal/option-values.js';
 
 export const parseTimeout = integer(1, 86_400);
 
-export function parseNames(text: string): FailureName[] {
-  const names = [...new Set(text.split(','))];
+/** @param earlier the names of the same option, if it was given before */
+export function parseNames(text: string, earlier: readonly FailureName[] = []): FailureName[] {
+  const names = [...new Set([...earlier, ...text.split(',')])];
   const isKnown = (name: string): name is FailureName =>
     FAILURE_NAMES.includes(name as FailureName);
   if (names.every(isKnown)) return names;

@@ -22,6 +22,9 @@ interface Options extends RunOptions {
   readonly checkBaseline?: string;
   readonly checkFail?: boolean;
   readonly drill?: true | readonly FailureName[];
+  /** what all `--drill` options ask for together: the default failures, and named ones */
+  readonly drillsDefault?: true;
+  readonly drillNames?: readonly FailureName[];
   readonly drillReport?: string;
   readonly drillJunit?: string;
   readonly drillTimeout?: number;
@@ -49,18 +52,27 @@ export function define(program: Command): void {
       '--check-fail',
       'exit with 1 if --check has findings that are not in the baseline, or saw no call at all',
     )
-    .addOption(drill.argParser(parseNames).conflicts('check'))
+    .addOption(drill.argParser((text) => parseNames(text)).conflicts('check'))
     .option('--drill-report <file>', "also write the drill's report as JSON")
     .option('--drill-junit <file>', "also write the drill's report as JUnit XML")
     .option('--drill-timeout <seconds>', 'the time limit of each run', parseTimeout);
+  command.on('option:drill', (value: string | null) => addDrill(command, value));
   command.addHelpText('after', 'A keyspan.config.yaml in this folder can hold the settings.');
   command.addHelpText('after', SEED_EXAMPLE);
   handleRun(withInstallationOptions(command), run);
 }
 
+/** Commander keeps only the last value of an option whose value is optional. */
+function addDrill(command: Command, value: string | null): void {
+  const earlier = command.getOptionValue('drillNames') as Options['drillNames'];
+  if (value === null) command.setOptionValue('drillsDefault', true);
+  else command.setOptionValue('drillNames', parseNames(value, earlier));
+}
+
 async function run(options: Options, command: Words): Promise<ExitStatus> {
   const { check, checkReport, checkBaseline, checkFail, ...others } = options;
-  const { drill, drillReport, drillJunit, drillTimeout, ...rest } = others;
+  const { drill, drillsDefault, drillNames, ...more } = others;
+  const { drillReport, drillJunit, drillTimeout, ...rest } = more;
   const ofDrill = { report: drillReport, junit: drillJunit, timeout: drillTimeout };
   const ofCheck = { fail: checkFail, report: checkReport, baseline: checkBaseline };
   if (!drill) refuseAny(ofDrill, (name) => `--drill-${name} needs --drill.`);
@@ -68,7 +80,8 @@ async function run(options: Options, command: Words): Promise<ExitStatus> {
   const plan = toRunPlan(rest, { command, watchesSoftHsm: false });
   if (drill) {
     const { runDrill } = await import('../../verdicts/drill/drill.js');
-    return await runDrill(plan, { ...ofDrill, only: drill === true ? undefined : drill });
+    const failures = drillsDefault ? { also: drillNames } : { only: drillNames };
+    return await runDrill(plan, { ...ofDrill, ...failures });
   }
   if (!check) return await runOnce(plan);
   const { runCheck } = await import('../../verdicts/check/check.js');

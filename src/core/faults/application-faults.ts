@@ -81,6 +81,14 @@ export interface KeyConditions {
   useKeyStore(action: string, keyStorePath: string): void;
 }
 
+/** An AWS request that may be for a page of a list. */
+export interface ListRequest {
+  /** as received */
+  readonly params: unknown;
+  /** performs the request with these parameters instead */
+  readonly perform: (params: unknown) => Promise<object>;
+}
+
 export interface ApplicationFaults {
   /** whether any call may get a fault. Endpoints skip `perform` unless it may */
   readonly isArmed: boolean;
@@ -100,6 +108,8 @@ export interface ApplicationFaults {
    * @throws InjectedError, DroppedResponse, or the error of `work`
    */
   perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T>;
+  /** Answers a request inside `perform`. A drill may make the pages of a list short. */
+  answer(call: ApplicationCall, request: ListRequest): Promise<object>;
   /**
    * Runs a call that S3 makes to KMS. Only a drill can fail it.
    * @throws KeyspanError

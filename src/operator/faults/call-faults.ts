@@ -9,6 +9,7 @@ import {
   type ApplicationFaults,
   type ApplicationRule,
   type KeyConditions,
+  type ListRequest,
 } from '../../core/faults/application-faults.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -38,6 +39,7 @@ export interface DrillStep {
 export interface Drill extends CountingDrill<ApplicationCall> {
   readonly keys: KeyConditions;
   begin(call: ApplicationCall): DrillStep;
+  answer(call: ApplicationCall, request: ListRequest): Promise<object>;
   /** the newest of those in progress */
   findS3Request(): ApplicationCall | undefined;
 }
@@ -119,6 +121,10 @@ export class CallFaults implements ApplicationFaults {
     const injection = step?.injection ?? this.#take(call);
     const run = injection ? () => this.#inject(call, injection, work) : work;
     return step ? step.observe(run) : run();
+  }
+
+  answer(call: ApplicationCall, request: ListRequest): Promise<object> {
+    return this.drill?.answer(call, request) ?? request.perform(request.params);
   }
 
   async performForS3<T>(action: string, work: () => Promise<T>): Promise<T> {

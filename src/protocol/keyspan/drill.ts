@@ -16,13 +16,14 @@ export const FAILURE_NAMES = [
   'kms-hangs',
   'kms-away',
   'library-stuck',
+  'short-pages',
 ] as const;
 export type FailureName = (typeof FAILURE_NAMES)[number];
 
 const plannedFailure = object({
   name: oneOf(...FAILURE_NAMES),
   call: text({ max: 64 }),
-  /** absent if the failure hits the first use of a key store, or of a new key or grant */
+  /** absent if the failure hits the first use of a key store, a new key or grant, or a list */
   nth: optional(int({ min: 1 })),
   /** how long it lasts, unless it hits only single calls */
   ms: optional(int({ min: 1 })),
@@ -89,6 +90,15 @@ export interface CallsAfterFailure {
   readonly stalled: readonly string[];
 }
 
+/** How many markers of `short-pages` a program has not followed. */
+export interface UnreadPages {
+  /** those of empty first pages, unless the program had asked for a single item */
+  readonly first: number;
+  /** those of the other first pages */
+  readonly firstOfOne: number;
+  readonly later: number;
+}
+
 export interface DrillObservation {
   /** in milliseconds since 1970 */
   readonly beganAtMs: number;
@@ -113,6 +123,14 @@ export interface DrillObservation {
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */
   readonly newResourceUse?: string | undefined;
+  /** the actions that returned a list, and not only what the request had named */
+  readonly lists?: readonly string[] | undefined;
+  readonly unreadPages?: UnreadPages | undefined;
+  /**
+   * which test first repeated the failed operation with success; absent if no kit has told the
+   * daemon of the tests
+   */
+  readonly repeatedIn?: 'same test' | 'other or unknown test' | undefined;
   /** whether the JCE provider made the failed call */
   readonly hasStruckJce?: boolean | undefined;
   readonly fired?: FiredFailure | undefined;

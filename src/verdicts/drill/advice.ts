@@ -6,6 +6,7 @@ import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Verdict } from './verdict.js';
 import { countSuccesses } from './comparison.js';
+import { advisePaginator } from './unread-pages.js';
 
 /** The failures whose advice is about getting back to work, and not only about retrying. */
 const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
@@ -39,6 +40,7 @@ interface Diagnosis extends Pick<Verdict, 'symptom'> {
 export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnosis {
   const { run } = runs;
   const { recovery } = verdict;
+  if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
   if (recovery?.keepsDeadSession) return { advice: DROP_SESSION };
   if (recovery?.shortfall && !recovery.lastingError) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
@@ -76,3 +78,15 @@ export function warnOfSecondKey(
 
 const createsObject = (call: string): boolean =>
   call === 'kms:CreateKey' || PKCS11_CREATIONS.test(call);
+
+/** Without a kit, Keyspan does not know where one test ends and the next begins. */
+export type PossibleRetry = 'in its test' | 'in any test';
+
+/** Says whether a later success may have been a retry of the failed call. */
+export function judgeRepetition({ run, normal }: Runs): PossibleRetry | undefined {
+  if (!run.fired || run.repeatedIn === 'other or unknown test') return undefined;
+  if (run.repeatedIn === 'same test') return 'in its test';
+  // a run with exactly the usual calls has had no room for a retry
+  const { call } = run.fired;
+  return run.calls[call] === normal.calls[call] ? undefined : 'in any test';
+}

@@ -186,16 +186,27 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     findSites: (normal) =>
       atPkcs11(normal).map((sites) => sites.filter(({ call }) => !normal.jceCalls.includes(call))),
   },
+  'short-pages': {
+    description: 'a list has short pages',
+    cause:
+      'A page may have fewer items than you asked for, and real accounts have longer lists than ' +
+      'tests do. Only the marker says whether a list has ended.',
+    advice: "Read every page with the SDK's paginator.",
+    // each list has code of its own, so each gets a run
+    findSites: ({ lists = [] }) => lists.map((call) => [{ call }]),
+  },
 };
 
 /** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
 export function planFailure(
   name: FailureName,
   normal: Normal,
-  { eachCall, call: wanted, duration }: DrillPlan,
+  { eachCall, calls: wanted, duration }: DrillPlan,
 ): PlannedFailure[] {
   const isWanted = ({ call }: Site): boolean =>
-    [call, call.replace(/^kms:/, ''), nameForJava(call)].includes(wanted);
+    [call, call.replace(/^\w+:/, ''), nameForJava(call)].some(
+      (spelling) => spelling !== undefined && wanted?.includes(spelling),
+    );
   const select = (sites: readonly Site[]): readonly Site[] => {
     if (wanted !== undefined) return sites.filter(isWanted);
     return eachCall ? sites : sites.slice(0, 1);

@@ -12,6 +12,7 @@ import type { ObservedRun } from './observed-run.js';
 import { formatLastProbe } from './row-finding.js';
 import { formatExit } from './row-text.js';
 import type { Drill } from './runs.js';
+import { scheduleRuns } from './schedule.js';
 
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
   - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
@@ -34,7 +35,8 @@ export function findObstacle(
     (normal.record && explainIdleRole(normal.record)) ??
     explainSilence(drill, normal);
   if (obstacle) return obstacle;
-  if (planned.length === 0) return explainNothingApplies(drill, normal);
+  const missed = drill.calls?.filter((call) => !canHit(drill, call, normal)) ?? [];
+  if (planned.length === 0 || missed.length > 0) return explainNothingApplies(missed, normal);
   return explainUnseenProgram(drill, normal);
 }
 
@@ -69,12 +71,19 @@ function explainSilence({ runner }: Drill, { calls, record }: ObservedRun): stri
   return runner.installation && `${NO_CALLS}\n${listCausesOfSilence(runner.installation)}`;
 }
 
-function explainNothingApplies({ call: wanted }: Drill, { calls, jceCalls }: ObservedRun): string {
+const canHit = (drill: Drill, call: string, normal: ObservedRun): boolean =>
+  scheduleRuns({ ...drill, calls: [call] }, normal).runs.length > 0;
+
+/** @param missed the values of `--call` that no failure hits */
+function explainNothingApplies(
+  missed: readonly string[],
+  { calls, jceCalls }: ObservedRun,
+): string {
   const names = Object.keys(calls).map((call) =>
     jceCalls.includes(call) ? nameForJava(call) : call,
   );
   const list = [...new Set(names)].filter(Boolean).join(', ');
-  const place = wanted === undefined ? '' : `${printable(wanted)} among `;
+  const place = missed.length === 0 ? '' : `${printable(missed.join(', '))} among `;
   return `None of the failures applies to ${place}the command's calls: ${list}.`;
 }
 
@@ -82,7 +91,7 @@ function explainNothingApplies({ call: wanted }: Drill, { calls, jceCalls }: Obs
 function explainUnseenProgram(drill: Drill, { record }: ObservedRun): string | undefined {
   if (!record) return undefined;
   const { plan, installation } = drill.runner;
-  const hasChosenRows = Boolean(drill.only ?? drill.call);
+  const hasChosenRows = Boolean(drill.only ?? drill.calls);
   const expectsCalls = !hasChosenRows && isForPkcs11(plan, record);
   const missing = explainMissingEvidence(record, {
     expectsCalls,

@@ -5,6 +5,8 @@ import { refuse } from '../runner/plan.js';
 export interface DrillPlan {
   /** by default all failures that apply */
   readonly only?: readonly FailureName[] | undefined;
+  /** named failures that run beside the default ones */
+  readonly also?: readonly FailureName[] | undefined;
   /** the files for the report in JSON and in JUnit's XML */
   readonly report?: string | undefined;
   readonly junit?: string | undefined;
@@ -14,8 +16,8 @@ export interface DrillPlan {
   readonly timeout?: number | undefined;
   /** injects each failure into every kind of call, and not only into the most frequent one */
   readonly eachCall?: boolean | undefined;
-  /** injects the failures only into this call */
-  readonly call?: string | undefined;
+  /** injects the failures only into these calls */
+  readonly calls?: readonly string[] | undefined;
   /** fails a row whose command exited with 0 without completing the operation */
   readonly strict?: boolean | undefined;
   /** fails a row whose program never recovered, even if the command exited with 0 */
@@ -46,6 +48,9 @@ export const takesDuration = (name: FailureName): boolean =>
 /** Whether a drill leaves a failure out unless it has `--severe`. */
 export const isSevere = (name: FailureName): boolean =>
   takesDuration(name) || name === 'library-stuck';
+
+/** A correct test may read only one page of its own small account. */
+export const runsOnlyByName = (name: FailureName): boolean => name === 'short-pages';
 
 /** @throws KeyspanError KeyspanUsage if an option would have no effect */
 export function validateDrillPlan(plan: DrillPlan): void {

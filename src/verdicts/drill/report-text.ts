@@ -6,7 +6,7 @@ import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.
 import { formatDetails, formatOutput } from './row-finding.js';
 import { formatCall, formatPlace, formatResult } from './row-text.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
-import type { DrillReport, DrillRow } from './rows.js';
+import { nameCall, type DrillReport, type DrillRow } from './rows.js';
 import { hasNotRecovered } from './verdict.js';
 
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
@@ -44,7 +44,7 @@ const needsDetails = (row: DrillRow): boolean =>
   !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
 
 function listUntested(report: DrillReport): string[] {
-  const { notApplicable, notHit, leftOut = [], selection, rows } = report;
+  const { notApplicable, notHit, leftOut = [], untestedLists, selection, rows } = report;
   const lines: string[] = [];
   if (notApplicable.length > 0) {
     lines.push(`Not applicable to the command's calls: ${notApplicable.join(', ')}.`);
@@ -56,6 +56,10 @@ function listUntested(report: DrillReport): string[] {
   if (leftOut.length > 0) {
     const advice = 'keyspan drill --severe adds the failures that last.';
     lines.push(`Left out: ${leftOut.join(', ')}. ${advice}`);
+  }
+  if (untestedLists) {
+    const lists = untestedLists.map((call) => nameCall(call)).join(', ');
+    lines.push(`keyspan drill --only short-pages tests whether every page of ${lists} is read.`);
   }
   const ignored = describeIgnored(selection);
   if (ignored) lines.push(ignored);

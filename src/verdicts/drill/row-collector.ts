@@ -78,10 +78,11 @@ export class RowCollector {
     return { ...row, run: { ...row.run, excerpt: fired && excerpt, outputFile } };
   }
 
-  /** @returns undefined unless `--each-call` or `--call` has chosen the call */
+  /** @returns undefined unless the failure may have a run for each of several calls */
   #nameChosenCall(failure: PlannedFailure): string | undefined {
-    const { eachCall, call } = this.#drill;
-    return eachCall || call ? nameOwnCall(failure.call, this.#normal) : undefined;
+    const { eachCall, calls } = this.#drill;
+    const isChosen = eachCall === true || calls !== undefined || failure.name === 'short-pages';
+    return isChosen ? nameOwnCall(failure.call, this.#normal) : undefined;
   }
 
   #nameLogs(failure: PlannedFailure): string {

@@ -1,7 +1,7 @@
 // Explains a row of a drill that needs attention.
 import { LIMITS } from '../../core/limits.js';
 import { printable, printableLines } from '../../core/text/printable-text.js';
-import type { FiredFailure } from '../../protocol/keyspan/drill.js';
+import type { FiredFailure, UnreadPages } from '../../protocol/keyspan/drill.js';
 import { formatFinding, indent, type FindingText } from '../finding-text.js';
 import { listLastLines } from '../runner/output-log.js';
 import { FAILURES } from './failures.js';
@@ -10,6 +10,7 @@ import { formatCall, formatResult } from './row-text.js';
 import { hasFailed } from './outcome.js';
 import { describeLastingError, nameCall, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
+import { describeUnreadPages, hasIgnoredList } from './unread-pages.js';
 import { hasNotRecovered } from './verdict.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
@@ -20,6 +21,7 @@ const BY_CLOCK =
 const OTHER_CAUSES =
   'Later calls succeeded, so the program may already do this. If it does, look for the cause in ' +
   "the command's output, and check that the command can run twice.";
+const OTHER_TEST = 'If the command runs several tests, the later calls may belong to the next one.';
 const MORE_TIME =
   'If the server does recover, but later, raise --recover-within. ' +
   `By default, the drill waits ${LIMITS.drill_recovery_s} s.`;
@@ -48,6 +50,7 @@ export function formatDetails(row: DrillRow): string {
 function explainRow(row: DrillRow): Explanation {
   const { injected, description, reason } = row;
   if (!injected) return explainMiss(row);
+  if (row.unreadPages) return explainShortPages(row, injected, row.unreadPages);
   const seen = explainInjection(row, injected);
   const reasons = reason ? [reason] : [];
   if (row.result === 'inconclusive') {
@@ -71,11 +74,27 @@ function explainRow(row: DrillRow): Explanation {
   };
 }
 
-function suggestOtherCauses({ recovery, run, probes }: DrillRow): string[] {
+function explainShortPages(row: DrillRow, fired: FiredFailure, unread: UnreadPages): Explanation {
+  const { call, program } = fired;
+  const place = program === undefined ? '' : ` in ${program}`;
+  return {
+    title: hasIgnoredList(unread)
+      ? `The program reads only the first page of ${formatCall(row)}`
+      : describeSymptom(row),
+    seen: [
+      `${formatCall(row)} got an empty first page${place}, with a marker.`,
+      describeUnreadPages(call, unread),
+    ],
+    why: [FAILURES[row.failure].cause],
+    fix: [row.advice],
+  };
+}
+
+function suggestOtherCauses({ recovery, run, probes, possibleRetry }: DrillRow): string[] {
   if (probes) return hasNotRecovered(recovery) ? [MORE_TIME] : [];
-  if (run?.code === 0) return [];
+  if (run?.code === 0 || !possibleRetry || !recovery?.recovered || recovery.restarted) return [];
   // the calls do not show whether a later success was a retry or the next piece of work
-  return recovery?.recovered && !recovery.restarted ? [OTHER_CAUSES] : [];
+  return possibleRetry === 'in its test' ? [OTHER_CAUSES] : [OTHER_CAUSES, OTHER_TEST];
 }
 
 function explainMiss({ run, required, failure, probes }: DrillRow): Explanation {

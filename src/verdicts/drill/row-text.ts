@@ -1,6 +1,7 @@
 // The cells of a row in a drill's table. Scripts search for their words.
 import { needsAttention } from './outcome.js';
 import { nameCall, type DrillRow } from './rows.js';
+import { hasIgnoredList } from './unread-pages.js';
 
 export const formatCall = ({ injected, java }: DrillRow): string =>
   nameCall(injected?.call ?? '', { isJava: java });
@@ -48,6 +49,7 @@ export const formatResult = (row: DrillRow): string =>
   [
     formatOutcome(row),
     formatRecovery(row),
+    hasIgnoredList(row.unreadPages) && 'marker never followed',
     row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,
     row.required && 'which --strict fails',
     row.accepted && 'as in the baseline',

@@ -4,15 +4,17 @@ import type {
   FiredFailure,
   LaterCalls,
   PlannedFailure,
+  UnreadPages,
 } from '../../protocol/keyspan/drill.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { nameForJava } from '../runner/java-names.js';
 import type { DrillPlan } from './plan.js';
-import { advise, warnOfSecondKey } from './advice.js';
+import { advise, judgeRepetition, warnOfSecondKey, type PossibleRetry } from './advice.js';
 import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probes/probing.js';
+import { warnOfUnreadPages } from './unread-pages.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
@@ -49,6 +51,9 @@ export interface DrillRow extends Verdict {
   readonly accepted?: true | undefined;
   /** set if the JCE provider made the call */
   readonly java?: true | undefined;
+  readonly unreadPages?: UnreadPages | undefined;
+  /** only the text of the report uses it */
+  readonly possibleRetry?: PossibleRetry | undefined;
   /** what the program that got the failure did next */
   readonly later: readonly LaterCalls[];
   readonly warning?: string | undefined;
@@ -74,11 +79,14 @@ export interface DrillReport extends Pick<RunRecord, 'selection' | 'denials' | '
   readonly leftOut?: readonly FailureName[];
   /** the kinds of calls that a failure could have hit, but none did */
   readonly notHit: readonly string[];
+  /** the actions that `short-pages` would test, if it was left out */
+  readonly untestedLists?: readonly string[];
 }
 
-/** The report in its released format, whose rows have no `symptom`. */
+/** The report in its released format, whose rows have no `symptom` or `possibleRetry`. */
 export function toSavedReport(report: DrillReport): DrillReport {
-  return { ...report, rows: report.rows.map((row) => ({ ...row, symptom: undefined })) };
+  const unsaved = { symptom: undefined, possibleRetry: undefined };
+  return { ...report, rows: report.rows.map((row) => ({ ...row, ...unsaved })) };
 }
 
 /** The row of a failure that has had no run. */
@@ -147,10 +155,18 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     probes: probes && { sent: probes.sent, failed: probes.failed, lastFailure: probes.lastFailure },
     ...(unfinished !== undefined && { unfinished: true }),
     ...(isJava && { java: true }),
+    unreadPages: fired && run.unreadPages,
+    possibleRetry: judgeRepetition(runs),
     later,
-    warning:
-      unfinished ?? warnOfSecondKey(failure, runs) ?? warnOfLastingError(verdict, { isJava }),
+    warning: unfinished ?? findWarning(failure, verdict, runs),
   };
+}
+
+function findWarning(failure: PlannedFailure, verdict: Verdict, runs: Runs): string | undefined {
+  const { unreadPages, hasStruckJce: isJava = false } = runs.run;
+  if (!unreadPages)
+    return warnOfSecondKey(failure, runs) ?? warnOfLastingError(verdict, { isJava });
+  return verdict.result === 'passed' ? warnOfUnreadPages(failure.call, unreadPages) : undefined;
 }
 
 /** Says what went on failing, whether or not the program has recovered in spite of it. */

@@ -6,7 +6,7 @@ import {
 } from '../../protocol/keyspan/drill.js';
 import { planFailure } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
-import { isSevere, type DrillPlan } from './plan.js';
+import { isSevere, runsOnlyByName, type DrillPlan } from './plan.js';
 import { nameCall, type DrillReport } from './rows.js';
 
 export interface Schedule {
@@ -14,12 +14,17 @@ export interface Schedule {
   readonly failures: readonly { name: FailureName; runs: readonly PlannedFailure[] }[];
   /** the runs of all failures, in order */
   readonly runs: readonly PlannedFailure[];
-  readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut' | 'notHit'>;
+  readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut' | 'notHit' | 'untestedLists'>;
+}
+
+function runsWithoutOnly(name: FailureName, { also, severe }: DrillPlan): boolean {
+  if (also?.includes(name)) return true;
+  return isSevere(name) ? severe === true : !runsOnlyByName(name);
 }
 
 export function scheduleRuns(plan: DrillPlan, normal: ObservedRun): Schedule {
-  const skipped = plan.only || plan.severe ? [] : FAILURE_NAMES.filter(isSevere);
-  const names = plan.only ?? FAILURE_NAMES.filter((name) => !skipped.includes(name));
+  const names = plan.only ?? FAILURE_NAMES.filter((name) => runsWithoutOnly(name, plan));
+  const skipped = plan.only ? [] : FAILURE_NAMES.filter((name) => !names.includes(name));
   const failures = names.map((name) => ({ name, runs: planFailure(name, normal, plan) }));
   const runs = failures.flatMap((failure) => failure.runs);
 
@@ -29,11 +34,13 @@ export function scheduleRuns(plan: DrillPlan, normal: ObservedRun): Schedule {
     .flatMap((name) => planFailure(name, normal, { eachCall: true }))
     .filter(({ call }) => !hitCalls.has(call))
     .map(({ call }) => nameOwnCall(call, normal));
+  const lists = skipped.includes('short-pages') ? (normal.lists ?? []) : [];
   const untested = {
     // a failure that the user has named gets a row instead
     notApplicable: plan.only ? [] : names.filter((name) => !applies(name)),
-    leftOut: skipped.filter(applies),
+    leftOut: skipped.filter(isSevere).filter(applies),
     notHit: [...new Set(otherCalls)],
+    ...(lists.length > 0 && { untestedLists: lists }),
   };
   return { failures, runs, untested };
 }

@@ -5,6 +5,7 @@ import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probes/probing.js';
 import { judgeRecovery, type Recovery } from './recovery.js';
+import { hasIgnoredList } from './unread-pages.js';
 
 export interface Verdict {
   readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
@@ -46,6 +47,7 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
     const reason = `It was still waiting after ${ms / 1_000} s, so Keyspan closed the connection.`;
     return { result: 'hung', reason };
   }
+  if (hasIgnoredList(run.unreadPages) && !run.isHung) return { result: 'failed' };
   if (run.probes) return judgeProbes(run, run.probes, demands);
   if (name === 'kms-away') return judgeOutage(failure, run, demands);
   return judgeExit(failure, run, demands);
@@ -91,7 +93,7 @@ export function findRecovery(
   normal: ObservedRun,
 ): Recovery | undefined {
   const { fired, aftermath: after } = run;
-  if (!fired || !after) return undefined;
+  if (!fired || !after || name === 'short-pages') return undefined;
   if (fired.error === undefined) {
     // the call has failed over, but other calls may then miss their session keys
     if (after.errors.length === 0) return undefined;

@@ -175,7 +175,7 @@ export class Recording {
   }
 
   #startDrill(code: OptionalCode): DrillRun | undefined {
-    const { events, injection, isShared } = this.#parts;
+    const { events, injection, isShared, tests } = this.#parts;
     const { drill: request, folder } = this.#plan;
     if (!request || isShared || !injection || injection.faults.drill) return undefined;
     const { faults, hsms } = injection;
@@ -187,6 +187,7 @@ export class Recording {
       hsms,
       events,
       claim,
+      tests,
       programs: this.#programs,
     });
     faults.drill = drill;

@@ -82,6 +82,11 @@ export class RunningTests implements RestoreGuard {
   #abandoned: string | undefined;
   #lastId = 0;
 
+  /** Whether a kit has ever begun a test. */
+  get hasSeenAny(): boolean {
+    return this.#lastId > 0;
+  }
+
   /** The test that a process or one of its threads is running, or else the only running test. */
   findName(pid?: number, thread?: number): string | undefined {
     const running = this.#listRunning();

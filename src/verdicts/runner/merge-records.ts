@@ -1,7 +1,7 @@
 // Adds the records of a command's other installations to that of its own. Pure.
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DrillObservation } from '../../protocol/keyspan/drill.js';
+import type { DrillObservation, UnreadPages } from '../../protocol/keyspan/drill.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
@@ -183,6 +183,10 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     jceCalls: unite(all.map((one) => one.jceCalls)),
     keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
     newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,
+    lists: unite(all.map(({ lists = [] }) => lists)),
+    unreadPages:
+      injected.unreadPages &&
+      (sumCounts(all.map((one) => ({ ...one.unreadPages }))) as Counts & UnreadPages),
     hasContinued: all.some((one) =>
       one === injected ? one.hasContinued : one.lastCallAtMs > firedAtMs,
     ),

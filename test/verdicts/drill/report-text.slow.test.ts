@@ -1,23 +1,10 @@
 // @module-tag python
 // Whole reports of real drills. After a change, run this file with --update and read the diff.
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../../src/core/package-file.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-
-const KMS = `
-const { KMS } = require(${JSON.stringify(packageFile('node_modules/@aws-sdk/client-kms'))});
-const kms = new KMS({ maxAttempts: 1 });
-const random = () => kms.generateRandom({ NumberOfBytes: 1 });`;
-
-function writeProgram(body: string): string[] {
-  const path = join(temporaryDirectory(), 'app.cjs');
-  writeFileSync(path, `${KMS}\n(async () => {${body}})();`);
-  return [process.execPath, '--no-warnings', path];
-}
+import { writeProgram } from '../../support/verdicts/kms-program.js';
 
 async function drill(options: string, body: string): Promise<string> {
   using directory = new RunDirectory('drill');
@@ -78,6 +65,29 @@ test.each([
   expect(report).toContain('Later calls succeeded, so the program may already do this.');
   // the calls do not show whether one was a retry
   expect(report).toMatch(/The application then called GenerateRandom \d times/);
+});
+
+const MAY_RETRY = 'the program may already do this';
+
+test('a call of the next test is not taken for a retry', async () => {
+  const body = `for (let i = 0; i < 8; i++) await random().catch(() => { process.exitCode = 1; });`;
+  expect(await drill('--only kms-internal-error', body)).not.toContain(MAY_RETRY);
+});
+
+test.each([
+  ['another test is not', 'random()', false],
+  ['the same test is', 'random().catch(() => random().then(() => assert.fail()))', true],
+])('with a kit, a later call of %s taken for a retry', async (_, call, isClaimed) => {
+  const body = `const keyspan = await loadKit().connectKeyspan();
+    for (const name of ['first', 'second', 'third']) {
+      const test = await keyspan.beginTest(name);
+      try { for (let i = 0; i < 4; i++) await ${call}; } catch { process.exitCode = 1; }
+      await test.stop();
+    }
+    await keyspan.stop();`;
+  const report = await drill('--only kms-internal-error', body);
+  expect(report.includes(MAY_RETRY), report).toBe(isClaimed);
+  expect(report).not.toContain('If the command runs several tests');
 });
 
 test('the operator of a job that gives up with exit code 0 is told not to trust that code', async () => {

@@ -2,6 +2,7 @@ import {
   DroppedResponse,
   isPkcs11Call,
   type ApplicationCall,
+  type ListRequest,
 } from '../../../core/faults/application-faults.js';
 import {
   TALLY,
@@ -27,8 +28,10 @@ import { findPlace } from '../caller-counts.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from '../program-filter.js';
+import type { RunningTests } from '../running-tests.js';
 import { findSocketOwner } from '../socket-owner.js';
 import { ORIGIN, Injector } from './injector.js';
+import { isPagedList, ShortPages } from './short-pages.js';
 import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
@@ -60,6 +63,7 @@ interface DrillParts {
   readonly hsms: HsmTrouble;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
+  readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny'>;
   /** false if the failure was already injected in another installation */
   readonly claim: () => boolean;
 }
@@ -70,6 +74,8 @@ interface FailedCall {
   readonly caller: Caller;
   readonly atMs: number;
   readonly recovery: RecoveryLog;
+  readonly test: string | undefined;
+  repeatedIn?: DrillObservation['repeatedIn'];
   fired: FiredFailure;
   hasExited: boolean;
 }
@@ -89,6 +95,8 @@ export class DrillRun implements Drill, Disposable {
   counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
   readonly #injector: Injector | undefined;
+  readonly #pages: ShortPages;
+  readonly #tests: DrillParts['tests'];
   readonly #losesLogin: boolean;
   readonly #programs: ProgramFilter | undefined;
   readonly #counts = new Map<string, number>();
@@ -109,7 +117,8 @@ export class DrillRun implements Drill, Disposable {
   readonly #beganAtMs = Date.now();
   #lastCallAtMs = 0;
 
-  constructor(failure: PlannedFailure | undefined, { hsms, events, programs, claim }: DrillParts) {
+  constructor(failure: PlannedFailure | undefined, parts: DrillParts) {
+    const { hsms, events, programs, tests, claim } = parts;
     let owner: 'unknown' | 'this installation' | 'another' = 'unknown';
     const mayInject = (): boolean => {
       if (owner === 'unknown') owner = claim() ? 'this installation' : 'another';
@@ -118,6 +127,16 @@ export class DrillRun implements Drill, Disposable {
     this.#injector = failure && new Injector(failure, { hsms, mayInject });
     this.#losesLogin = failure?.name === 'login-lost';
     this.#programs = programs;
+    this.#tests = tests;
+    // every installation of a run gets short pages, so that no program escapes them
+    this.#pages = new ShortPages({
+      action: failure?.name === 'short-pages' ? failure.call : undefined,
+      noteInjection: (call) => {
+        const { name, requestId } = call;
+        events.faultEvent({ action: name, origin: ORIGIN, effect: 'an empty page', requestId });
+        this.#noteInjection(call, { call: name, nth: this.#counts.get(name) ?? 0 });
+      },
+    });
     this.keys = new DrilledKeys(failure?.name, (action) => {
       const call = this.#findRequest(action);
       if (!call || !this.#isDrilled(call)) return undefined;
@@ -133,7 +152,7 @@ export class DrillRun implements Drill, Disposable {
   get observation(): DrillObservation {
     this.counter?.collect();
     const { keyStoreUse, newResourceUse } = this.keys;
-    const { call, fired, atMs, recovery } = this.#failed ?? {};
+    const { call, fired, atMs, recovery, repeatedIn } = this.#failed ?? {};
     const unansweredRequest = this.#injector?.unanswered;
     return {
       beganAtMs: this.#beganAtMs,
@@ -146,6 +165,9 @@ export class DrillRun implements Drill, Disposable {
       jceCalls: [...this.#jceCalls],
       keyStoreUse,
       newResourceUse,
+      lists: [...this.#pages.listed],
+      unreadPages: this.#pages.unread,
+      repeatedIn,
       hasStruckJce: call?.isJce,
       fired: fired && unansweredRequest ? { ...fired, error: NO_RESPONSE } : fired,
       firedAtMs: atMs,
@@ -180,6 +202,11 @@ export class DrillRun implements Drill, Disposable {
     const injection = this.#injector?.decide(call, nth);
     if (injection) this.#noteInjection(call, { call: call.name, nth });
     return { injection, observe: (run) => this.#observe(call, position, run) };
+  }
+
+  answer(call: ApplicationCall, request: ListRequest): Promise<object> {
+    const isAffected = isPagedList(call.name) && this.#isDrilled(call);
+    return isAffected ? this.#pages.answer(call, request) : request.perform(request.params);
   }
 
   findS3Request(): ApplicationCall | undefined {
@@ -302,7 +329,21 @@ export class DrillRun implements Drill, Disposable {
     const caller = findCaller(call);
     const fired = { ...site, program: caller.programName };
     const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin: this.#losesLogin });
-    this.#failed = { call, caller, fired, atMs: Date.now(), recovery, hasExited: false };
+    const test = this.#findTest(call);
+    this.#failed = { call, caller, fired, atMs: Date.now(), recovery, test, hasExited: false };
+  }
+
+  #findTest(call: ApplicationCall): string | undefined {
+    const { program } = findCaller(call);
+    return this.#tests.findName(typeof program === 'number' ? program : undefined);
+  }
+
+  /** Call this after each success. Only a call of the failed call's own test can be its retry. */
+  #noteRepetition(call: ApplicationCall): void {
+    const failed = this.#failed;
+    if (!failed?.recovery.worksIn || failed.repeatedIn || !this.#tests.hasSeenAny) return;
+    const isSameTest = failed.test !== undefined && failed.test === this.#findTest(call);
+    failed.repeatedIn = isSameTest ? 'same test' : 'other or unknown test';
   }
 
   /** @returns undefined before the failure */
@@ -332,6 +373,7 @@ export class DrillRun implements Drill, Disposable {
       if (!CLEANS_UP.test(call.name)) this.#hasContinued = true;
       if (call.isLengthQuery) return;
       this.#failed?.recovery.noteSuccess(call, relation);
+      this.#noteRepetition(call);
     }
     if (relation === 'same process') this.#group(call, error);
   }

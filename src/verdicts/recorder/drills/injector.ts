@@ -36,7 +36,10 @@ interface InjectorParts {
   readonly mayInject: () => boolean;
 }
 
-/** Decides which calls a drill's failure hits, and how. `DrilledKeys` has the failures of keys. */
+/**
+ * Decides which calls a drill's failure hits, and how. `DrilledKeys` has the failures of keys, and
+ * `ShortPages` that of lists.
+ */
 export class Injector implements Disposable {
   unanswered: DrillObservation['unansweredRequest'];
   readonly #failure: PlannedFailure;
@@ -133,6 +136,7 @@ export class Injector implements Disposable {
         return isPkcs11Call(call.name) ? error('CKR_DEVICE_ERROR', 'after') : drop('after');
       case 'key-store-unavailable':
       case 'not-yet-visible':
+      case 'short-pages':
         return undefined;
     }
   }

@@ -1,0 +1,143 @@
+// The failure `short-pages`: a list begins with an empty page, and goes on with one item a page.
+import type { ApplicationCall, ListRequest } from '../../../core/faults/application-faults.js';
+import { LIMITS } from '../../../core/limits.js';
+import { BoundedMap } from '../../../core/memo.js';
+import type { UnreadPages } from '../../../protocol/keyspan/drill.js';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The fields with which a service pages its lists. */
+interface Paging {
+  readonly marker: string;
+  readonly limit: string;
+  /** the fields of a response that is not the last */
+  readonly announce: (marker: string) => Fields;
+  readonly next: string;
+}
+
+const KMS: Paging = {
+  marker: 'Marker',
+  limit: 'Limit',
+  next: 'NextMarker',
+  announce: (NextMarker) => ({ NextMarker, Truncated: true }),
+};
+const CLOUDHSM: Paging = {
+  marker: 'NextToken',
+  limit: 'MaxResults',
+  next: 'NextToken',
+  announce: (NextToken) => ({ NextToken }),
+};
+
+interface List extends Paging {
+  readonly items: string;
+  /** whether a request names what it wants, and so is answered whole */
+  readonly isLookup?: (params: Fields) => boolean;
+}
+
+const hasAny =
+  (...names: string[]) =>
+  (params: Fields): boolean =>
+    names.some((name) => params[name] !== undefined && params[name] !== null);
+
+const filtersBy =
+  (name: string) =>
+  ({ Filters }: Fields): boolean => {
+    const ids = (Filters as Fields | null | undefined)?.[name];
+    return Array.isArray(ids) && ids.length > 0;
+  };
+
+const LISTS = new Map<string, List>(
+  Object.entries({
+    'kms:DescribeCustomKeyStores': {
+      ...KMS,
+      items: 'CustomKeyStores',
+      isLookup: hasAny('CustomKeyStoreId', 'CustomKeyStoreName'),
+    },
+    'kms:ListAliases': { ...KMS, items: 'Aliases' },
+    'kms:ListGrants': { ...KMS, items: 'Grants', isLookup: hasAny('GrantId') },
+    'kms:ListKeyPolicies': { ...KMS, items: 'PolicyNames' },
+    'kms:ListKeyRotations': { ...KMS, items: 'Rotations' },
+    'kms:ListKeys': { ...KMS, items: 'Keys' },
+    'kms:ListResourceTags': { ...KMS, items: 'Tags' },
+    'kms:ListRetirableGrants': { ...KMS, items: 'Grants' },
+    'cloudhsm:DescribeBackups': { ...CLOUDHSM, items: 'Backups', isLookup: filtersBy('backupIds') },
+    'cloudhsm:DescribeClusters': {
+      ...CLOUDHSM,
+      items: 'Clusters',
+      isLookup: filtersBy('clusterIds'),
+    },
+    'cloudhsm:ListTags': { ...CLOUDHSM, items: 'TagList' },
+  }),
+);
+
+export const isPagedList = (call: string): boolean => LISTS.has(call);
+
+/** A serial number, by which each page is known, and the service's own marker if there is one. */
+const MARKER = /^page-(\d+)-(.*)$/;
+
+interface ShortPagesParts {
+  /** the action whose lists get short pages; undefined in other runs, which only note the lists */
+  readonly action: string | undefined;
+  /** called for each empty first page */
+  readonly noteInjection: (call: ApplicationCall) => void;
+}
+
+export class ShortPages {
+  /** the actions with which the run has listed something */
+  readonly listed = new Set<string>();
+  readonly #unread = { first: 0, firstOfOne: 0, later: 0 };
+  /** the markers that have not been followed, by their serial numbers */
+  readonly #open = new BoundedMap<keyof UnreadPages>(LIMITS.drill_open_markers_max);
+  readonly #parts: ShortPagesParts;
+  #serial = 0;
+
+  constructor(parts: ShortPagesParts) {
+    this.#parts = parts;
+  }
+
+  get unread(): UnreadPages | undefined {
+    return this.#parts.action === undefined ? undefined : { ...this.#unread };
+  }
+
+  /** @throws the service's error, since it performs every request */
+  async answer(call: ApplicationCall, { params, perform }: ListRequest): Promise<object> {
+    const list = LISTS.get(call.name);
+    const isObject = typeof params === 'object' && params !== null;
+    if (!list || !isObject || list.isLookup?.(params as Fields)) return await perform(params);
+    const { [list.marker]: marker, ...others } = params as Fields;
+    const [, serial, ownMarker] = (typeof marker === 'string' && MARKER.exec(marker)) || [];
+    if (serial !== undefined) {
+      const oneItem = {
+        ...others,
+        [list.limit]: 1,
+        ...(ownMarker && { [list.marker]: ownMarker }),
+      };
+      const page = (await perform(oneItem)) as Fields;
+      this.#noteFollowed(serial);
+      const next = page[list.next];
+      return typeof next === 'string' ? { ...page, ...this.#announce(list, 'later', next) } : page;
+    }
+    const page = await perform(params);
+    this.listed.add(call.name);
+    const isFirst = marker === undefined || marker === null;
+    if (call.name !== this.#parts.action || !isFirst) return page;
+    this.#parts.noteInjection(call);
+    const kind = others[list.limit] === 1 ? 'firstOfOne' : 'first';
+    return { [list.items]: [], ...this.#announce(list, kind, '') };
+  }
+
+  #announce({ announce }: List, kind: keyof UnreadPages, ownMarker: string): Fields {
+    this.#serial += 1;
+    this.#open.set(String(this.#serial), kind);
+    this.#unread[kind] += 1;
+    return announce(`page-${this.#serial}-${ownMarker}`);
+  }
+
+  #noteFollowed(serial: string): void {
+    const kind = this.#open.get(serial);
+    // a program may follow a marker twice, for example when it repeats a request
+    if (kind === undefined) return;
+    this.#open.delete(serial);
+    this.#unread[kind] -= 1;
+  }
+}

@@ -1,0 +1,51 @@
+// The options that choose a drill's rows add up. Keeping only the last would pass untested rows.
+import { expect, test } from 'vitest';
+import { quoteWord } from '../../../src/core/text/shell-words.js';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { drill } from '../../support/faults/drill-command.js';
+import { writeProgram } from '../../support/verdicts/kms-program.js';
+
+const writeJob = (): string =>
+  writeProgram(`const patient = new sdk.KMS({});
+    await patient.generateRandom({ NumberOfBytes: 1 });
+    await patient.listKeys({});`)
+    .map(quoteWord)
+    .join(' ');
+
+test('--only and --call add up, and name each row once', async () => {
+  const only = '--only kms-throttles --only kms-internal-error,kms-throttles';
+  const { report } = await drill(`${only} --call ListKeys --call kms:GenerateRandom`, writeJob());
+  expect(report.rows.map(({ failure, injected }) => `${failure} ${injected?.call}`)).toEqual([
+    'kms-throttles kms:GenerateRandom',
+    'kms-throttles kms:ListKeys',
+    'kms-internal-error kms:GenerateRandom',
+    'kms-internal-error kms:ListKeys',
+  ]);
+  expect(report.rows[0]?.repeat).toMatch(
+    /^keyspan drill --only kms-throttles --call GenerateRandom --hsms/,
+  );
+});
+
+test('a --call that nothing can hit stops the drill, even beside one that fits', async () => {
+  const { code, report } = await drill(
+    '--only kms-throttles --call Sign --call ListKeys',
+    writeJob(),
+  );
+  expect(report.stopped).toContain('None of the failures applies to Sign among');
+  expect(code).toBe(1);
+});
+
+test.each([
+  ['--drill=kms-internal-error --drill=kms-throttles', ['kms-internal-error', 'kms-throttles']],
+  ['--drill --drill=short-pages', ['kms-throttles', 'kms-internal-error', 'short-pages']],
+  ['--drill=short-pages --drill', ['kms-throttles', 'kms-internal-error', 'short-pages']],
+])('run %s injects %j', async (options, failures) => {
+  using directory = new RunDirectory('run');
+  const { stderr } = await directory.run([
+    ...`--hsms 1 ${options} --`.split(' '),
+    'sh',
+    '-c',
+    writeJob(),
+  ]);
+  expect(stderr.match(/(?<=injecting )\S+/g)).toEqual(failures);
+});

@@ -1,0 +1,142 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { readReport } from '../../support/faults/drill-command.js';
+import { MANY_STEPS } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { writeProgram } from '../../support/verdicts/kms-program.js';
+
+const ONLY = ['--only', 'short-pages'];
+
+async function drill(options: string[], body: string) {
+  using directory = new RunDirectory('drill');
+  const file = join(temporaryDirectory(), 'report.json');
+  const words = ['--hsms', '1', '--report', file, ...options, '--', ...writeProgram(body)];
+  return { ...(await directory.run(words)), report: readReport(file) };
+}
+
+const TWO_KEYS = `const create = async () => (await kms.createKey({})).KeyMetadata.KeyId;
+  const [KeyId] = [await create(), await create()];`;
+
+/** Each list is read with the SDK's paginator, and must have the same items in every run. */
+const READ_EVERYTHING = `${TWO_KEYS}
+  const root = (await kms.describeKey({ KeyId })).KeyMetadata.Arn.split(':')[4];
+  const principal = 'arn:aws:iam::' + root + ':root';
+  const hsmSdk = loadCloudHsm();
+  const hsm = new hsmSdk.CloudHSMV2({});
+  const read = async (module, client, action, params = {}) => {
+    const items = [];
+    for await (const page of module['paginate' + action]({ client }, { ...params })) {
+      items.push(...Object.values(page).find(Array.isArray));
+    }
+    return items;
+  };
+  const [{ ClusterId: ResourceId }] = await read(hsmSdk, hsm, 'DescribeClusters');
+  for (const name of ['a', 'b']) {
+    await kms.createAlias({ AliasName: 'alias/' + name, TargetKeyId: KeyId });
+    await kms.tagResource({ KeyId, Tags: [{ TagKey: name, TagValue: name }] });
+    await hsm.tagResource({ ResourceId, TagList: [{ Key: name, Value: name }] });
+    const grant = { GranteePrincipal: principal, RetiringPrincipal: principal };
+    await kms.createGrant({ KeyId, Name: name, Operations: ['Decrypt'], ...grant });
+    await kms.rotateKeyOnDemand({ KeyId });
+  }
+  const count = async (action, params) => (await read(sdk, kms, action, params)).length;
+  for (const action of ['ListAliases', 'ListGrants', 'ListResourceTags', 'ListKeyRotations']) {
+    assert.equal(await count(action, { KeyId, Limit: 50 }), 2, action);
+  }
+  assert.equal(await count('ListKeys'), 2);
+  assert.equal(await count('ListKeyPolicies', { KeyId }), 1);
+  assert.equal(await count('ListRetirableGrants', { RetiringPrincipal: principal }), 2);
+  assert.equal(await count('DescribeCustomKeyStores'), 0);
+  assert.equal((await read(hsmSdk, hsm, 'ListTags', { ResourceId })).length, 2);
+  await read(hsmSdk, hsm, 'DescribeBackups');`;
+
+test('a program that reads every page of every list passes', MANY_STEPS, async () => {
+  const { code, stdout, report } = await drill([...ONLY, '--strict'], READ_EVERYTHING);
+  expect(code, stdout).toBe(0);
+  expect(report.rows).toHaveLength(11);
+  for (const row of report.rows) expect(row).toMatchObject({ result: 'passed' });
+  expect(stdout).not.toContain('Warning');
+});
+
+test.each([
+  ['JSON', 'kms'],
+  ['CBOR', `new sdk.KMS({ protocol: loadCbor() })`],
+  ['the WebSocket', '(client = await loadClient().KeyspanClient.connect()).kms'],
+])('over %s, the first page is empty and later ones have one item', async (_, connect) => {
+  const body = `${TWO_KEYS}
+    let client, Marker;
+    const lister = ${connect};
+    const sizes = [];
+    do {
+      const page = await lister.listKeys({ Limit: 100, Marker });
+      assert.equal(page.Truncated, page.NextMarker !== undefined);
+      sizes.push(page.Keys.length);
+      Marker = page.NextMarker;
+    } while (Marker);
+    await assert.rejects(lister.listKeys({ Limit: 5000 }));
+    await client?.close();
+    console.log(sizes.join());`;
+  const { report } = await drill(ONLY, body);
+  expect(report.normal.output).toBe('2\n');
+  expect(report.rows).toMatchObject([{ result: 'passed', run: { output: '0,1,1\n' } }]);
+});
+
+test('each list whose marker was ignored fails, even with exit code 0', async () => {
+  const body = `${TWO_KEYS}
+    assert.equal((await kms.listKeys({})).Keys.length, 2);
+    await kms.listAliases({});
+    for await (const page of sdk.paginateListAliases({ client: kms }, {}));
+    for await (const page of sdk.paginateListGrants({ client: kms }, { KeyId }));`;
+  const { code, stdout, report } = await drill(ONLY, body);
+  expect(report.rows.map((row) => [row.injected?.call, row.result, row.run?.code])).toEqual([
+    ['kms:ListKeys', 'failed', 1],
+    ['kms:ListAliases', 'failed', 0],
+    ['kms:ListGrants', 'passed', 0],
+  ]);
+  expect(code).toBe(1);
+  const text = stdout.replaceAll(/ -- .*/g, ' -- COMMAND');
+  const [, details] = /(Failed \[short-pages\][^\n]*ListAliases[^]*?To repeat.*)/.exec(text) ?? [];
+  await expect(`${details}\n`).toMatchFileSnapshot('../snapshots/drill-short-pages.txt');
+});
+
+test('a search that ends early and a request for one item pass, with a warning', async () => {
+  const body = `${TWO_KEYS}
+    for await (const page of sdk.paginateListKeys({ client: kms }, {})) if (page.Keys[0]) break;
+    await kms.listAliases({ Limit: 1 });`;
+  const { code, report } = await drill([...ONLY, '--strict'], body);
+  expect(report.rows.map(({ warning }) => warning)).toEqual([
+    expect.stringContaining('stopped before the last page of ListKeys'),
+    expect.stringContaining('asked ListAliases for one item'),
+  ]);
+  expect(code).toBe(0);
+});
+
+test('a lookup is answered whole, and a program that only looks up has no row', async () => {
+  const lookUp = `${TWO_KEYS}
+    const hsm = new (loadCloudHsm().CloudHSMV2)({});
+    const Filters = { clusterIds: ['cluster-aaaaaaaaaaa'] };
+    assert.equal((await hsm.describeClusters({ Filters })).NextToken, undefined);
+    const account = (await kms.describeKey({ KeyId })).KeyMetadata.AWSAccountId;
+    const grant = { GranteePrincipal: 'arn:aws:iam::' + account + ':root', Operations: ['Decrypt'] };
+    const { GrantId } = await kms.createGrant({ KeyId, ...grant });
+    assert.equal((await kms.listGrants({ KeyId, GrantId })).Grants.length, 1);`;
+  expect((await drill(ONLY, lookUp)).report.stopped).toContain('None of the failures applies');
+  const list = `for await (const page of sdk.paginateListGrants({ client: kms }, { KeyId }));
+    for await (const page of loadCloudHsm().paginateDescribeClusters({ client: hsm }, {}));`;
+  const { report } = await drill(ONLY, lookUp + list);
+  expect(report.rows).toMatchObject([{ result: 'passed' }, { result: 'passed' }]);
+});
+
+test('an ordinary drill leaves it out, and mentions it only after a list', async () => {
+  const retry = 'const patient = new sdk.KMS({});';
+  const listing = await drill([], `${retry} await patient.listAliases({});`);
+  expect(listing.code).toBe(0);
+  expect(listing.stdout.match(/.*short-pages.*/g)).toEqual([
+    expect.stringContaining('ListAliases'),
+  ]);
+  expect(listing.report.notApplicable).not.toContain('short-pages');
+  expect(listing.report.leftOut).not.toContain('short-pages');
+  const other = await drill([], `${retry} await patient.generateRandom({ NumberOfBytes: 1 });`);
+  expect(other.stdout).not.toContain('short-pages');
+});
