@@ -1,15 +1,17 @@
-import { rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
 import { removeRuntime } from '../core/files/runtime-folder.js';
 import type { Home } from '../core/home-paths.js';
 import { loadKoffiBinary } from '../core/packaging/optional-package.js';
 import { readVariable } from '../core/processes/environment.js';
-import { removeHome } from '../home/home-contents.js';
+import { hasDatabase, removeHome } from '../home/home-contents.js';
 import { findDaemon } from '../home/home-processes.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from '../core/tasks/cleanup.js';
 import { isHomeInPlace } from '../core/files/home-guard.js';
+import { isMissing } from '../core/files/file-identity.js';
 import { nameVariable } from '../settings/settings.js';
 import { invalidAccount, type DaemonConfig } from './config.js';
 import type { Seed } from '../operator/seeds/seed-file.js';
@@ -94,6 +96,7 @@ function checkProfileForTokens({ pkcs11Profile, pkcs11ProfileGiven }: DaemonConf
  */
 async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   const { home } = config;
+  if (config.join === undefined) requireKeyOfHsms(home);
   const [key, store] = await Promise.allSettled([
     // a machine that joins gets the key from the leader
     config.join === undefined ? loadKey(config) : undefined,
@@ -111,6 +114,14 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   const { local, notice } = store.value;
   const records = await openRecords(config, { local, cleanup });
   return { key: key.value ?? (await loadKey(config)), store: records, local, notice };
+}
+
+/** A new key could decrypt nothing, and would be in the way of a restore of the old one. */
+function requireKeyOfHsms(home: Home): void {
+  const hasHsms = tryOr(() => readdirSync(home.hsms).length > 0, false);
+  if (!hasHsms || !isMissing(home.installationKey) || !hasDatabase(home)) return;
+  const message = `${home.installationKey} is missing. Restore it: no other key opens this home.`;
+  throw new KeyspanError('StoreCorrupt', message);
 }
 
 function whileInPlace(remove: () => unknown): void {

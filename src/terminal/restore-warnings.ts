@@ -23,4 +23,5 @@ function warnOfMaterial({ keyId, keyStore }: KeyWithoutMaterial): string {
 const warnOfCredential = ({ id, name, accessKeyId }: KeyStoreWithoutCredential): string =>
   line`Warning: the key store ${name} (${id}) can no longer use Keyspan's XKS proxy, ` +
   line`because the snapshot lacks its credential ${accessKeyId}. ` +
-  'Create one with `keyspan xks credential create`, and pass it to UpdateCustomKeyStore.';
+  'Repeat `keyspan xks credential create` with the same options, such as --prefix, and pass ' +
+  'the result to UpdateCustomKeyStore. If the path has two credentials, delete one first.';

@@ -1,9 +1,8 @@
 // A daemon whose home was deleted, replaced or renamed still answers on the old path's sockets.
-import { statSync } from 'node:fs';
-import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
 import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
+import { isMissing } from '../../core/files/file-identity.js';
 import { findDaemon } from '../../home/home-processes.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 
@@ -18,10 +17,8 @@ export function isHomeless(home: Home, report: HomeReport): boolean {
 
 /** Adds what a daemon up to 0.13.0 does not notice by itself: that its home was deleted. */
 export function noticeDeletion(home: Home, status: InstallationStatus): InstallationStatus {
-  const isGone = (path: string): boolean =>
-    tryOr(() => statSync(path, { throwIfNoEntry: false }) === undefined, false);
   const isSilent = status.homeChange === undefined && status.version !== readVersion();
-  const isDeleted = isSilent && [home.secrets, home.store, home.daemonRecord].every(isGone);
+  const isDeleted = isSilent && [home.secrets, home.store, home.daemonRecord].every(isMissing);
   return isDeleted ? { ...status, homeChange: 'deleted' } : status;
 }
 

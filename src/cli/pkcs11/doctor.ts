@@ -15,7 +15,7 @@ import { suggestStart } from '../../home/service.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
 import {
   warnOfExpiringClients,
-  warnOfMissingKey,
+  findMissingParts,
   warnOfReadableSecret,
   warnOfRootCertificate,
 } from '../installation/upkeep.js';
@@ -63,7 +63,7 @@ export async function diagnose(
     ...daemon(home, status),
     ...(status ? await judgeClusterCertificates(home, status) : []),
     ...(status ? await warnOfExpiringClients(home) : []),
-    ...(status ? warnOfMissingKey(home, status) : []),
+    ...(status ? findMissingParts(home, status) : []),
     ...warnOfRootCertificate(home),
     ...(await warnOfReadableSecret(home)),
     ...faults(status?.activeFaults),

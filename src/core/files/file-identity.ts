@@ -1,6 +1,7 @@
 // Identities of files that can be stored, and compared after a reboot. A new file may get the inode
 // of a deleted one, but not its time of creation. Device numbers are left out, because they change.
-import { statSync, type BigIntStats } from 'node:fs';
+import { readFileSync, statSync, type BigIntStats } from 'node:fs';
+import { dirname } from 'node:path';
 import { tryOr } from '../fallback.js';
 
 export const formatIdentity = ({ ino, birthtimeNs }: BigIntStats): string =>
@@ -24,3 +25,24 @@ export const isSameFolder = (first: string, second: string): boolean =>
   first === second ||
   (first.endsWith(':') && second.startsWith(first)) ||
   (second.endsWith(':') && first.startsWith(second));
+
+const readMounts = (): string => tryOr(() => readFileSync('/proc/self/mountinfo', 'utf8'), '');
+
+/**
+ * @param path without symbolic links
+ * @param mounts Linux's list, which alone shows a bind mount within one file system
+ * @throws the file system's error
+ */
+export function findMountPoint(path: string, mounts = readMounts()): string {
+  const parent = dirname(path);
+  if (parent === path || statSync(parent).dev !== statSync(path).dev) return path;
+  const toOctal = (character: string): string =>
+    `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`;
+  const escaped = path.replaceAll(/[ \t\n\\]/g, toOctal);
+  const isListed = mounts.split('\n').some((mount) => mount.split(' ')[4] === escaped);
+  return isListed ? path : findMountPoint(parent, mounts);
+}
+
+/** Unlike `existsSync`, this does not take a file that cannot be examined for a missing one. */
+export const isMissing = (path: string): boolean =>
+  tryOr(() => statSync(path, { throwIfNoEntry: false }) === undefined, false);

@@ -1,10 +1,10 @@
 // A copy of a home shares a directory of objects that lies outside it. Only the original may delete
 // the files that both of them know (src/aws/s3/DESIGN.md, "A directory that a copy shares").
-import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { tryOr } from '../../core/fallback.js';
-import { identifyFolder, isSameFolder } from '../../core/files/file-identity.js';
+import { findMountPoint, identifyFolder, isSameFolder } from '../../core/files/file-identity.js';
 import { newHome, type Home } from '../../core/home-paths.js';
 import { list, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -40,13 +40,6 @@ const isSameDirectory = (first: Folder, second: Folder): boolean =>
   first.identity === UNKNOWN || second.identity === UNKNOWN
     ? first.path === second.path
     : isSameFolder(first.identity, second.identity);
-
-function findMountPoint(path: string): string {
-  const parent = dirname(path);
-  return parent === path || statSync(parent).dev !== statSync(path).dev
-    ? path
-    : findMountPoint(parent);
-}
 
 /** Whether a home is in the folder of its last path, under any name. */
 function isNearby({ identity, path }: Folder): boolean {

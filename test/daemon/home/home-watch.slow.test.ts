@@ -231,6 +231,23 @@ test('a deleted log or key is reported, and a clean stop saves the changes', asy
   expect(await listAliases(home)).toEqual(['later', 'saved']);
 });
 
+test('deleted tokens are reported, and a start does not replace a missing key', async () => {
+  const { home, shell } = await startCopy();
+  shell('mv home/hsms hsms');
+  expect((await run(home, 'status')).stdout).toContain('hsms is missing');
+  expect((await keyspan(['doctor'], { home })).code).toBe(1);
+  shell('mv hsms home/hsms');
+  await run(home, 'down');
+  shell('mv home/secrets secrets');
+  expect((await keyspan(UP, { home })).stderr).toMatch(
+    /StoreCorrupt.*installation\.key is missing/,
+  );
+  expect(existsSync(findHome(home).installationKey)).toBe(false);
+  shell('cp -an secrets home');
+  await run(home, ...UP);
+  expect(await listAliases(home)).toEqual(['later', 'saved']);
+});
+
 test('a home that gets its name back creates keys again', async () => {
   const { shell, createKey } = await startCopy();
   shell('mv home moved');

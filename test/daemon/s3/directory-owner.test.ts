@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { findMountPoint } from '../../../src/core/files/file-identity.js';
 import { newHome } from '../../../src/core/home-paths.js';
 import { DirectoryOwner } from '../../../src/daemon/s3/directory-owner.js';
 import { MemoryStore } from '../../../src/store/memory.js';
@@ -79,4 +80,11 @@ test("a copy at the original's path is a guest if it is on another volume", asyn
   await start('home', 'outside/id');
   shell(`cp -a home ${elsewhere}; rm -r home; ln -s ${elsewhere}/home home`);
   expect(describeOwner(await start('home', 'outside/id'))).toBe('a guest');
+});
+
+test('a mount point is found even if it is a bind mount on the same disk', () => {
+  const folder = realpathSync(temporaryDirectory());
+  const mounts = `36 35 98:0 /copy ${folder}/my\\040home rw - ext4 /dev/root rw\n`;
+  mkdirSync(join(folder, 'my home/secrets'), { recursive: true });
+  expect(findMountPoint(join(folder, 'my home/secrets'), mounts)).toBe(join(folder, 'my home'));
 });
