@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { Command as BaseCommand, Option } from 'commander';
 import { expandTilde } from '../core/home-paths.js';
+import { takesPath } from '../terminal/dropped-files.js';
 import { STANDARD_OUTPUT } from '../terminal/file-target.js';
 
 /**
@@ -8,8 +9,6 @@ import { STANDARD_OUTPUT } from '../terminal/file-target.js';
  * and of those above it, and each argument under its name: `<id>` is `options.id`.
  */
 type Handler = (options: never, command: Command) => number | Promise<number>;
-
-const TAKES_PATH = /<(?:file|path|dir|directory|folder|socket)>$/;
 
 /** The other spellings that were released. They work wherever the first does, but are hidden. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
@@ -52,7 +51,7 @@ export class Command extends BaseCommand {
       const events = this as unknown as EventEmitter;
       this.on(`option:${other}`, (value) => events.emit(`option:${option.name()}`, value));
     }
-    if (!TAKES_PATH.test(option.flags)) return super.addOption(option);
+    if (!takesPath(option)) return super.addOption(option);
     const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
     const expand = (path: string, earlier?: unknown): unknown =>
       parse(expandPath(option, path), earlier);

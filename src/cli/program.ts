@@ -17,6 +17,7 @@ import {
 } from '../terminal/output.js';
 import { applyClientFolderRule } from './client-folder-rule.js';
 import { setAdvisedHome } from '../terminal/advised-home.js';
+import { warnOfDroppedFiles } from '../terminal/dropped-files.js';
 
 /**
  * Runs one command line. The module of a command is loaded only when needed.
@@ -42,6 +43,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     current = command;
     errorStyle.command += ` ${command.name()}`;
   });
+  warnOfDroppedFiles(program);
   const findHomeOption = (): string | undefined =>
     current.optsWithGlobals<{ home?: string }>().home;
   program.hook('preAction', () => {
