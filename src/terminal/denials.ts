@@ -1,6 +1,11 @@
 import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
 import { adviseOnCondition } from '../protocol/aws/condition-advice.js';
+import {
+  CREDENTIAL_ADVICE,
+  lacksKnownKey,
+  lacksValidSignature,
+} from '../protocol/aws/credential-advice.js';
 import { warnOfKeyId } from '../protocol/aws/key-id-advice.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
@@ -14,15 +19,12 @@ export interface DeniedEntry {
 }
 
 const NOT_AUTHORIZED = /AccessDenied|UnauthorizedOperation/;
-const NOT_AUTHENTICATED = new RegExp(
-  'UnrecognizedClient|InvalidClientTokenId|InvalidAccessKeyId|ExpiredToken|AuthFailure|' +
-    'AuthenticationFailed|MissingAuthentication|SignatureDoesNotMatch|' +
-    '(?<!KMS)(?:Invalid|Incomplete)Signature',
-);
 
 /** Whether an error code, or a whole line that contains one, may tell of a denial. */
 export const mentionsDenial = (text: string): boolean =>
-  NOT_AUTHORIZED.test(text) || NOT_AUTHENTICATED.test(text);
+  NOT_AUTHORIZED.test(text) ||
+  lacksValidSignature(text) ||
+  /ExpiredToken|AuthenticationFailed/.test(text);
 
 const getCode = ({ errorCode, code = errorCode }: DeniedEntry): string =>
   typeof code === 'string' ? code : '';
@@ -40,7 +42,7 @@ export function explainEntry(entry: DeniedEntry): string[] {
   const advice = NOT_AUTHORIZED.test(getCode(entry))
     ? 'This record does not say which statement would allow it.'
     : 'No statement can allow this request, because its credentials were refused.';
-  return [...message, advice];
+  return [...message, advice, ...(lacksKnownKey(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];
 }
 
 export function formatDenial(denial: DenialExplanation): string[] {

@@ -1,5 +1,6 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../../core/counts.js';
+import { CREDENTIAL_ADVICE, lacksValidSignature } from '../../protocol/aws/credential-advice.js';
 import { OWN_PROGRAM, UNKNOWN_CALLER, type RunRecord } from '../../protocol/keyspan/record.js';
 import { isAboutSeed, type RequestReport } from '../../protocol/keyspan/request-check.js';
 
@@ -64,7 +65,8 @@ export function explainMissingEvidence(
   if (hasCalls && !expectsRequests) return lacksToken ? NO_TOKEN : undefined;
 
   if (hasReachedAction) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
-  if (hasRequests) return `${ALL_FAILED} Each had invalid credentials or an unknown action.`;
+  if (hasRequests)
+    return `${ALL_FAILED} Each had missing or invalid credentials, or an unknown action.`;
   return 'Only set-up commands were seen, so the program was not checked.';
 }
 
@@ -77,10 +79,17 @@ function explainEmptyRecord({ requests: { findings, notes } }: RunRecord): strin
     : "HSM users' commands were judged, but a pass needs a PKCS #11 call or an AWS request.";
 }
 
-/** Lists the program's failed requests by action and error, the most frequent first. */
+/**
+ * Lists the program's failed requests by action and error, the most frequent first, with advice if
+ * credentials were refused.
+ */
 export function formatFailures({ failures = [] }: Pick<RequestReport, 'failures'>): string[] {
   const counts = sumCounts(failures.map((one) => ({ [`${one.action} ${one.error}`]: one.count })));
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a);
   const list = sorted.map(([name, times]) => `${name} (${times})`).join(', ');
-  return list ? [`Failed requests: ${list}`] : [];
+  if (!list) return [];
+  const needsAdvice = failures.some(
+    ({ caller, error }) => caller === UNKNOWN_CALLER && lacksValidSignature(error),
+  );
+  return [`Failed requests: ${list}`, ...(needsAdvice ? [CREDENTIAL_ADVICE] : [])];
 }

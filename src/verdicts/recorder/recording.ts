@@ -201,8 +201,8 @@ export class Recording {
 
   #listGaps(record: RunRecord): Gap[] {
     const { tracer, config } = this.#parts;
-    const { hasCalls, hasRequests } = findEvidence(record);
-    const isUnreached = this.#plan.drill !== undefined && !this.#drill && (hasCalls || hasRequests);
+    const isUsed = findEvidence(record).hasCalls || this.#requests.hasProgramRequests;
+    const isUnreached = this.#plan.drill !== undefined && !this.#drill && isUsed;
     const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
     const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
     const notes = this.#requests.omittedNotes + (this.#check?.omittedNotes ?? 0);

@@ -8,6 +8,7 @@ import { maskChosenIds } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { FindingList } from '../../pkcs11/check/finding-list.js';
+import { lacksValidSignature } from '../../protocol/aws/credential-advice.js';
 import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
 import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
 import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
@@ -72,6 +73,8 @@ export class RequestLog implements CallWatcher {
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
   readonly #denials = new Map<string, Denial>();
   readonly #failures = new Map<string, FailedRequests>();
+  /** the ids of those failures. Each set has its own limit, so neither crowds out the other */
+  readonly #failureIds = { keyless: new Set<string>(), others: new Set<string>() };
   /** the callers whose requests have succeeded */
   readonly #answered = new Set<string>();
   /** how often each slow action has succeeded */
@@ -109,6 +112,11 @@ export class RequestLog implements CallWatcher {
     const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#unlistedDenials);
     const outcomes = this.#failures.size + this.#answered.size + this.#waits.changes;
     return entries + gaps + this.#namedCallers + outcomes;
+  }
+
+  /** Leaves out set-up commands, and the requests that were refused without an access key. */
+  get hasProgramRequests(): boolean {
+    return this.#answered.size + this.#failureIds.others.size > 0;
   }
 
   get callersOfFindings(): Record<string, string[]> {
@@ -160,10 +168,12 @@ export class RequestLog implements CallWatcher {
   }
 
   noteRefusal({ requestId, service, action, accessKeyId }: RefusedCall, error: string): void {
-    // browsers and health checks have no access key
-    if (accessKeyId === undefined || this.#ignored.has(requestId)) return;
+    const isKeyless = accessKeyId === undefined;
+    // browsers and health checks have no access key either, but ask for nothing that needs one
+    if ((isKeyless && !lacksValidSignature(error)) || this.#ignored.has(requestId)) return;
     const name = `${service}:${action}`.slice(0, ACTION_MAX_CHARS);
-    this.#addFailure({ action: name, error, caller: UNKNOWN_CALLER });
+    const ids = this.#failureIds[isKeyless ? 'keyless' : 'others'];
+    this.#addFailure({ action: name, error, caller: UNKNOWN_CALLER }, ids);
   }
 
   noteBreach({ breach, action, ...request }: BreachEvent): void {
@@ -216,14 +226,14 @@ export class RequestLog implements CallWatcher {
   }
 
   /** A full list drops the action and the error first, because `report --as` needs the caller. */
-  #addFailure(given: Omit<FailedRequests, 'count'>): void {
-    const { size } = this.#failures;
+  #addFailure(given: Omit<FailedRequests, 'count'>, ids = this.#failureIds.others): void {
     const unnamed = { action: OTHERS, error: OTHERS, caller: OTHERS };
     const entries = [given, { ...unnamed, caller: given.caller }];
     const fits = (one: object, at: number): boolean =>
-      this.#failures.has(JSON.stringify(one)) || size < (at + 1) * LIMITS.record_failures_max;
+      ids.has(JSON.stringify(one)) || ids.size < (at + 1) * LIMITS.record_failures_max;
     const entry = entries.find(fits) ?? unnamed;
     const id = JSON.stringify(entry);
+    ids.add(id);
     this.#failures.set(id, { ...entry, count: (this.#failures.get(id)?.count ?? 0) + 1 });
   }
 

@@ -53,6 +53,33 @@ test.each(['check', 'check --expect-errors'])(
   },
 );
 
+const UNSIGNED = `curl -so /dev/null "$AWS_ENDPOINT_URL" -H 'X-Amz-Target: TrentService.ListKeys' \
+  -H 'Content-Type: application/x-amz-json-1.1' -d '{}'`;
+
+test.each([
+  { command: 'check --expect-errors', rest: 'true', exitCode: 1 },
+  { command: 'check', rest: ENCRYPT, exitCode: 0 },
+  { command: 'run', rest: 'keyspan report >&2', exitCode: 1 },
+])(
+  'an unsigned request is listed with a remedy, and decides nothing: $command, $exitCode',
+  async ({ command, rest, exitCode }) => {
+    const { code, stderr } = await runScript(command, SEED, `${UNSIGNED}; ${rest}`);
+    expect(stderr).toContain('kms:ListKeys MissingAuthenticationTokenException (1)');
+    expect(stderr).toMatch(/keyspan env[^]*--auth any/);
+    expect(stderr).not.toContain('went elsewhere');
+    expect(code).toBe(exitCode);
+  },
+);
+
+test('requests that need no signature are not listed', async () => {
+  const webIdentity = '?Action=AssumeRoleWithWebIdentity&Version=2011-06-15';
+  const paths = ['', 'ping', 'health', 'favicon.ico', 'public/ca.crt', 'bucket/key', webIdentity];
+  const requests = paths.map((path) => `curl -so /dev/null "$AWS_ENDPOINT_URL/${path}"`);
+  const { code, stderr } = await runScript('check', SEED, [...requests, ENCRYPT].join('\n'));
+  expect(stderr).not.toMatch(/Failed requests|--auth any/);
+  expect(code).toBe(0);
+});
+
 test('a request for an unknown action is no expected error', async () => {
   const { code, stderr } = await runScript(
     'check --expect-errors',

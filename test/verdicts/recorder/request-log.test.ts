@@ -1,4 +1,7 @@
 import { expect, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { explainEntry } from '../../../src/terminal/denials.js';
+import { formatFailures } from '../../../src/verdicts/analysis/evidence.js';
 import { isFatal } from '../../../src/verdicts/analysis/record-text.js';
 import { RequestLog } from '../../../src/verdicts/recorder/request-log.js';
 import { RunningTests } from '../../../src/verdicts/recorder/running-tests.js';
@@ -37,4 +40,72 @@ test('too many roles leave gaps, and no denial is blamed on another caller', () 
   expect(whole.gaps).toEqual([{ kind: 'unlisted-denials', subject: '', count: 50 }]);
   expect(whole.gaps.some(isFatal)).toBe(false);
   expect(selectCaller(whole, 'role/role-150').gaps.some(isFatal)).toBe(true);
+});
+
+const UNSIGNED = 'MissingAuthenticationTokenException';
+const REMEDY = /keyspan env.*--auth any/s;
+
+function refuse(error, accessKeyId?: string) {
+  const log = new RequestLog(new RunningTests(), undefined);
+  log.noteRefusal({ requestId: '1', service: 'kms', action: 'Sign', accessKeyId }, error);
+  return log;
+}
+
+test.each([
+  [UNSIGNED, undefined],
+  ['MissingAuthenticationToken', undefined],
+  ['AuthFailure', undefined],
+  ['UnrecognizedClientException', 'dummy'],
+  // a key such as "<your key>" cannot be read from the signature
+  ['UnrecognizedClientException', undefined],
+  ['InvalidClientTokenId', 'dummy'],
+  ['InvalidAccessKeyId', 'dummy'],
+])('%s with the access key %s is counted, and has a remedy', (error, accessKeyId) => {
+  const { report, size } = refuse(error, accessKeyId);
+  expect(report).toMatchObject({
+    requests: 0,
+    failures: [{ action: 'kms:Sign', error, caller: 'unknown', count: 1 }],
+  });
+  expect(size).toBe(1);
+  expect(formatFailures(report).join('\n')).toMatch(REMEDY);
+  expect(explainEntry({ errorCode: error }).join('\n')).toMatch(REMEDY);
+});
+
+test('a made-up secret has the remedy in a verdict', () => {
+  const { report } = refuse('InvalidSignatureException', 'test');
+  expect(formatFailures(report).join('\n')).toMatch(REMEDY);
+});
+
+test.each(['ExpiredTokenException', 'ThrottlingException', 'AuthenticationFailedException'])(
+  'the remedy is not offered for %s',
+  (error) => {
+    expect(formatFailures(refuse(error, 'test').report)).toHaveLength(1);
+    expect(explainEntry({ errorCode: error }).join('\n')).not.toMatch(REMEDY);
+  },
+);
+
+test('the remedy is not offered to a known caller, whose error was injected', () => {
+  const caller = toSession('app', '*');
+  const failures = [{ action: 'kms:Sign', error: 'UnrecognizedClientException', caller, count: 1 }];
+  expect(formatFailures({ failures })).toHaveLength(1);
+});
+
+test.each(['AccessDenied', 'InvalidURI', 'UnknownOperationException'])(
+  "a browser's or health check's %s is not counted",
+  (error) => {
+    expect(refuse(error).report.failures).toEqual([]);
+  },
+);
+
+test('unsigned requests are bounded, and crowd out no failure that decides a verdict', () => {
+  const log = new RequestLog(new RunningTests(), undefined);
+  for (let at = 0; at < 3 * LIMITS.record_failures_max; at++)
+    log.noteRefusal({ requestId: '1', service: 'kms', action: `Action${at}` }, UNSIGNED);
+  expect(log.report.failures).toHaveLength(LIMITS.record_failures_max + 1);
+  expect(log.hasProgramRequests).toBe(false);
+
+  const caller = { principal: { arn: toSession('app', 'one') } };
+  log.noteRequest({ door: 'aws', service: 'kms', action: 'Unknown', code: 'Unknown', caller });
+  expect(log.report.failures).toContainEqual(expect.objectContaining({ action: 'kms:Unknown' }));
+  expect(log.hasProgramRequests).toBe(true);
 });
