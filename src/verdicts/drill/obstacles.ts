@@ -17,6 +17,9 @@ import { scheduleRuns } from './schedule.js';
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
   - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
 
+const ALL_REFUSED =
+  'Keyspan refused every request of the normal run, so there is nothing to drill.';
+
 const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
 
 const CACHE_ADVICE = `  A cache may be answering it, such as one of data keys or TLS sessions.
@@ -68,6 +71,8 @@ function explainSilence({ runner }: Drill, { calls, record }: ObservedRun): stri
   const silentProgram = describeSilent(record?.selection);
   if (Object.keys(calls).length > 0) return silentProgram;
   if (silentProgram && record?.selection?.ignored.length) return silentProgram;
+  const refusals = record ? formatFailures(record.requests) : [];
+  if (refusals.length > 0) return [ALL_REFUSED, ...refusals].join('\n');
   return runner.installation && `${NO_CALLS}\n${listCausesOfSilence(runner.installation)}`;
 }
 

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { awsCli } from '../../support/aws/aws-cli.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
 
 const LONGEST_MS = 1_800_000;
 
@@ -17,7 +18,7 @@ test.each([
     using directory = new RunDirectory('drill');
     const words = `--only short-pages --timeout 900 ${options}`.split(' ');
     const command = ['sh', '-ec', 'cd "$(mktemp -d)"; bash "$0"', packageFile(`docs/${script}`)];
-    const env = { POLL: '0.2', PATH: `${await awsCli()}:${process.env['PATH']}` };
+    const env = { POLL: '0.2', PATH: `${await awsCli()}:${withoutNpm().PATH}` };
     const { code, stdout } = await directory.run([...words, '--', ...command], env);
     expect(stdout).toContain('cloudhsm:DescribeBackups');
     expect(code, stdout).toBe(0);

@@ -67,6 +67,14 @@ test.each([
   expect(report).toMatch(/The application then called GenerateRandom \d times/);
 });
 
+test('a program whose requests were all refused is told which credentials to use', async () => {
+  const body = `const credentials = { accessKeyId: 'made', secretAccessKey: 'up' };
+    await new sdk.KMS({ credentials }).listKeys().catch(() => {});`;
+  const report = await drill('--only kms-throttles', body);
+  expect(report).toMatch(/kms:ListKeys UnrecognizedClientException[^]*--auth any/);
+  expect(report).not.toContain('No call reached Keyspan');
+});
+
 const MAY_RETRY = 'the program may already do this';
 
 test('a call of the next test is not taken for a retry', async () => {
