@@ -16,7 +16,6 @@ export const PLACEHOLDER_KEY = 'KEYSPAN-CONNECTION';
 const PLACEHOLDER_HOST = 'websocket.keyspan.invalid';
 export const PLACEHOLDER_ENDPOINT = `https://${PLACEHOLDER_HOST}`;
 
-const KMS_TARGET = 'TrentService.';
 const SIGNING = /Credential=([^/]*)\/[^/]*\/([^/]*)\//;
 
 /** Has the form of SigV4's header, so that the same checks apply if the SDK signs by itself. */
@@ -27,10 +26,8 @@ export const usageError = (message: string): unknown =>
   toCallerError(new KeyspanError('KeyspanUsage', message));
 
 /** @throws KeyspanError KeyspanUsage for another service's request */
-export function readKmsAction({ headers }: SdkRequest): string {
-  const target = headers['x-amz-target'] ?? headers['X-Amz-Target'];
-  const action = target?.startsWith(KMS_TARGET) ? target.slice(KMS_TARGET.length) : '';
-  if (isKmsAction(action)) return action;
+export function requireKmsAction(action: string | undefined): string {
+  if (action !== undefined && isKmsAction(action)) return action;
   throw usageError(
     'awsConfig works only for KMS actions that Keyspan knows. Send others over HTTP.',
   );

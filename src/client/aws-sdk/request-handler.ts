@@ -1,18 +1,13 @@
 // Turns the SDK's HTTP requests into calls, and their outcomes into HTTP responses.
 import { randomUUID } from 'node:crypto';
-import { decodeUtf8 } from '../../core/bytes.js';
 import { isInternal, isKeyspanError } from '../../core/errors.js';
-import {
-  findStatus,
-  formatJsonError,
-  formatJsonResult,
-  JSON_CONTENT_TYPE,
-} from '../../protocol/aws-json-responses.js';
+import { findStatus } from '../../protocol/aws-json-responses.js';
 import { isMutating } from '../../protocol/aws/kms.js';
 import { toStandardSignal } from '../calls/signals.js';
 import type { CallOptions, SdkAnswer } from '../requests.js';
 import { ServiceError } from '../service-error.js';
-import { readKmsAction, requireDestination, type Destination } from './request-checks.js';
+import { findProtocol, type SdkProtocol } from './protocols.js';
+import { requireDestination, requireKmsAction, type Destination } from './request-checks.js';
 import type { SdkRequest, SdkResponse, SdkSendOptions } from './sdk-types.js';
 
 export interface SdkTransport extends Destination {
@@ -28,10 +23,11 @@ export const createRequestHandler = (transport: SdkTransport) => ({
     request: SdkRequest,
     { abortSignal, requestTimeout }: SdkSendOptions = {},
   ): Promise<{ response: SdkResponse }> {
-    const action = readKmsAction(request);
+    const protocol = findProtocol(request);
+    const action = requireKmsAction(protocol.readAction(request));
     requireDestination(request, transport);
-    const { headers, body = '{}' } = request;
-    const params = JSON.parse(typeof body === 'string' ? body : decodeUtf8(body)) as object;
+    const { headers, body } = request;
+    const params = body === undefined ? {} : (protocol.readParams(body) as object);
     const signal = abortSignal && toStandardSignal(abortSignal);
     const options = {
       ...(isMutating(action) && { token: (headers[INVOCATION_ID] ??= randomUUID()) }),
@@ -40,10 +36,11 @@ export const createRequestHandler = (transport: SdkTransport) => ({
     };
     try {
       const { result, requestId } = await transport.call(action, params, options);
-      return { response: toResponse(200, formatJsonResult(result), requestId) };
+      const encoded = protocol.encodeResult(result, action);
+      return { response: toResponse(protocol, 200, encoded, requestId) };
     } catch (error) {
       if (signal?.aborted) throw toAbortError(signal.reason);
-      return { response: toErrorResponse(error) };
+      return { response: toErrorResponse(protocol, error) };
     }
   },
   // the SDK passes settings for HTTP through these
@@ -51,21 +48,28 @@ export const createRequestHandler = (transport: SdkTransport) => ({
   httpHandlerConfigs: (): object => ({}),
 });
 
-function toResponse(statusCode: number, json: string, requestId?: string): SdkResponse {
-  const headers: SdkResponse['headers'] = { 'content-type': JSON_CONTENT_TYPE };
+function toResponse(
+  protocol: SdkProtocol,
+  statusCode: number,
+  body: Uint8Array,
+  requestId?: string,
+): SdkResponse {
+  const headers = { ...protocol.headers };
   if (requestId !== undefined) headers['x-amzn-requestid'] = requestId;
-  return { statusCode, headers, body: Buffer.from(json) };
+  return { statusCode, headers, body };
 }
 
 /** @throws the error itself, unless it has one of AWS's codes */
-function toErrorResponse(error: unknown): SdkResponse {
+function toErrorResponse(protocol: SdkProtocol, error: unknown): SdkResponse {
   if (error instanceof ServiceError) {
-    return toResponse(findStatus(error.code), formatJsonError(error), error.requestId);
+    const { code, requestId } = error;
+    return toResponse(protocol, findStatus(code), protocol.encodeError(error), requestId);
   }
   if (!isKeyspanError(error) || isInternal(error.code)) throw error;
   // the client validates nothing but the size
   const code = error.code === 'ValidationException' ? 'RequestEntityTooLargeException' : error.code;
-  return toResponse(findStatus(code), formatJsonError({ code, message: error.message }));
+  const body = protocol.encodeError({ code, message: error.message });
+  return toResponse(protocol, findStatus(code), body);
 }
 
 /** Applications and the SDK's retries recognize it by its name. */

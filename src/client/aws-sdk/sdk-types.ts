@@ -5,6 +5,7 @@ export interface SdkRequest {
   readonly protocol: string;
   readonly hostname: string;
   readonly port?: number | undefined;
+  readonly path: string;
   readonly headers: Record<string, string | undefined>;
   readonly body?: string | Uint8Array;
 }

@@ -1,8 +1,10 @@
-// Sends every KMS action through AWS's SDK, over HTTP and over the WebSocket.
+// Sends every KMS action through AWS's SDK, over HTTP and the WebSocket, in JSON and in CBOR.
 import { createPublicKey, publicEncrypt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import * as sdk from '@aws-sdk/client-kms';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { AwsSmithyRpcV2CborProtocol } from '@aws-sdk/core/protocols';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { KeyspanClient } from '../../../src/client/client.js';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { minimalParams } from '../../support/aws/minimal-params.js';
@@ -14,13 +16,14 @@ type Call = (action: KmsAction, params?: object) => ReturnType<typeof send>;
 const ACTIONS = Object.keys(KMS_ACTIONS) as KmsAction[];
 const Message = Buffer.from('hello');
 const ROOT = 'arn:aws:iam::123456789012:root';
+const CBOR = { protocol: AwsSmithyRpcV2CborProtocol };
 
 let keyspan: Keyspan;
-let transports: sdk.KMSClient[];
+let cluster: string;
 beforeAll(async () => {
   keyspan = await startKeyspan({ hsms: 1 });
-  const { awsConfig } = await keyspan.client();
-  transports = [new sdk.KMSClient(keyspan.aws), new sdk.KMSClient(awsConfig)];
+  cluster = await run('cluster create --initialize --hsms 2');
+  await run(`user create kmsuser --cluster ${cluster}`);
 });
 afterAll(() => keyspan?.stop());
 
@@ -144,49 +147,91 @@ async function manageKeyStore(call: Call, CloudHsmClusterId: string): Promise<vo
   await call('DeleteCustomKeyStore', store);
 }
 
-test('every action has the same result', MANY_STEPS, async () => {
-  const cluster = await run('cluster create --initialize --hsms 2');
-  await run(`user create kmsuser --cluster ${cluster}`);
-  const empty = await keyspan.snapshot();
-  const transcripts = [];
-  for (const kms of transports) {
-    const transcript: [KmsAction, unknown][] = [];
-    const call: Call = async (action, params = {}) => {
-      const result = await send(kms, action, params);
-      transcript.push([action, normalize(result)]);
-      return result;
-    };
-    for (const part of [manageKey, useSymmetricKey, useOtherKeys, importMaterial]) await part(call);
-    await manageKeyStore(call, cluster);
-    await keyspan.restore(empty);
-    expect(new Set(transcript.map(([action]) => action))).toEqual(new Set(ACTIONS));
-    transcripts.push(transcript);
-  }
-  expect(transcripts[1]).toEqual(transcripts[0]);
-});
-
-test.each(ACTIONS)('%s has the same errors', async (action) => {
-  const invalid = { KeyId: '', Limit: 0, NumberOfBytes: 0, KeySpec: 'none' };
-  const readError = async (kms: sdk.KMSClient, params: object) => {
-    const error = await send(kms, action, params).then(
-      () => undefined,
-      (caught) => caught,
-    );
-    return error && normalize({ ...error, message: error.message, type: error.constructor.name });
-  };
-  const requests = action === 'CreateKey' ? [invalid] : [invalid, minimalParams(action)];
-  const [overHttp, overWebSocket] = await Promise.all(
-    transports.map((kms) => Promise.all(requests.map((params) => readError(kms, params)))),
-  );
-  expect(overHttp?.[0]).toBeDefined();
-  expect(overWebSocket).toEqual(overHttp);
-});
-
-test('an oversized request has the same error', async () => {
-  const params = { KeyId: 'alias/none', Plaintext: Buffer.alloc(300_000) };
-  for (const kms of transports) {
-    await expect(send(kms, 'Encrypt', params)).rejects.toMatchObject({
-      name: 'RequestEntityTooLargeException',
+describe.each([
+  ['JSON', 'keyspan.v1.cbor', {}],
+  ['CBOR', 'keyspan.v1.cbor', CBOR],
+  ['CBOR', 'keyspan.v1.json', CBOR],
+] as const)('an SDK that speaks %s, on a connection with %s', (_, subprotocol, options) => {
+  let transports: sdk.KMSClient[];
+  beforeAll(async () => {
+    const client = await KeyspanClient.connect({
+      endpoints: keyspan.endpoints.websocket,
+      ca: readFileSync(keyspan.env['KEYSPAN_CA'] ?? ''),
+      credentials: keyspan.aws.credentials,
+      subprotocol,
     });
-  }
+    transports = [keyspan.aws, client.awsConfig].map(
+      (config) => new sdk.KMSClient({ ...config, ...options }),
+    );
+    return () => client.close();
+  });
+
+  test('every action has the same result', MANY_STEPS, async () => {
+    const empty = await keyspan.snapshot();
+    const transcripts = [];
+    for (const kms of transports) {
+      const transcript: [KmsAction, unknown][] = [];
+      const call: Call = async (action, params = {}) => {
+        const result = await send(kms, action, params);
+        transcript.push([action, normalize(result)]);
+        return result;
+      };
+      for (const part of [manageKey, useSymmetricKey, useOtherKeys, importMaterial])
+        await part(call);
+      await manageKeyStore(call, cluster);
+      await keyspan.restore(empty);
+      expect(new Set(transcript.map(([action]) => action))).toEqual(new Set(ACTIONS));
+      transcripts.push(transcript);
+    }
+    expect(transcripts[1]).toEqual(transcripts[0]);
+  });
+
+  test.each(ACTIONS)('%s has the same errors', async (action) => {
+    const invalid = { KeyId: '', Limit: 0, NumberOfBytes: 0, KeySpec: 'none' };
+    const readError = async (kms: sdk.KMSClient, params: object) => {
+      const error = await send(kms, action, params).then(
+        () => undefined,
+        (caught) => caught,
+      );
+      return error && normalize({ ...error, message: error.message, type: error.constructor.name });
+    };
+    const requests = action === 'CreateKey' ? [invalid] : [invalid, minimalParams(action)];
+    const [overHttp, overWebSocket] = await Promise.all(
+      transports.map((kms) => Promise.all(requests.map((params) => readError(kms, params)))),
+    );
+    expect(overHttp?.[0]).toBeDefined();
+    expect(overWebSocket).toEqual(overHttp);
+  });
+
+  test('dates and blobs have the same values', async () => {
+    const call: Call = (action, params = {}) => send(transports[0], action, params);
+    const KeyId = await createKey(call, { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
+    await call('CreateAlias', { AliasName: `alias/for-${KeyId}`, TargetKeyId: KeyId });
+    for (const action of ['DescribeKey', 'GetPublicKey', 'ListAliases'] as const) {
+      const [overHttp, overWebSocket] = await Promise.all(
+        transports.map((kms) => send(kms, action, { KeyId })),
+      );
+      expect(overWebSocket).toEqual({ ...overHttp, $metadata: expect.anything() });
+    }
+  });
+
+  test('an oversized request has the same error', async () => {
+    const params = { KeyId: 'alias/none', Plaintext: Buffer.alloc(300_000) };
+    for (const kms of transports) {
+      await expect(send(kms, 'Encrypt', params)).rejects.toMatchObject({
+        name: 'RequestEntityTooLargeException',
+      });
+    }
+  });
+});
+
+test('a lone surrogate is refused over HTTP, and replaced on the WebSocket', async () => {
+  const [overHttp, overWebSocket] = [keyspan.aws, (await keyspan.client()).awsConfig].map(
+    (config) => new sdk.KMS(config),
+  );
+  const params = { Description: '\uD800' };
+  await expect(overHttp.createKey(params)).rejects.toMatchObject({
+    name: 'SerializationException',
+  });
+  expect((await overWebSocket.createKey(params)).KeyMetadata?.Description).toBe('\uFFFD');
 });

@@ -1,5 +1,6 @@
 // AWS's SDK retries errors, and the client resends only after a lost connection.
 import { KMS } from '@aws-sdk/client-kms';
+import { AwsSmithyRpcV2CborProtocol } from '@aws-sdk/core/protocols';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
@@ -76,6 +77,21 @@ describe.each(RETRYABLE)('%s', (code) => {
       $metadata: { attempts },
     });
     expect(arrive).toHaveBeenCalledTimes(attempts);
+  });
+});
+
+test('an SDK that speaks CBOR retries a change to one effect', async () => {
+  failNext(2, 'after', new KeyspanError('KMSInternalException'));
+  const kms = new KMS({ ...client.awsConfig, protocol: AwsSmithyRpcV2CborProtocol });
+  const { KeyMetadata, $metadata } = await kms.createKey({});
+  expect(KeyMetadata?.CreationDate).toBeInstanceOf(Date);
+  expect([$metadata.attempts, await countKeys()]).toEqual([3, 1]);
+});
+
+test('a command fails after its requestTimeout', async () => {
+  arrive.mockImplementationOnce(() => new Promise(() => undefined));
+  await expect(connect().listKeys({}, { requestTimeout: 1 })).rejects.toMatchObject({
+    code: 'KeyspanDeadlineExceeded',
   });
 });
 
