@@ -7,11 +7,11 @@ import type { PeerCertificate } from 'node:tls';
 import { WebSocket, type ClientOptions } from 'ws';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
-import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { UnexpectedResponse } from './service-error.js';
+import { chooseCiphers } from './tls-options.js';
 import { WEBSOCKET_PORT } from '../protocol/keyspan/client-frames.js';
 
 export interface EniSocketOptions extends ClientOptions {
@@ -33,7 +33,7 @@ export async function openEniSocket<T>(
 ): Promise<T> {
   const socket = new WebSocket(endpoint, subprotocol, {
     ...KEY_EXCHANGE,
-    ciphers: pinSecurityLevel(),
+    ...chooseCiphers(),
     ...options,
     // ws passes this option on to `tls.connect`
     ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint)) }),

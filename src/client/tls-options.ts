@@ -1,4 +1,5 @@
 import { KeyspanError } from '../core/errors.js';
+import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import {
   readCertificates,
   readCertificatesPem,
@@ -14,6 +15,10 @@ export interface TlsOptions {
   readonly cert?: string;
   readonly key?: string;
 }
+
+/** The TLS option `ciphers`. Bun gets none, because its BoringSSL refuses a security level. */
+export const chooseCiphers = (): { readonly ciphers?: string } =>
+  process.versions['bun'] === undefined ? { ciphers: pinSecurityLevel() } : {};
 
 /**
  * Converts a client's certificates and private key to PEM.

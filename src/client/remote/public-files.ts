@@ -7,7 +7,6 @@ import { KeyspanError } from '../../core/errors.js';
 import type { ErrorDetail } from '../../core/errors/detail.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
 import { readCertificatesPem, type KeyInput } from '../../core/text/input-keys.js';
 import {
@@ -16,6 +15,7 @@ import {
   type HsmAddresses,
 } from '../../protocol/keyspan/hsm-addresses.js';
 import { isUnknownCa } from '../failure-causes.js';
+import { chooseCiphers } from '../tls-options.js';
 
 const BAD_CERTIFICATE = /^(?:ERR_TLS_CERT|CERT_)/;
 
@@ -64,7 +64,7 @@ export async function downloadTrustAnchor(
 /** @returns undefined if there is no such file */
 async function download(url: URL, tls: RequestOptions): Promise<string | undefined> {
   const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
-  const options = { ...tls, ciphers: pinSecurityLevel(), agent: false, signal };
+  const options = { ...tls, ...chooseCiphers(), agent: false, signal };
   const request = url.protocol === 'https:' ? getSecurely(url, options) : get(url, options);
   // once the response has begun, reading its body reports the error
   request.on('error', () => undefined);
