@@ -33,6 +33,7 @@ import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions } from './subscriptions.js';
 import { readTlsOptions } from './tls-options.js';
+import { readConnectArguments, type EndpointUrls } from './calls/connect-arguments.js';
 import { completeOptions, type ClientOptions, type EnvironmentOptions } from './connect-options.js';
 import { isClusterId } from '../core/ids.js';
 
@@ -44,6 +45,7 @@ export { decryptStream, encryptStream } from './envelope/envelope.js';
 export type { Answer, CallOptions } from './requests.js';
 export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
 export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connect-options.js';
+export type { EndpointUrls } from './calls/connect-arguments.js';
 export type { AwsConfig } from './aws-sdk/aws-config.js';
 export type * from './events.js';
 export type { ClientIdentity } from './connection.js';
@@ -107,12 +109,21 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   }
 
   /**
-   * Connects to the first reachable ENI. If you omit `endpoints`, see `EnvironmentOptions`.
+   * Connects to the first reachable ENI. If you omit `endpoints`, see `EnvironmentOptions`. If you
+   * pass URLs instead of options, the CA and the credentials come from the environment. Any other
+   * string and unknown options are ignored, and the process warns once.
    * @throws ServiceError if the service rejects this client, or KeyspanError (KeyspanConnection) if
    * no ENI is reachable
    */
-  static async connect(options: ClientOptions | EnvironmentOptions = {}): Promise<KeyspanClient> {
-    const complete = await completeOptions(options);
+  static connect(
+    options?: ClientOptions | EnvironmentOptions | EndpointUrls,
+  ): Promise<KeyspanClient>;
+  static async connect(
+    first: ClientOptions | EnvironmentOptions = {},
+    second?: unknown,
+  ): Promise<KeyspanClient> {
+    const { options, urls } = readConnectArguments(first, second);
+    const complete = await completeOptions(options, urls);
     const endpoints = await resolveEndpoints(complete.endpoints, complete);
     const connect = async (): Promise<KeyspanClient> => {
       const client = new KeyspanClient({ ...complete, endpoints });

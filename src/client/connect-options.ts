@@ -67,15 +67,17 @@ const usageError = (message: string): KeyspanError => new KeyspanError('KeyspanU
 
 /**
  * Adds what the environment says, and checks that the options fit together.
+ * @param urls replace the endpoints of the environment
  * @throws KeyspanError KeyspanUsage, KeyspanConfig, KeyspanConnection
  */
 export async function completeOptions(
   given: ClientOptions | EnvironmentOptions,
+  urls?: readonly string[],
 ): Promise<ClientOptions> {
   if (given.endpoints && 'clientDir' in given && given.clientDir !== undefined) {
     throw usageError('give either endpoints or clientDir');
   }
-  const options = given.endpoints === undefined ? await addEnvironment(given) : given;
+  const options = given.endpoints === undefined ? await addEnvironment(given, urls) : given;
   if (options.endpoints.length === 0) {
     throw new KeyspanError('KeyspanConnection', 'there is no endpoint to connect to');
   }
@@ -92,18 +94,27 @@ export async function completeOptions(
   return options;
 }
 
-async function addEnvironment(given: EnvironmentOptions): Promise<ClientOptions> {
+async function addEnvironment(
+  given: EnvironmentOptions,
+  urls: readonly string[] | undefined,
+): Promise<ClientOptions> {
   const own = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   if ('home' in own || 'awsEndpoint' in own)
     throw usageError('home and awsEndpoint need endpoints');
-  const { certificate, privateKey, ...cluster } = await findAccess(given);
+  const { certificate, privateKey, ...cluster } = await findAccess(given, urls);
   const { credentials } = given;
   return { ...cluster, ...(credentials ? { credentials } : { certificate, privateKey }), ...own };
 }
 
-async function findAccess({ clientDir, clusterId }: EnvironmentOptions): Promise<ClusterAccess> {
+async function findAccess(
+  { clientDir, clusterId }: EnvironmentOptions,
+  urls: readonly string[] | undefined,
+): Promise<ClusterAccess> {
   const folder = clientDir === undefined ? findClientFolder() : readClientFolder(clientDir);
-  if (folder) return await findFolderAccess(folder, clusterId);
-  if (clusterId === undefined) return readVariableAccess();
+  if (folder) {
+    const access = await findFolderAccess(folder, clusterId);
+    return { ...access, endpoints: urls ?? access.endpoints };
+  }
+  if (clusterId === undefined) return readVariableAccess(urls);
   throw usageError('clusterId needs endpoints or a client folder; or use keyspan env --cluster');
 }

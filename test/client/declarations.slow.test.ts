@@ -129,6 +129,26 @@ const PROGRAMS = {
     ];
     console.log(inferred, annotated, closers, error, subscribers);
   `,
+  // `connect` with URLs, as a callback, and replaced by fakes that know only its options
+  connecting: `import { KeyspanClient, type ClientOptions, type EnvironmentOptions } from 'keyspan';
+    declare const url: string, urls: readonly string[], client: KeyspanClient;
+    type Options = ClientOptions | EnvironmentOptions;
+    const { connect } = KeyspanClient;
+    await Promise.all([connect(url), connect(urls), connect([url]), connect(new URL(url))]);
+    await Promise.all([connect('wss://a'), connect(process.env['URL']), ...urls.map(connect)]);
+    await Promise.resolve({ silenceMs: 1 }).then(connect);
+    const seen: (Options | undefined)[] = [];
+    const fakes: (typeof connect)[] = [
+      async (options?: Options) => (seen.push(options), client),
+      async (options) => (seen.push(options, { ca: options?.ca ?? '' }), client),
+      async (options) => connect({ ...options, silenceMs: 1 }),
+    ];
+    declare const recorded: Parameters<typeof connect>[0];
+    seen.push(recorded);
+    console.log(fakes, recorded?.endpoints?.length);
+    await connect({ region: 'eu-west-1' });
+    await connect(2225);
+  `,
   // the shorthand calls and the named types
   forms: `import {
       decryptStream, encryptStream, KeyspanClient, ServiceError,
@@ -197,6 +217,7 @@ test('the type declarations reject incorrect code and accept correct code', () =
   expect(errorsIn(PROGRAMS)).toEqual({
     actions: ['12', '13', '14', '15'],
     clusters: ['8', '9'],
+    connecting: ['17', '18'],
     events: ['9', '10'],
     fakes: ['18', '23'],
     forms: [],
@@ -224,6 +245,7 @@ const APPLICATION = `import { CloudHSMV2Client } from '@aws-sdk/client-cloudhsm-
   new S3Client({ ...(await keyspan.account()).aws, forcePathStyle: true });
   new CloudHSMV2Client((await keyspan.as('role/backend')).aws);
   await KeyspanClient.connect({ credentials: sdk.config.credentials });
+  await KeyspanClient.connect(keyspan.endpoints.websocket);
   const client = await keyspan.client();
   new KMSClient(client.awsConfig);
   new KMSClient({ ...client.awsConfig, maxAttempts: 5 });

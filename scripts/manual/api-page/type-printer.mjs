@@ -4,7 +4,7 @@ import { SignatureKind, SymbolFlags } from 'typescript/sync';
 
 const WELL_KNOWN =
   'AbortSignal AsyncDisposable AsyncGenerator Date Error Name Pick Promise Readonly Record ' +
-  'Uint8Array';
+  'String Uint8Array URL';
 const DEPTH_MAX = 3;
 
 const declare = (name, type, { optional }) =>

@@ -80,14 +80,17 @@ async function lookUpCluster(
 }
 
 /** @throws KeyspanError KeyspanUsage if a variable is missing, KeyspanConfig if its file is */
-export const readVariableAccess = (): ClusterAccess => ({
-  endpoints: requireVariable('KEYSPAN_ENDPOINTS')
-    .split(',')
-    .map((endpoint) => endpoint.trim()),
+export const readVariableAccess = (endpoints = readVariableEndpoints()): ClusterAccess => ({
+  endpoints,
   ca: readPemFile(requireVariable('KEYSPAN_CA')),
   certificate: readPemFile(requireVariable('KEYSPAN_CERTIFICATE')),
   privateKey: readPemFile(requireVariable('KEYSPAN_PRIVATE_KEY'), readPrivateKeyPem),
 });
+
+const readVariableEndpoints = (): readonly string[] =>
+  requireVariable('KEYSPAN_ENDPOINTS')
+    .split(',')
+    .map((endpoint) => endpoint.trim());
 
 function requireVariable(name: string): string {
   const value = readVariable(name);

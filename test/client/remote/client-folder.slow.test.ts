@@ -79,6 +79,13 @@ test('connect() uses the folder, and says what is missing without one', async ()
   expect((await client.kms.describeKey('alias/staging')).Enabled).toBe(true);
 });
 
+test("connect(url) takes that URL through the folder's tunnel", async () => {
+  vi.stubEnv('KEYSPAN_CLIENT_DIR', await issueFolder(home));
+  await using usual = await KeyspanClient.connect();
+  await using client = await KeyspanClient.connect(new URL('/v1/eu-west-1', usual.endpoint).href);
+  expect((await client.kms.createKey()).Arn).toContain(':eu-west-1:');
+});
+
 test.each([
   ['installation.json', (path) => rmSync(path)],
   ['installation.json', (path) => writeFileSync(path, '{"version": 2}')],
