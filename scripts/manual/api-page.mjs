@@ -37,6 +37,23 @@ result.
 
 If you pass a string for a binary parameter, Keyspan reads the string as base64.
 
+## How awsConfig differs from HTTP
+
+With [\`awsConfig\`](../guides/client-library.md#use-awss-sdk), AWS's SDK can speak AWS JSON or
+Smithy RPC v2 CBOR. It returns the same results and errors as over HTTP, with these exceptions:
+
+- A command that exceeds its \`requestTimeout\` fails with \`KeyspanDeadlineExceeded\`. Over HTTP,
+  the SDK only logs a warning, unless you set \`throwOnRequestTimeout\`.
+- A lone surrogate in a string, such as a value of an encryption context, is accepted and becomes
+  U+FFFD. In JSON over HTTP, the command fails with \`SerializationException\`. With \`awsConfig\`,
+  it fails only if both the SDK and the client's \`subprotocol\` use JSON.
+
+## Bun and Deno
+
+The module \`keyspan\` is tested under Bun 1.5 and Deno 2.8. It cannot connect under Bun 1.3.11,
+whose built-in \`ws\` lacks the event \`upgrade\`. The other modules and the commands are tested
+only under Node.js.
+
 ## How a stream can lose data
 
 \`encryptStream\` cannot always detect that part of its source has already been consumed. In the
