@@ -87,7 +87,9 @@ export const FIXES = {
     "Restore the proxy's connection to a key manager, and report its healthStatus as ACTIVE.",
   signature:
     'Use the same access key id and secret on both sides. If they match, check the region, ' +
-    "the proxy's clock, and that it verifies signatures for the service kms-xks-proxy.",
+    "the proxy's clock, and that it verifies signatures for the service kms-xks-proxy. The " +
+    'signature covers the Host header, with any port, and the whole path, so a load balancer ' +
+    'must not change them.',
   path:
     "Set XksProxyUriPath to the proxy's path. Below that path, serve /health, " +
     '/keys/ID/metadata, /keys/ID/encrypt and /keys/ID/decrypt.',
