@@ -2,6 +2,7 @@
 import { note, print, printJson } from '../../terminal/output.js';
 import { CLAUSES, LATENCY, type ProxyReport } from '../../verdicts/xks-check/examination.js';
 import type { Finding, UntestedClause } from '../../verdicts/xks-check/judge.js';
+import { LOAD_CLAUSES } from '../../verdicts/xks-check/load-answers.js';
 import {
   explainFailure,
   formatEnd,
@@ -13,6 +14,8 @@ import {
 
 export class CheckOutput {
   readonly #format: 'json' | 'list' | 'summary';
+  /** the clauses whose lines wait for the end of the load */
+  readonly #postponed = new Set([LATENCY.id]);
   #ended = 0;
 
   constructor({ json, all }: { readonly json?: boolean | undefined; readonly all?: boolean }) {
@@ -31,16 +34,18 @@ export class CheckOutput {
 
   addResult(result: Finding | UntestedClause): void {
     this.#ended += 1;
-    if (this.#format === 'list') print(formatResult(result));
-    else this.showProgress();
+    const mayStillFail = LOAD_CLAUSES.has(result.id) && 'passed' in result && result.passed;
+    if (this.#format !== 'list') this.showProgress();
+    else if (mayStillFail) this.#postponed.add(result.id);
+    else print(formatResult(result));
   }
 
   finish(report: ProxyReport): void {
     if (this.#format === 'summary') return print(formatSummary(report));
     if (this.#format === 'list') {
       const results = [...listFindings(report), ...report.untested];
-      const latency = results.filter(({ id }) => id === LATENCY.id);
-      return print([...latency.map(formatResult), '', formatEnd(report)].join('\n'));
+      const rest = results.filter(({ id }) => this.#postponed.has(id));
+      return print([...rest.map(formatResult), '', formatEnd(report)].join('\n'));
     }
     printJson(report);
     const failures = listFailures(report);

@@ -14,9 +14,11 @@ import {
 } from './kms-calls.js';
 import { checkEach, requireThat, Untested } from './outcomes.js';
 import type { Probe, Sample } from './probe.js';
+import { fingerprint } from './saved-run.js';
 
 const needs = ['decrypt'];
-const FURTHER_IVS = 32;
+/** enough for a counter of one byte to wrap around */
+const FURTHER_IVS = 257;
 /** Random data of this length has about 251 of the 256 byte values, and never only 200. */
 const ZEROS = { bytes: 1_024, values_min: 200 };
 const PIECE_BYTES = 8;
@@ -136,9 +138,10 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
       // the same data each time, from which an IV must not be derived either
       const data = createData();
       for (let i = 0; i < FURTHER_IVS; i++) await encrypt(proxy, toEncrypt(proxy, data));
-      const all = proxy.samples.map(({ initializationVector }) => toHex(initializationVector));
+      const samples = proxy.samples.filter((sample) => fingerprint(sample).length > 0);
+      const all = samples.flatMap(fingerprint);
       const distinct = new Set(all).size;
-      const repeated = proxy.samples[all.findLastIndex((iv, at) => all.indexOf(iv) < at)];
+      const repeated = samples[all.findLastIndex((iv, at) => all.indexOf(iv) < at)];
       requireThat(
         distinct === all.length,
         `${all.length} requests got only ${distinct} different IVs`,
@@ -209,8 +212,8 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
       const none = proxy.passed.has('optional-fields') ? [undefined] : [];
       // as text, or in lower case, these would be the same
       const alike = [aad.with(1, 0xfe), aad.with(CASED_AT, 0x41)];
-      const others = [...flipEach(aad), ...alike, aad.subarray(0, -1), ...none];
-      // a proxy that remembers a ciphertext must still check it
+      const others = [...none, ...flipEach(aad), ...alike, aad.subarray(0, -1)];
+      // a proxy that remembers a ciphertext, or its additional data, must still check the request's
       await decrypt(proxy, sample);
       await refuseEach(
         proxy,

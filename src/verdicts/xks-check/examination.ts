@@ -6,7 +6,8 @@ import type { Clause } from './clause.js';
 import { ERROR_CLAUSES, FORMAT_CLAUSES } from './error-clauses.js';
 import { Judge, type Finding, type UntestedClause } from './judge.js';
 import { decrypt } from './kms-calls.js';
-import { measureLatency, type LatencyReport, type Load } from './latency.js';
+import { reportLatency, type LatencyReport } from './latency.js';
+import { applyLoad, type Load } from './load.js';
 import { listNotes } from './notes.js';
 import { checkEach, requireGiven, requireThat } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
@@ -72,7 +73,8 @@ export const CLAUSES: readonly Clause[] = [
 export const LATENCY = { id: 'latency', rule: '99 % of answers within 250 ms' };
 
 /**
- * @param onResult is told of each clause as soon as it has ended
+ * @param onResult is told of each clause as soon as it has ended. The load may still fail one of
+ * the `LOAD_CLAUSES`, which only the report shows
  * @returns also the ciphertexts for `--save`
  */
 export async function examine(
@@ -82,18 +84,25 @@ export async function examine(
 ): Promise<{ report: ProxyReport; samples: readonly Sample[] }> {
   using probe = new Probe(plan);
   const judge = new Judge(probe);
-  const [clauses, untested]: [Finding[], UntestedClause[]] = [[], []];
+  const results = new Map<Clause, Finding | UntestedClause>();
   const samples: Sample[] = [];
   for (const clause of CLAUSES) {
     const made = probe.samples.length;
     const result = await judge.judge(clause);
-    if ('passed' in result) clauses.push(result);
-    else untested.push(result);
+    results.set(clause, result);
     // the ciphertexts of a failed clause may be damaged, and would fail --verify after a repair
     if (probe.passed.has(clause.id)) samples.push(...probe.samples.slice(made));
     onResult(result);
   }
-  const latency = await measureLatency(probe, load);
+  const { tally, violations } = await applyLoad(probe, load);
+  const clauses: Finding[] = [];
+  const untested: UntestedClause[] = [];
+  for (const [clause, result] of results) {
+    const violation = violations.get(clause.id);
+    if (!('passed' in result)) untested.push(result);
+    else clauses.push(violation && result.passed ? judge.fail(clause, violation) : result);
+  }
+  const latency = reportLatency(probe, load, tally);
   if (!latency.passed && latency.reason === undefined) {
     const reason =
       latency.requests > 0

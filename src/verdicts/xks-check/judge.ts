@@ -1,9 +1,11 @@
 // Runs a clause, and turns its outcome into what a report says of it.
 import { XksFailure } from '../../protocol/xks/failure.js';
 import { CAUSES } from './advice/causes.js';
+import { VALID_REQUESTS } from './advice/valid-requests.js';
 import type { Clause } from './clause.js';
 import { diagnose } from './diagnosis.js';
 import { describeExchange, summarizeExchange, type ReportedExchange } from './exchange.js';
+import { decrypt, findSample } from './kms-calls.js';
 import { Untested, Violation, type Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
 import { hideSecrets } from '../../protocol/xks/secrets.js';
@@ -33,6 +35,27 @@ export interface UntestedClause extends Pick<Clause, 'id' | 'rule'> {
   readonly reason: string;
 }
 
+/** The advice of these clauses is about state already, and their failures need not repeat. */
+const STATE_CLAUSES = new Set(['later-decrypt', 'overlapping-requests', 'earlier-ciphertexts']);
+const REPEATS = 2;
+
+/** @returns how the check has ended, unless it has passed */
+async function attempt(check: () => Promise<unknown> | void): Promise<Error | undefined> {
+  try {
+    await check();
+    return undefined;
+  } catch (error) {
+    if (error instanceof Violation || error instanceof Untested || error instanceof XksFailure)
+      return error;
+    throw error;
+  }
+}
+
+function refusesCiphertext(error: Error | undefined): boolean {
+  const observed = error instanceof Violation ? error.evidence.observed : undefined;
+  return observed?.kind === 'refused' && observed.errorName === 'InvalidCiphertextException';
+}
+
 /** Remembers the failures, so that a report can explain each cause once. */
 export class Judge {
   readonly #probe: Probe;
@@ -57,7 +80,7 @@ export class Judge {
     } catch (error) {
       if (error instanceof Untested) return { id, rule, reason: error.message };
       const violation = await this.#noticeOutage(this.#toViolation(error));
-      return this.#group(clause, this.#describe(clause, violation), violation);
+      return this.fail(clause, await this.#confirmSubject(clause, violation));
     }
     this.#causes.delete(id);
     probe.passed.add(id);
@@ -67,6 +90,10 @@ export class Judge {
       passed: true,
       exchange: probe.last && summarizeExchange(probe.last, probe.plan),
     };
+  }
+
+  fail(clause: Clause, violation: Violation): Failure {
+    return this.#group(clause, this.#describe(clause, violation), violation);
   }
 
   #toViolation(error: unknown): Violation {
@@ -88,6 +115,29 @@ export class Judge {
     if (!evidence.observed || !evidence.exchange) return violation;
     if (!(await this.#probe.isOutage(evidence.exchange))) return violation;
     return new Violation(message, { ...evidence, symptom: 'outage', advice: CAUSES.outage });
+  }
+
+  /**
+   * What is special about a clause's requests is to blame only if they fail again, and if the
+   * key is still the same. The clause fails in any case.
+   */
+  async #confirmSubject({ id, check }: Clause, violation: Violation): Promise<Violation> {
+    const { message, evidence } = violation;
+    const { observed, advice } = evidence;
+    if (advice || !observed || !VALID_REQUESTS[id] || STATE_CLAUSES.has(id)) return violation;
+    const probe = this.#probe;
+    const blame = (cause: Advice): Violation =>
+      new Violation(message, { ...evidence, symptom: cause.title, advice: cause });
+    const isWrong = observed.kind !== 'refused' || refusesCiphertext(violation);
+    if (refusesCiphertext(violation) && probe.passed.has('later-decrypt')) {
+      if (refusesCiphertext(await attempt(() => decrypt(probe, findSample(probe)))))
+        return blame(CAUSES.lostKey);
+    }
+    for (let repeats = 0; repeats < REPEATS; repeats += 1) {
+      if (!(await attempt(() => check(probe))))
+        return blame(isWrong ? CAUSES.sharedState : CAUSES.occasionalError);
+    }
+    return violation;
   }
 
   #describe({ id, rule }: Clause, violation: Violation): Failure {

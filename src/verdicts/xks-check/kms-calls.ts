@@ -82,6 +82,12 @@ export function checkIntegrity(
   });
 }
 
+export function toSample(request: XksRequests['Encrypt'], answer: XksResponses['Encrypt']): Sample {
+  const { plaintext, additionalAuthenticatedData, requestMetadata } = request;
+  const { ciphertextDataIntegrityValue: _, ...outer } = answer;
+  return { ...outer, plaintext, additionalAuthenticatedData, kmsKeyArn: requestMetadata.kmsKeyArn };
+}
+
 /** Encrypts, and demands of the answer what KMS does. */
 export async function encrypt(proxy: Probe, request = toEncrypt(proxy)): Promise<Sample> {
   const answer = await proxy.succeed('Encrypt', request);
@@ -93,13 +99,7 @@ export async function encrypt(proxy: Probe, request = toEncrypt(proxy)): Promise
   });
   const isAsked = request.ciphertextDataIntegrityValueAlgorithm !== undefined;
   if (isAsked && proxy.passed.has('integrity-value')) checkIntegrity(proxy, request, answer);
-  const {
-    plaintext,
-    additionalAuthenticatedData,
-    requestMetadata: { kmsKeyArn },
-  } = request;
-  const { ciphertextDataIntegrityValue: _, ...outer } = answer;
-  const sample = { ...outer, plaintext, additionalAuthenticatedData, kmsKeyArn };
+  const sample = toSample(request, answer);
   proxy.samples.push(sample);
   if (exchange) proxy.exchanges.set(sample, exchange);
   return sample;

@@ -66,9 +66,12 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
     needs,
     check: async (proxy) => {
       const { plaintext } = createData();
-      await roundTrip(proxy, { plaintext });
+      const bare = await encrypt(proxy, toEncrypt(proxy, { plaintext }));
+      await decrypt(proxy, bare);
       const request = { ...toEncrypt(proxy), ciphertextDataIntegrityValueAlgorithm: undefined };
       await decrypt(proxy, await encrypt(proxy, request));
+      // a proxy that keeps the last request's additional data now has other data than before
+      await decrypt(proxy, bare);
     },
   },
   {

@@ -6,7 +6,7 @@ import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
 import { CLAUSES } from '../../../src/verdicts/xks-check/examination.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
-import { sendJson, XksProxy } from '../../support/xks/xks-proxy.js';
+import { sendJson, XksProxy, type SeenRequest } from '../../support/xks/xks-proxy.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-xks-check-'));
 const file = (name: string, content: string): string => {
@@ -86,6 +86,28 @@ test('a pipe gets a line for each clause, and then the details of the failures',
   const { code, stdout } = await checkKey();
   expect(code).toBe(1);
   await expect(mask(stdout)).toMatchFileSnapshot('../../verdicts/snapshots/xks-failing.txt');
+});
+
+test('a clause that fails only under load has one line, which says so', async () => {
+  const isForLoad = ({ body }: SeenRequest) => JSON.stringify(body).includes('"GenerateDataKey"');
+  proxy.seen.length = 0;
+  proxy.fault = (response, { status, body }) => {
+    // the clause kms-operations sends the first of these
+    const isWrong = 'plaintext' in body && proxy.seen.filter(isForLoad).length > 1;
+    sendJson(response, status, isWrong ? { plaintext: 'AAAA' } : body);
+  };
+  const { code, stdout } = await checkKey();
+  expect(code).toBe(1);
+  expect(stdout.toString().match(/^.*Decrypt returns the binary data.*/gm)).toEqual([
+    expect.stringMatching(/^FAILED {2}.* \[decrypt\]: 2 answers under load/),
+  ]);
+});
+
+test('the advice for a refused signature names the host, the port and the path', async () => {
+  proxy.fault = (response) =>
+    sendJson(response, 401, { errorName: 'AuthenticationFailedException' });
+  const { clauses } = JSON.parse((await checkKey('--json')).stdout.toString());
+  expect(clauses[1].fix).toMatch(/Host header.*port.*path/);
 });
 
 test('no report has a secret or a signature that the proxy echoes', async () => {

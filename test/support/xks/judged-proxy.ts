@@ -1,4 +1,4 @@
-import type { Load } from '../../../src/verdicts/xks-check/latency.js';
+import type { Load } from '../../../src/verdicts/xks-check/load.js';
 import { examine, type ProxyReport } from '../../../src/verdicts/xks-check/examination.js';
 import type { ProxyPlan } from '../../../src/verdicts/xks-check/plan.js';
 import { AllowedAddresses } from '../../../src/protocol/xks/allowed-addresses.js';

@@ -11,6 +11,10 @@ const NOTHING = Buffer.alloc(0);
 export const toBytes = (value: unknown): Buffer =>
   Buffer.from(typeof value === 'string' ? value : '', 'base64');
 
+/** `keptData` is set by a proxy that keeps additional data on a connection. */
+const findBoundData = (body: Members): Buffer =>
+  toBytes(body['keptData'] ?? body['additionalAuthenticatedData']);
+
 const hash = (...parts: Buffer[]): Buffer =>
   createHash('sha256').update(Buffer.concat(parts)).digest();
 
@@ -28,9 +32,24 @@ export class ProxyCipher {
     this.#memory = { counter: 0, issued: new Set(), salt: randomBytes(32) };
   }
 
-  async encrypt(secret: Buffer, body: Members, metadata: Buffer | undefined): Promise<Members> {
+  /** Each version of the key encrypts seven times, with IVs that count from zero. */
+  encryptRotating(secret: Buffer, body: Members): Promise<Members> {
+    const count = (this.#memory.counter += 1);
+    const version = Math.floor(count / 7);
+    const named = this.#is('names the next version of its key') ? version + 1 : version;
+    const key = hash(secret, Buffer.from(`v${version}`));
+    return this.encrypt(key, body, Buffer.from(`v${named}`), Buffer.alloc(12, count % 7));
+  }
+
+  async encrypt(
+    secret: Buffer,
+    body: Members,
+    metadata: Buffer | undefined,
+    givenIv?: Buffer,
+  ): Promise<Members> {
     const is = this.#is;
     let plaintext = toBytes(body['plaintext']);
+    if (is('encrypts other data')) plaintext = randomBytes(plaintext.length);
     if (is('treats data as text')) plaintext = Buffer.from(plaintext.toString(), 'latin1');
     if (is('shares a buffer between requests')) {
       this.#shared = plaintext;
@@ -38,9 +57,11 @@ export class ProxyCipher {
       plaintext = this.#shared;
     }
     const aad = toBytes(body['additionalAuthenticatedData']);
-    const iv = this.#chooseIv(plaintext);
-    const [ciphertext, tag] = this.#seal(secret, iv, this.#bind(aad, metadata), plaintext);
+    const iv = givenIv ?? this.#chooseIv(plaintext);
+    const bound = this.#bind(findBoundData(body), metadata);
+    const [ciphertext, tag] = this.#seal(secret, iv, bound, plaintext);
     this.#memory.issued.add(iv.toString('hex'));
+    if (is('damages the ciphertext')) ciphertext.reverse();
     const sent = is('appends the tag') ? Buffer.concat([ciphertext, tag]) : ciphertext;
     const covered = is('leaves the metadata out of the integrity value') ? undefined : metadata;
     const integrity = hash(aad, covered ?? NOTHING, iv, sent, tag);
@@ -59,13 +80,14 @@ export class ProxyCipher {
     const is = this.#is;
     const given = body['ciphertextMetadata'];
     const metadata = given === undefined ? undefined : toBytes(given);
-    const aad = this.#bind(toBytes(body['additionalAuthenticatedData']), metadata);
+    const aad = this.#bind(findBoundData(body), metadata);
     const [iv, tag] = [toBytes(body['initializationVector']), toBytes(body['authenticationTag'])];
     const isShort = tag.length !== 16 && !(is('accepts a short tag') && tag.length === 12);
     if (isShort || ![12, 16].includes(iv.length)) throw new Refusal('ValidationException');
     const ciphertext = toBytes(body['ciphertext']);
-    const [plaintext] = this.#seal(secret, iv, aad, ciphertext);
-    const [, expected] = this.#seal(secret, iv, aad, plaintext);
+    const key = is('rotates its key') ? hash(secret, metadata ?? NOTHING) : secret;
+    const [plaintext] = this.#seal(key, iv, aad, ciphertext);
+    const [, expected] = this.#seal(key, iv, aad, plaintext);
     const compared = is('compares half of the tag') ? 8 : tag.length;
     const isIntact = expected.subarray(0, compared).equals(tag.subarray(0, compared));
     const isTrusted = is('does not verify large data') && ciphertext.length > 2_048;
@@ -74,6 +96,7 @@ export class ProxyCipher {
     const isForgotten = is('decrypts only once') && !this.#memory.issued.delete(iv.toString('hex'));
     if ((!isIntact && !isTrusted && !is('ignores the tag')) || isForgotten)
       throw new Refusal(is('calls a bad tag internal') ? 'InternalException' : INVALID);
+    if (is('damages the plaintext')) plaintext.reverse();
     if (is('strips a line feed') && plaintext.subarray(-2).toString() === '\r\n')
       return { plaintext: plaintext.subarray(0, -2).toString('base64') };
     const end = is('strips trailing zeros') ? plaintext.findLastIndex(Boolean) + 1 : undefined;
@@ -84,6 +107,7 @@ export class ProxyCipher {
     const is = this.#is;
     if (is('has a fixed IV')) return Buffer.alloc(12, 7);
     if (is('derives the IV from the data')) return hash(plaintext).subarray(0, 12);
+    if (is('counts its IVs in one byte')) return Buffer.alloc(12, (this.#memory.counter += 1));
     if (is('counts its IVs in memory'))
       return Buffer.from(String((this.#memory.counter += 1)).padStart(12));
     return randomBytes(is('has IVs of 16 bytes') ? 16 : is('has IVs of 8 bytes') ? 8 : 12);

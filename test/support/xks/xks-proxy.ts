@@ -70,7 +70,12 @@ export class XksProxy implements AsyncDisposable {
   readonly switches = new Set<string>();
   /** the switches that were on when the proxy looked */
   readonly consulted = new Set<string>();
-  readonly #is = (name: string): boolean => this.switches.has(name) && !!this.consulted.add(name);
+  /** switches that turn off when the proxy has looked */
+  readonly once = new Set<string>();
+  readonly #is = (name: string): boolean =>
+    (this.switches.has(name) || this.once.delete(name)) && !!this.consulted.add(name);
+  /** the last additional data on each connection */
+  readonly #keptData = new WeakMap<object, unknown>();
   readonly #cipher = new ProxyCipher(this.#is);
   readonly #server: Server;
   readonly #ca: string;
@@ -157,8 +162,8 @@ export class XksProxy implements AsyncDisposable {
     this.#server.closeAllConnections();
   }
 
-  restart(): void {
-    this.dropConnections();
+  restart({ keepsConnections = false } = {}): void {
+    if (!keepsConnections) this.dropConnections();
     this.#cipher.restart();
   }
 
@@ -214,7 +219,12 @@ export class XksProxy implements AsyncDisposable {
     if (is('throttles now and then') && this.seen.length % 40 === 0)
       throw new Refusal('ThrottlingException');
     if (is('is late once') && this.seen.length === 20) await setTimeout(300);
+    if (is('keeps additional data on a connection')) {
+      body['keptData'] = body['additionalAuthenticatedData'] ?? this.#keptData.get(request.socket);
+      this.#keptData.set(request.socket, body['keptData']);
+    }
     checkCaller(is, route, body);
+    if (is(`fails to ${route}`)) throw new Refusal('InternalException');
     const answer = route === 'health' ? this.#health() : await this.#useKey(id, route, body);
     return { status: 200, body: answer };
   }
@@ -236,7 +246,10 @@ export class XksProxy implements AsyncDisposable {
       throw new Refusal('InvalidKeyUsageException');
     checkData(is, route, body);
     const secret = is('has one key for all ids') ? Buffer.alloc(32, 1) : key.secret;
+    if (route === 'decrypt' && is('loses sight of the key'))
+      throw new Refusal('KeyNotFoundException');
     if (route === 'decrypt') return this.#cipher.decrypt(secret, body);
+    if (is('rotates its key')) return await this.#cipher.encryptRotating(secret, body);
     const metadata = is('has 21 bytes of metadata') ? Buffer.alloc(21) : this.metadata;
     return await this.#cipher.encrypt(secret, body, is('has no metadata') ? undefined : metadata);
   }

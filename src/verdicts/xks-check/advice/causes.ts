@@ -67,6 +67,33 @@ export const CAUSES = {
       "Find the cause in the proxy's log, such as too few sessions with the key manager. To " +
       'shed load, answer 429 ThrottlingException.',
   },
+  occasionalError: {
+    title: 'The proxy fails a valid request now and then',
+    why: "The request succeeded when the check repeated it, but KMS's caller gets the error.",
+    fix: FIXES.otherError,
+  },
+  sharedState: {
+    title: 'Some answers of the proxy are wrong, although others to such requests are right',
+    why: 'Calls to KMS fail at random, and data is lost if its ciphertext is wrong.',
+    fix:
+      'The likely cause is state that requests share. Give each request its own buffers, cipher ' +
+      "object and session with the key manager. If the key rotates, read the key's version " +
+      'once for each request, and keep the old versions.',
+  },
+  rareRepeatedIv: {
+    title: 'Encrypt repeats an IV under load',
+    why: REPEATED_IV,
+    fix:
+      'The likely cause is state that requests share, such as a buffer or a counter that wraps ' +
+      'around. Generate 12 random bytes as the IV for each Encrypt.',
+  },
+  lostKey: {
+    title: 'The proxy can no longer decrypt a ciphertext from the start of the check',
+    why: 'KMS cannot decrypt without the proxy, so older data would become unreadable.',
+    fix:
+      'If the key was rotated, keep its old versions. Record the version in ciphertextMetadata, ' +
+      'and decrypt with that version.',
+  },
   namelessError: {
     title: 'The proxy answers with an error that has no errorName',
     why:
@@ -195,8 +222,8 @@ export const CLAUSE_ADVICE: Readonly<Record<string, Advice>> = {
     title: 'Encrypt uses the same IV more than once',
     why: REPEATED_IV,
     fix:
-      'Generate 12 random bytes as the IV for each Encrypt. Do not use a constant, or derive ' +
-      'the IV from the data.',
+      'Generate 12 random bytes as the IV for each Encrypt. Do not use a constant or a counter ' +
+      'that wraps around, or derive the IV from the data.',
   },
   'earlier-ivs': {
     title: 'Encrypt repeats IVs of the run saved with --save',

@@ -18,8 +18,8 @@ export const VALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
     subject: 'a request without an optional field',
     why: 'KMS may leave out optional fields, and those calls would fail.',
     fix:
-      'Treat missing additionalAuthenticatedData as empty, in Encrypt and Decrypt. Do not ' +
-      'require ciphertextDataIntegrityValueAlgorithm.',
+      'Treat missing additionalAuthenticatedData as empty, in Encrypt and Decrypt, and never ' +
+      'keep that of an earlier request. Do not require ciphertextDataIntegrityValueAlgorithm.',
   },
   'small-data': {
     subject: 'data of some lengths',

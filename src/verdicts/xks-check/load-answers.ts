@@ -1,0 +1,163 @@
+// Applies the clauses about correctness to each answer of the load. One wrong answer fails them.
+import { equalConstantTime, formatBase64 } from '../../core/bytes.js';
+import { writeXksBody } from '../../protocol/xks/body.js';
+import { XksFailure, type XksFault } from '../../protocol/xks/failure.js';
+import { requireIntegrity, requireSameLength } from '../../protocol/xks/kms-requests.js';
+import { writeXksPath } from '../../protocol/xks/operations.js';
+import type { Exchange as ClientExchange } from '../../protocol/xks/proxy-client.js';
+import { count } from '../analysis/record-text.js';
+import { CAUSES } from './advice/causes.js';
+import type { Exchange } from './exchange.js';
+import { findSample, toSample } from './kms-calls.js';
+import { Violation, type Advice } from './outcomes.js';
+import type { ProxyPlan } from './plan.js';
+import type { Probe, Sample } from './probe.js';
+import { fingerprint } from './saved-run.js';
+
+type LoadClause = 'encrypt' | 'decrypt' | 'integrity-value' | 'unique-iv' | 'earlier-ivs';
+
+/** The clauses that the load can still fail after they have passed. */
+export const LOAD_CLAUSES: ReadonlySet<string> = new Set<LoadClause>([
+  'encrypt',
+  'decrypt',
+  'integrity-value',
+  'unique-iv',
+  'earlier-ivs',
+]);
+
+/** A proxy may answer a damaged ciphertext with these, but they can also be transient. */
+const DOUBTFUL: ReadonlySet<XksFault> = new Set([
+  'ValidationException',
+  'KeyNotFoundException',
+  'InvalidStateException',
+]);
+const DOUBTED_MAX = 100;
+
+interface Mistake {
+  readonly reason: string;
+  readonly expected: string;
+  readonly advice?: Advice;
+}
+
+/** The client does not tell a request's headers. */
+export function toExchange({ access, keyId }: ProxyPlan, ended: ClientExchange): Exchange {
+  const { operation, response, ms } = ended;
+  const target = writeXksPath({ uriPath: access.uriPath, operation, keyId });
+  const body = Buffer.from(writeXksBody(ended.request));
+  const request = { method: 'POST', target, headers: {}, body };
+  return { operation, request, changes: [], response: response && { ...response, ms } };
+}
+
+/** Keeps the IVs, the ciphertexts that await decryption, and each clause's first wrong answer. */
+export class LoadAnswers {
+  /** the ciphertexts that no Decrypt has been sent for */
+  readonly #waiting: Sample[] = [];
+  /** the ciphertexts that got a `DOUBTFUL` error */
+  readonly #doubted = new Set<Sample>();
+  readonly #probe: Probe;
+  readonly #ivs: Set<string>;
+  readonly #earlierIvs: ReadonlySet<string>;
+  readonly #mistakes = new Map<string, Mistake & { exchange: Exchange; times: number }>();
+  /** the latest ciphertext that was decrypted correctly */
+  #verified: Sample;
+  #isRepeating = false;
+
+  constructor(probe: Probe) {
+    this.#probe = probe;
+    this.#ivs = new Set(probe.samples.flatMap(fingerprint));
+    this.#earlierIvs = new Set(probe.plan.earlier?.ivs);
+    this.#verified = findSample(probe);
+  }
+
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+
+  /** If Encrypt lags behind, a ciphertext is decrypted again, so that the rate stays steady. */
+  takeSample(): Sample {
+    return this.#waiting.shift() ?? this.#verified;
+  }
+
+  /** Lets the doubted ciphertexts wait for a second Decrypt, which must not refuse them. */
+  repeatDoubted(): void {
+    this.#waiting.push(...this.#doubted);
+    this.#isRepeating = true;
+  }
+
+  /** @returns why the answer is unreadable, if it claims success */
+  judgeEncrypt(ended: ClientExchange<'Encrypt'>): string | undefined {
+    const { request, response, answer, failure } = ended;
+    if (failure && response?.status === 200) {
+      this.#note('encrypt', ended, { reason: failure.message, expected: 'a valid answer' });
+      return failure.message;
+    }
+    const length = `a ciphertext of ${request.plaintext.length} bytes`;
+    if (answer && this.#meets('encrypt', ended, length, () => requireSameLength(request, answer))) {
+      const integrity = 'the correct ciphertextDataIntegrityValue';
+      this.#meets('integrity-value', ended, integrity, () => requireIntegrity(request, answer));
+      const sample = toSample(request, answer);
+      this.#waiting.push(sample);
+      for (const iv of fingerprint(sample)) this.#judgeIv(ended, iv);
+    }
+    return undefined;
+  }
+
+  /** @returns why the answer is wrong, unless it is right or is an error that may be transient */
+  judgeDecrypt(ended: ClientExchange<'Decrypt'>, sample: Sample): string | undefined {
+    const { response, answer, failure } = ended;
+    if (answer && equalConstantTime(answer.plaintext, sample.plaintext)) {
+      this.#verified = sample;
+      return undefined;
+    }
+    if (failure && DOUBTFUL.has(failure.fault)) {
+      if (this.#doubted.size < DOUBTED_MAX) this.#doubted.add(sample);
+      if (!this.#isRepeating) return undefined;
+    } else if (failure?.fault !== 'InvalidCiphertextException' && response?.status !== 200)
+      return undefined;
+    const reason = failure?.message ?? 'Decrypt returns a different plaintext';
+    const expected = `{"plaintext":"${formatBase64(sample.plaintext)}"}, as given to Encrypt`;
+    this.#note('decrypt', ended, { reason, expected });
+    return reason;
+  }
+
+  /** @returns the violations by the id of their clause */
+  listViolations(): Map<string, Violation> {
+    const violations = new Map<string, Violation>();
+    for (const [id, mistake] of this.#mistakes) {
+      const { reason, times, exchange, expected, advice = CAUSES.sharedState } = mistake;
+      const verb = times === 1 ? 'was wrong,' : 'were wrong, the first';
+      const message = `${count(times, 'answer')} under load ${verb} because ${reason}`;
+      violations.set(id, new Violation(message, { exchange, expected, advice }));
+    }
+    return violations;
+  }
+
+  #judgeIv(ended: ClientExchange, iv: string): void {
+    const repeat = { expected: 'a new initializationVector', advice: CAUSES.rareRepeatedIv };
+    if (this.#ivs.has(iv))
+      this.#note('unique-iv', ended, { ...repeat, reason: 'its IV was used before' });
+    if (this.#earlierIvs.has(iv))
+      this.#note('earlier-ivs', ended, { ...repeat, reason: 'its IV is in the file of --verify' });
+    this.#ivs.add(iv);
+  }
+
+  #meets(id: LoadClause, ended: ClientExchange, expected: string, demand: () => void): boolean {
+    try {
+      demand();
+      return true;
+    } catch (error) {
+      if (!(error instanceof XksFailure)) throw error;
+      this.#note(id, ended, { reason: error.message, expected });
+      return false;
+    }
+  }
+
+  #note(id: LoadClause, ended: ClientExchange, mistake: Mistake): void {
+    const first = this.#mistakes.get(id);
+    if (first) first.times += 1;
+    else {
+      const exchange = toExchange(this.#probe.plan, ended);
+      this.#mistakes.set(id, { ...mistake, exchange, times: 1 });
+    }
+  }
+}

@@ -1,0 +1,133 @@
+// The steady load, whose answers are timed and judged.
+import { setImmediate } from 'node:timers/promises';
+import { monotonic } from '../../core/clock.js';
+import { deadlineIn, pause } from '../../core/deadline.js';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
+import { LIMITS } from '../../core/limits.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
+import type { XksOperation } from '../../protocol/xks/operations.js';
+import { ProxyClient, type Exchange as ClientExchange } from '../../protocol/xks/proxy-client.js';
+import type { XksRequests } from '../../protocol/xks/requests.js';
+import { CAUSES } from './advice/causes.js';
+import type { Exchange } from './exchange.js';
+import { createData, toDecrypt, toEncrypt } from './kms-calls.js';
+import { LoadAnswers, toExchange } from './load-answers.js';
+import type { Advice, Violation } from './outcomes.js';
+import type { Probe, Sample } from './probe.js';
+
+export interface Load {
+  /** requests per second */
+  readonly rate: number;
+  readonly seconds: number;
+}
+
+export interface Problem {
+  readonly reason: string;
+  readonly advice: Advice;
+  readonly exchange: Exchange | undefined;
+}
+
+/** What became of the timed requests. */
+export interface Tally {
+  /** in milliseconds, for each request that was not throttled */
+  readonly times: number[];
+  throttled: number;
+  late: number;
+  /** requests that got an error, or an answer that is unreadable or has the wrong plaintext */
+  errors: number;
+  firstError?: Problem;
+}
+
+interface LoadResult {
+  readonly tally: Tally;
+  /** by the id of the clause */
+  readonly violations: ReadonlyMap<string, Violation>;
+}
+
+interface Outcome {
+  readonly ended: ClientExchange;
+  /** why the answer is wrong, if it is one to Decrypt or is unreadable */
+  readonly mistake: string | undefined;
+}
+
+/** A sender that has fallen behind reads the answers after this many requests. */
+const BURST_MAX = 16;
+
+/** Starts the turns at a steady rate, whether or not earlier ones have ended, and waits for all. */
+async function pace(
+  { rate, turns }: { readonly rate: number; readonly turns: number },
+  take: (turn: number, dueMs: number) => Promise<unknown>,
+): Promise<void> {
+  const beganMs = monotonic();
+  const pending = new Set<Promise<unknown>>();
+  for (let turn = 0; turn < turns; turn += 1) {
+    const dueMs = beganMs + (turn * 1_000) / rate;
+    if (dueMs > monotonic()) await pause(dueMs - monotonic());
+    else if (turn % BURST_MAX === 0) await setImmediate();
+    const taken: Promise<unknown> = take(turn, dueMs).then(() => pending.delete(taken));
+    pending.add(taken);
+  }
+  await Promise.all(pending);
+}
+
+function record(probe: Probe, tally: Tally, { ended, mistake }: Outcome, ms: number): void {
+  const { failure } = ended;
+  if (failure?.fault === 'ThrottlingException') {
+    tally.throttled += 1;
+    return;
+  }
+  tally.times.push(ms);
+  const reason = failure?.isLate ? undefined : (mistake ?? failure?.message);
+  if (reason !== undefined) {
+    const advice = mistake === undefined ? CAUSES.errorsUnderLoad : CAUSES.sharedState;
+    tally.errors += 1;
+    tally.firstError ??= { reason, advice, exchange: toExchange(probe.plan, ended) };
+  } else if (failure?.isLate || ms > XKS_BOUNDS.answer_ms) tally.late += 1;
+}
+
+/**
+ * Sends new data keys to encrypt, and their ciphertexts to decrypt, in turn. Each request is timed
+ * from when it was due, so that queueing on our side is included.
+ */
+export async function applyLoad(probe: Probe, { rate, seconds }: Load): Promise<LoadResult> {
+  const tally: Tally = { times: [], throttled: 0, late: 0, errors: 0 };
+  // the load would only repeat what another clause has found
+  if (!probe.passed.has('overlapping-requests') || probe.isGone)
+    return { tally, violations: new Map() };
+  const { access, settings, keyId } = probe.plan;
+  const patienceMs = LIMITS.xks_check_patience_ms;
+  const exchanges = new WeakMap<object, ClientExchange>();
+  using client = new ProxyClient(access, { ...settings, answerMs: patienceMs }, (ended) =>
+    exchanges.set(ended.request, ended),
+  );
+  const send = async <O extends XksOperation>(operation: O, request: XksRequests[O]) => {
+    const demands = { deadline: deadlineIn(patienceMs) };
+    await client.ask(operation, keyId, request, demands).catch((error: unknown) => {
+      if (!(error instanceof XksFailure)) throw error;
+    });
+    return exchanges.get(request) as ClientExchange<O>;
+  };
+  const answers = new LoadAnswers(probe);
+  const kmsOperation = probe.passed.has('kms-operations') ? 'GenerateDataKey' : 'Encrypt';
+  const encrypt = async (): Promise<Outcome> => {
+    const ended = await send('Encrypt', toEncrypt(probe, createData(), { kmsOperation }));
+    return { ended, mistake: answers.judgeEncrypt(ended) };
+  };
+  const decrypt = async (sample: Sample): Promise<Outcome> => {
+    const ended = await send('Decrypt', toDecrypt(probe, sample));
+    return { ended, mistake: answers.judgeDecrypt(ended, sample) };
+  };
+
+  // KMS keeps its connections open
+  await encrypt();
+  await pace({ rate, turns: Math.max(1, Math.round(rate * seconds)) }, async (turn, dueMs) => {
+    const outcome = await (turn % 2 === 0 ? encrypt() : decrypt(answers.takeSample()));
+    record(probe, tally, outcome, monotonic() - dueMs);
+  });
+  // these are not timed
+  const decryptNext = (): Promise<Outcome> => decrypt(answers.takeSample());
+  await pace({ rate, turns: answers.waiting }, decryptNext);
+  answers.repeatDoubted();
+  await pace({ rate, turns: answers.waiting }, decryptNext);
+  return { tally, violations: answers.listViolations() };
+}
