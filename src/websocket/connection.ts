@@ -294,8 +294,10 @@ export class Connection {
         { ...request, params: given as typeof params },
         Object.assign(call, { deadline: deadlineIn(leftMs) }),
       );
+    const answer = (): Promise<Result> =>
+      (faults.lists?.answer(arrived, { params, perform }) as Promise<Result> | undefined) ??
+      perform(params);
     try {
-      const answer = () => faults.answer(arrived, { params, perform }) as Promise<Result>;
       return await faults.perform(arrived, answer);
     } catch (error) {
       const failed = { action, params, encoding: this.#encoding, caller: this.#caller, call };

@@ -14,7 +14,8 @@ export async function performWithFaults(
   const { service, action } = codec.readAction(exchange) ?? {};
   const { requestId, request } = exchange;
   const call = { name: `${service}:${action}`, requestId, socket: request.socket };
-  const intercept: Intercept = (listRequest) => faults.answer(call, listRequest);
+  const { lists } = faults;
+  const intercept: Intercept | undefined = lists && ((asked) => lists.answer(call, asked));
   let answer: AwsAnswer | undefined;
   try {
     return await faults.perform(

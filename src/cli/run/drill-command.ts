@@ -26,7 +26,7 @@ export function define(program: Command): void {
   const call = new Option(
     '--call <name>',
     'inject failures only into this call, such as C_Decrypt or kms:Decrypt; repeatable',
-  ).argParser((name, earlier: string[] = []) => [...earlier, name]);
+  ).argParser((name, earlier?: string[]) => [...(earlier ?? []), name]);
   const command = addRunningCommand(program, 'drill', description)
     .option(
       '--only <failures>',

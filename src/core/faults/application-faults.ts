@@ -89,6 +89,12 @@ export interface ListRequest {
   readonly perform: (params: unknown) => Promise<object>;
 }
 
+/** What a drill does to the pages of lists. */
+export interface ListConditions {
+  /** Call this inside `ApplicationFaults.perform`, for every request of KMS and CloudHSM. */
+  answer(call: ApplicationCall, request: ListRequest): Promise<object>;
+}
+
 export interface ApplicationFaults {
   /** whether any call may get a fault. Endpoints skip `perform` unless it may */
   readonly isArmed: boolean;
@@ -103,13 +109,12 @@ export interface ApplicationFaults {
   /** present during a drill */
   readonly drill: CountingDrill<ApplicationCall> | undefined;
   readonly keys: KeyConditions | undefined;
+  readonly lists: ListConditions | undefined;
   /**
    * Runs a call, with the fault that is due.
    * @throws InjectedError, DroppedResponse, or the error of `work`
    */
   perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T>;
-  /** Answers a request inside `perform`. A drill may make the pages of a list short. */
-  answer(call: ApplicationCall, request: ListRequest): Promise<object>;
   /**
    * Runs a call that S3 makes to KMS. Only a drill can fail it.
    * @throws KeyspanError

@@ -9,7 +9,7 @@ import {
   type ApplicationFaults,
   type ApplicationRule,
   type KeyConditions,
-  type ListRequest,
+  type ListConditions,
 } from '../../core/faults/application-faults.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -36,10 +36,9 @@ export interface DrillStep {
 }
 
 /** One run of a drill (src/verdicts/recorder/drills/drill-run.ts). */
-export interface Drill extends CountingDrill<ApplicationCall> {
+export interface Drill extends CountingDrill<ApplicationCall>, ListConditions {
   readonly keys: KeyConditions;
   begin(call: ApplicationCall): DrillStep;
-  answer(call: ApplicationCall, request: ListRequest): Promise<object>;
   /** the newest of those in progress */
   findS3Request(): ApplicationCall | undefined;
 }
@@ -83,6 +82,10 @@ export class CallFaults implements ApplicationFaults {
     return this.drill?.keys;
   }
 
+  get lists(): ListConditions | undefined {
+    return this.drill;
+  }
+
   async add(rule: ApplicationRule): Promise<number> {
     // it loads the tables of all services
     const { checkRule } = await import('./check-rule.js');
@@ -121,10 +124,6 @@ export class CallFaults implements ApplicationFaults {
     const injection = step?.injection ?? this.#take(call);
     const run = injection ? () => this.#inject(call, injection, work) : work;
     return step ? step.observe(run) : run();
-  }
-
-  answer(call: ApplicationCall, request: ListRequest): Promise<object> {
-    return this.drill?.answer(call, request) ?? request.perform(request.params);
   }
 
   async performForS3<T>(action: string, work: () => Promise<T>): Promise<T> {

@@ -12,6 +12,7 @@ import { hasNotRecovered } from './verdict.js';
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
 const PASSES_HIDDEN = 'keyspan drill --all also lists the rows that passed.';
+const TRY_SHORT_PAGES = 'keyspan drill --only short-pages tests that.';
 const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
 
 function formatSummary({ rows }: DrillReport): string {
@@ -59,7 +60,7 @@ function listUntested(report: DrillReport): string[] {
   }
   if (untestedLists) {
     const lists = untestedLists.map((call) => nameCall(call)).join(', ');
-    lines.push(`keyspan drill --only short-pages tests whether every page of ${lists} is read.`);
+    lines.push(`Not tested: whether every page of ${lists} is read. ${TRY_SHORT_PAGES}`);
   }
   const ignored = describeIgnored(selection);
   if (ignored) lines.push(ignored);

@@ -118,7 +118,8 @@ test('a lookup is answered whole, and a program that only looks up has no row', 
     const Filters = { clusterIds: ['cluster-aaaaaaaaaaa'] };
     assert.equal((await hsm.describeClusters({ Filters })).NextToken, undefined);
     const account = (await kms.describeKey({ KeyId })).KeyMetadata.AWSAccountId;
-    const grant = { GranteePrincipal: 'arn:aws:iam::' + account + ':root', Operations: ['Decrypt'] };
+    const GranteePrincipal = 'arn:aws:iam::' + account + ':root';
+    const grant = { GranteePrincipal, Operations: ['Decrypt'] };
     const { GrantId } = await kms.createGrant({ KeyId, ...grant });
     assert.equal((await kms.listGrants({ KeyId, GrantId })).Grants.length, 1);`;
   expect((await drill(ONLY, lookUp)).report.stopped).toContain('None of the failures applies');
