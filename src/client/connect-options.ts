@@ -4,6 +4,7 @@ import type { LookupOptions } from './address-lookup.js';
 import type { ClientIdentity } from './connection.js';
 import { findClientFolder, objectToTunnelUrl, readClientFolder } from './remote/client-folder.js';
 import {
+  completePaths,
   findFolderAccess,
   readVariableAccess,
   type ClusterAccess,
@@ -113,7 +114,7 @@ async function findAccess(
   const folder = clientDir === undefined ? findClientFolder() : readClientFolder(clientDir);
   if (folder) {
     const access = await findFolderAccess(folder, clusterId);
-    return { ...access, endpoints: urls ?? access.endpoints };
+    return urls ? { ...access, endpoints: completePaths(urls, access.endpoints[0]) } : access;
   }
   if (clusterId === undefined) return readVariableAccess(urls);
   throw usageError('clusterId needs endpoints or a client folder; or use keyspan env --cluster');

@@ -69,6 +69,12 @@ test('a URL or a list of URLs replaces the endpoints of the environment', async 
   expect(await connect(...calls)).toEqual({ outcomes: calls.map(() => other), warnings: [] });
 });
 
+test('a URL without a path gets the region of the environment', async () => {
+  const { origin } = new URL(other);
+  const { outcomes } = await connect(`connect('${origin}')`, `connect('${origin}/')`);
+  expect(outcomes).toEqual([other, other]);
+});
+
 test('a URL needs no KEYSPAN_ENDPOINTS', async () => {
   delete env['KEYSPAN_ENDPOINTS'];
   expect((await connect(`connect('${other}')`)).outcomes).toEqual([other]);

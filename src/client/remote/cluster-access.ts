@@ -79,9 +79,20 @@ async function lookUpCluster(
   );
 }
 
-/** @throws KeyspanError KeyspanUsage if a variable is missing, KeyspanConfig if its file is */
-export const readVariableAccess = (endpoints = readVariableEndpoints()): ClusterAccess => ({
-  endpoints,
+/** A URL without a path gets that of the usual endpoints, which names their region. */
+export function completePaths(urls: readonly string[], usual: string | undefined): string[] {
+  const path = /\/v1\/[a-z0-9-]+/.exec(usual ?? '')?.[0];
+  return urls.map((url) => (path ? url.replace(/^(wss:\/\/[^/?#]+)\/?$/i, `$1${path}`) : url));
+}
+
+/**
+ * @param urls replace the endpoints of the environment
+ * @throws KeyspanError KeyspanUsage if a variable is missing, KeyspanConfig if its file is
+ */
+export const readVariableAccess = (urls?: readonly string[]): ClusterAccess => ({
+  endpoints: urls
+    ? completePaths(urls, readVariable('KEYSPAN_ENDPOINTS'))
+    : readVariableEndpoints(),
   ca: readPemFile(requireVariable('KEYSPAN_CA')),
   certificate: readPemFile(requireVariable('KEYSPAN_CERTIFICATE')),
   privateKey: readPemFile(requireVariable('KEYSPAN_PRIVATE_KEY'), readPrivateKeyPem),
