@@ -11,13 +11,13 @@ const RETENTION_DAYS_MAX = 379;
 /** Waits for the backup that an HSM with `isForBackup` has caused. */
 function awaitBackup(plan: Plan): Word {
   const ofCluster = sh`clusterIds=${plan.clusterId}`;
-  const isNew = { quoted: `"Backups[].[BackupId != '$BEFORE' && BackupState == 'READY']"` };
+  const isNew = { quoted: `"[Backups][].[BackupId != '$BEFORE' && BackupState == 'READY']"` };
   plan.add(
     'Wait for the backup that the last new HSM has caused.',
     [plan.describeBackups(ofCluster, isNew)],
     { until: 'True' },
   );
-  const findNewest = plan.describeBackups(`${ofCluster},states=READY`, 'Backups[].[BackupId]');
+  const findNewest = plan.describeBackups(`${ofCluster},states=READY`, '[Backups][].BackupId');
   plan.add('Note its id.', [`BACKUP=$(${findNewest})`]);
   return variable('BACKUP');
 }
@@ -74,7 +74,7 @@ export function rescueBackup(plan: Plan): string {
     `Run restore-backup now. ${BackupId} has the cluster's keys, and AWS destroys it ${deadline}.`,
     [
       plan.aws(sh`cloudhsmv2 restore-backup --backup-id ${BackupId}`),
-      plan.describeBackups(sh`backupIds=${BackupId}`, 'Backups[].[BackupState]'),
+      plan.describeBackups(sh`backupIds=${BackupId}`, '[Backups][].BackupState'),
     ],
     { until: 'READY' },
   );
@@ -114,7 +114,7 @@ function copyBackup(
         sh`cloudhsmv2 copy-backup-to-region --backup-id ${id} --destination-region ${to}`,
         from,
       ),
-      plan.describeBackups(sh`sourceBackupIds=${id}`, 'Backups[].[BackupState]', to),
+      plan.describeBackups(sh`sourceBackupIds=${id}`, '[Backups][].BackupState', to),
     ],
     { until: 'READY' },
   );
@@ -169,7 +169,7 @@ export function fetchBackup(plan: Plan, backup: Backup): Word {
   if (!isElsewhere(backup, plan.given)) return id;
   const from = findRegion(backup) ?? variable('OTHER_REGION');
   copyBackup(plan, `Copy ${id} to this region.`, { id, from, to: plan.region });
-  const findCopy = plan.describeBackups(sh`sourceBackupIds=${id}`, 'Backups[].[BackupId]');
+  const findCopy = plan.describeBackups(sh`sourceBackupIds=${id}`, '[Backups][].BackupId');
   plan.add("Note the copy's id.", [`BACKUP=$(${findCopy})`]);
   return variable('BACKUP');
 }

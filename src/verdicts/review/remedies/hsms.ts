@@ -36,7 +36,7 @@ interface NewHsm {
 /** Creates an HSM, whose id the shell variable HSM then has, and waits for it. */
 export function createHsm(plan: Plan, text: string, hsm: NewHsm): void {
   const { zone, cluster = plan.clusterId, isForBackup = false } = hsm;
-  const findNewest = plan.describeBackups(sh`clusterIds=${cluster}`, 'Backups[].[BackupId]');
+  const findNewest = plan.describeBackups(sh`clusterIds=${cluster}`, '[Backups][].BackupId');
   const create = sh`cloudhsmv2 create-hsm --cluster-id ${cluster} --availability-zone ${zone}`;
   const state = { quoted: `"Clusters[0].Hsms[?HsmId=='$HSM'].State"` };
   const caution = plan.begin('caution about HSMs')

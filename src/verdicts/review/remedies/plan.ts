@@ -217,10 +217,14 @@ export class Plan {
     return this.query(sh`cloudhsmv2 describe-clusters --filters clusterIds=${id}`, path);
   }
 
-  /** Prints the first line of a query for backups, newest first. A page may be empty. */
+  /**
+   * Queries the newest backup, however many pages that takes.
+   * @param path begins with `[Backups][]`. The CLI also applies it to empty pages and to its own
+   * NextToken, for which a simpler path would print None
+   */
   describeBackups(filters: string, path: Word, region = this.region): string {
-    const words = `cloudhsmv2 describe-backups --filters ${filters} --no-sort-ascending`;
-    return `${this.query(words, path, region)} | sed -n 1p`;
+    const options = `--filters ${filters} --no-sort-ascending --max-items 1`;
+    return this.query(`cloudhsmv2 describe-backups ${options}`, path, region);
   }
 
   /** Completes a command of `cloudhsm-cli`. */
