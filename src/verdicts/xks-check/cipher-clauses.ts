@@ -14,11 +14,10 @@ import {
 } from './kms-calls.js';
 import { checkEach, requireThat, Untested } from './outcomes.js';
 import type { Probe, Sample } from './probe.js';
-import { fingerprint } from './saved-run.js';
+import { readKeyStream } from './saved-run.js';
 
 const needs = ['decrypt'];
-/** enough for a counter of one byte to wrap around */
-const FURTHER_IVS = 257;
+const FURTHER_IVS = 32;
 /** Random data of this length has about 251 of the 256 byte values, and never only 200. */
 const ZEROS = { bytes: 1_024, values_min: 200 };
 const PIECE_BYTES = 8;
@@ -35,6 +34,13 @@ type Part =
 type Change = Partial<Record<Part, Uint8Array | undefined>>;
 
 const toHex = (bytes: Uint8Array): string => asBuffer(bytes).toString('hex');
+
+/** Whether two ciphertexts have the same IV, and nothing shows that their keys differ. */
+function sharesIv(one: Sample, other: Sample): boolean {
+  if (!asBuffer(one.initializationVector).equals(other.initializationVector)) return false;
+  const stream = readKeyStream(other);
+  return readKeyStream(one).every((byte, at) => at >= stream.length || byte === stream[at]);
+}
 
 /** A proxy that compares only a prefix or a suffix must not pass. */
 const flipEach = (bytes: Uint8Array): Uint8Array[] =>
@@ -138,13 +144,14 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
       // the same data each time, from which an IV must not be derived either
       const data = createData();
       for (let i = 0; i < FURTHER_IVS; i++) await encrypt(proxy, toEncrypt(proxy, data));
-      const samples = proxy.samples.filter((sample) => fingerprint(sample).length > 0);
-      const all = samples.flatMap(fingerprint);
-      const distinct = new Set(all).size;
-      const repeated = samples[all.findLastIndex((iv, at) => all.indexOf(iv) < at)];
+      const { samples } = proxy;
+      const repeats = samples.filter((sample, at) =>
+        samples.slice(0, at).some((earlier) => sharesIv(earlier, sample)),
+      );
+      const repeated = repeats.at(-1);
       requireThat(
-        distinct === all.length,
-        `${all.length} requests got only ${distinct} different IVs`,
+        !repeated,
+        `${samples.length} requests got only ${samples.length - repeats.length} different IVs`,
         {
           exchange: repeated && proxy.exchanges.get(repeated),
           expected: 'a new initializationVector. A previous Encrypt has returned the one below',

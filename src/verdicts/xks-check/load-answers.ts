@@ -73,6 +73,11 @@ export class LoadAnswers {
     return this.#waiting.length;
   }
 
+  /** how many different IVs the check has seen */
+  get ivs(): number {
+    return this.#ivs.size;
+  }
+
   /** If Encrypt lags behind, a ciphertext is decrypted again, so that the rate stays steady. */
   takeSample(): Sample {
     return this.#waiting.shift() ?? this.#verified;

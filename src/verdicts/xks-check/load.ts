@@ -52,6 +52,9 @@ interface Outcome {
 
 /** A sender that has fallen behind reads the answers after this many requests. */
 const BURST_MAX = 16;
+/** enough for a counter of one byte to wrap around */
+const IVS_MIN = 257;
+const IVS_AT_ONCE = 8;
 
 /** Starts the turns at a steady rate, whether or not earlier ones have ended, and waits for all. */
 async function pace(
@@ -70,9 +73,12 @@ async function pace(
   await Promise.all(pending);
 }
 
-function record(probe: Probe, tally: Tally, { ended, mistake }: Outcome, ms: number): void {
+const isThrottled = ({ ended }: Outcome): boolean => ended.failure?.fault === 'ThrottlingException';
+
+function record(probe: Probe, tally: Tally, outcome: Outcome, ms: number): void {
+  const { ended, mistake } = outcome;
   const { failure } = ended;
-  if (failure?.fault === 'ThrottlingException') {
+  if (isThrottled(outcome)) {
     tally.throttled += 1;
     return;
   }
@@ -83,6 +89,15 @@ function record(probe: Probe, tally: Tally, { ended, mistake }: Outcome, ms: num
     tally.errors += 1;
     tally.firstError ??= { reason, advice, exchange: toExchange(probe.plan, ended) };
   } else if (failure?.isLate || ms > XKS_BOUNDS.answer_ms) tally.late += 1;
+}
+
+/** Makes up for a light load. It gives up if the proxy throttles, or gives no further IV. */
+async function collectIvs(answers: LoadAnswers, encrypt: () => Promise<Outcome>): Promise<void> {
+  while (answers.ivs < IVS_MIN) {
+    const before = answers.ivs;
+    const outcomes = await Promise.all(Array.from({ length: IVS_AT_ONCE }, encrypt));
+    if (answers.ivs === before || outcomes.some(isThrottled)) return;
+  }
 }
 
 /**
@@ -129,5 +144,6 @@ export async function applyLoad(probe: Probe, { rate, seconds }: Load): Promise<
   await pace({ rate, turns: answers.waiting }, decryptNext);
   answers.repeatDoubted();
   await pace({ rate, turns: answers.waiting }, decryptNext);
+  await collectIvs(answers, encrypt);
   return { tally, violations: answers.listViolations() };
 }

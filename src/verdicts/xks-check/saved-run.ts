@@ -63,16 +63,18 @@ const checksum = ({ keyId, samples, ivs }: Omit<SavedRun, 'version' | 'sha256'>)
     .update(JSON.stringify([keyId, toJson(samples), ivs]))
     .digest('hex');
 
+/** The first block of the key stream, or as much of it as short data shows. */
+export const readKeyStream = ({ plaintext, ciphertext }: Sample): Uint8Array =>
+  Buffer.from(ciphertext.subarray(0, BLOCK_BYTES)).map((byte, at) => byte ^ (plaintext[at] ?? 0));
+
 /**
  * The IV, and the first block of the key stream. After a rotation the same IV does no harm, and has
  * another key stream.
  */
-export function fingerprint({ initializationVector, plaintext, ciphertext }: Sample): string[] {
-  if (plaintext.length < BLOCK_BYTES) return [];
-  const stream = Buffer.from(ciphertext.subarray(0, BLOCK_BYTES)).map(
-    (byte, at) => byte ^ (plaintext[at] ?? 0),
-  );
-  return [[initializationVector, stream].map((bytes) => asBuffer(bytes).toString('hex')).join(' ')];
+export function fingerprint(sample: Sample): string[] {
+  if (sample.plaintext.length < BLOCK_BYTES) return [];
+  const parts = [sample.initializationVector, readKeyStream(sample)];
+  return [parts.map((bytes) => asBuffer(bytes).toString('hex')).join(' ')];
 }
 
 /** @param earlier is kept, so that one file can follow a key through several rotations */

@@ -106,6 +106,7 @@ export class ProxyCipher {
   #chooseIv(plaintext: Buffer): Buffer {
     const is = this.#is;
     if (is('has a fixed IV')) return Buffer.alloc(12, 7);
+    if (plaintext.length < 16 && is('has a fixed IV for short data')) return Buffer.alloc(12, 7);
     if (is('derives the IV from the data')) return hash(plaintext).subarray(0, 12);
     if (is('counts its IVs in one byte')) return Buffer.alloc(12, (this.#memory.counter += 1));
     if (is('counts its IVs in memory'))

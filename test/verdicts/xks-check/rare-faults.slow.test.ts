@@ -89,10 +89,34 @@ test('many wrong answers fail the latency too, and are explained once', async ()
   ]);
 });
 
-test('an IV that repeats after 256 requests is found without a load', async () => {
+test('an IV that repeats after 256 requests is found with a light load', async () => {
   await using proxy = await XksProxy.start();
   proxy.switches.add('counts its IVs in one byte');
   expect(listFailures(await judge(planFor(proxy)))).toMatchObject([{ id: 'unique-iv' }]);
+});
+
+test('a proxy that repeats IVs only for short data fails the clause unique-iv', async () => {
+  await using proxy = await XksProxy.start();
+  proxy.switches.add('has a fixed IV for short data');
+  expect(listFailures(await judge(planFor(proxy)))).toMatchObject([{ id: 'unique-iv' }]);
+});
+
+test.each([
+  [429, 'ThrottlingException'],
+  [500, 'InternalException'],
+])('the search for a repeated IV costs no clause if it gets %i', async (refusal, errorName) => {
+  await using proxy = await XksProxy.start();
+  const usual = await judge(planFor(proxy));
+  // the clauses and a light load need fewer
+  let allowed = 200;
+  proxy.fault = (response, { status, body }) => {
+    if ('ciphertext' in body && (allowed -= 1) < 0) sendJson(response, refusal, { errorName });
+    else sendJson(response, status, body);
+  };
+  const report = await judge(planFor(proxy));
+  expect(allowed).toBeLessThan(0);
+  expect(listFailures(report)).toEqual([]);
+  expect(report.untested).toEqual(usual.untested);
 });
 
 test.each([
