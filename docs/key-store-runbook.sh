@@ -13,7 +13,8 @@ admins   ADMINS                                 creates more admins, and require
 store    STORE_NAME                             creates kmsuser and the key store, and connects the store
 keys     KEYS                                   creates a KMS key and an alias for each name
 restore  CLUSTER [BACKUP] [SUBNETS]             creates a new cluster from a backup
-move     CLUSTER STORE [NEW_CLUSTER] [ACCEPT]   copies what the new cluster lacks, and moves the key store to it
+prepare  the same as move                       copies what the new cluster lacks, and tries a move up to its outage
+move     CLUSTER STORE [NEW_CLUSTER] [ACCEPT]   does the same, and then moves the key store to the new cluster
          [GIVE_UP_KEYS]
 gate     CLUSTER [NEW_CLUSTER] [ACCEPT]         says whether the old cluster may go
 retire   CLUSTER [NEW_CLUSTER] [ACCEPT]         DELETES the old cluster, if the gate says yes
@@ -22,7 +23,7 @@ recover  CLUSTER BACKUP [STORE] [REFERENCES]    copies lost key material from a 
 Run all stages in one folder, where they keep keys, certificates and ids. After an interruption, run the same stage again.
 The script asks for the passwords that it needs, unless you export PASSWORD_OF_NAME, with the name in capitals.
 The exit code is 0 for success, 1 if a comparison says no, and 2 after an error.'
-STAGES=' ca cluster admins store keys restore move gate retire recover '
+STAGES=' ca cluster admins store keys restore prepare move gate retire recover '
 SIGNALS=(INT TERM HUP QUIT PIPE)
 
 stop() {
@@ -47,6 +48,11 @@ fail() { stop "$@"; }
 # Older versions of the AWS CLI ignore these two variables.
 aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}; }
 
+# request COMMAND…: during an outage, AWS's transient errors must not stop the script
+request() { if [[ -n $OUTAGE ]]; then repeat_request "$@"; else "$@"; fi; }
+# note_result KIND TEXT: adds a line to what the stage prepare lists as "proved" or "untested"
+note_result() { echo "  - $2" >> "$WORK/$1"; }
+
 # Input
 
 # need VARIABLE MEANING
@@ -65,7 +71,7 @@ check_variables() {
   check_format BACKUP 'backup-[a-z0-9]+' "a backup's id"
   check_format STORE 'cks-[a-z0-9]+' "a key store's id"
   check_format SUBNETS 'subnet-[a-z0-9]+( +subnet-[a-z0-9]+)+' 'the ids of at least two subnets, separated by spaces'
-  check_format ADMINS '[a-z0-9_]+( +[a-z0-9_]+)+' 'at least two names in lower case, separated by spaces'
+  check_format ADMINS '[a-z0-9_]+( +[a-z0-9_]+)+' 'at least two names of lower-case letters, digits and _, separated by spaces'
   check_format STORE_NAME '[A-Za-z0-9_-]+' 'a name of letters, digits, - and _'
   check_format KEYS '[A-Za-z0-9_-]+( +[A-Za-z0-9_-]+)*' 'names of letters, digits, - and _, separated by spaces'
   check_format REFERENCES '0x[0-9a-f]+( +0x[0-9a-f]+)*' "keys' references, separated by spaces"
@@ -107,6 +113,15 @@ need_new_password() {
   local variable=PASSWORD_OF_${1^^}
   need_new_secret "$variable"
   [[ ${!variable} =~ ^[^:]{8,32}$ ]] || fail "$variable must have 8 to 32 characters, and no colon."
+  warn_of_quoting "$variable"
+}
+needs_quoting() { [[ ! $1 =~ ^[A-Za-z0-9][A-Za-z0-9_-]*$ ]]; }
+# warn_of_quoting VARIABLE: warns only once
+warn_of_quoting() {
+  if [[ -e $WORK/warned-of-$1 ]] || ! needs_quoting "${!1}"; then return; fi
+  touch "$WORK/warned-of-$1"
+  echo "Warning: $1 has characters that need quotes in cloudhsm-cli interactive, and AWS does not document quoting there." >&2
+  echo 'A password that is read wrongly can lock its user. Prefer letters, digits, _ and -, beginning with a letter or digit.' >&2
 }
 # name_password USER: a restored cluster has the passwords of its backup, so it can have variables of its own
 name_password() {
@@ -123,7 +138,7 @@ password() {
 }
 # password_option PASSWORD: for a line of an interactive session, where the list of processes does not show it
 password_option() {
-  if [[ $1 =~ ^[A-Za-z0-9][A-Za-z0-9_-]*$ ]]; then echo "--password $1"; else echo "--password='${1//\'/\'\\\'\'}'"; fi
+  if needs_quoting "$1"; then echo "--password='${1//\'/\'\\\'\'}'"; else echo "--password $1"; fi
 }
 
 # Clusters. As in runbook.sh, the functions work on $CLUSTER.
@@ -134,7 +149,7 @@ on() {
   "${@:2}"
 }
 # read_cluster: describes the cluster for `field`. The description is null if AWS does not list the cluster.
-read_cluster() { aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER"; }
+read_cluster() { request aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER"; }
 field() { jq -r "$1" "$WORK/$CLUSTER"; }
 count_hsms() { field '.Hsms // [] | length'; }
 count_active_hsms() { field '[.Hsms[]? | select(.State == "ACTIVE")] | length'; }
@@ -300,6 +315,7 @@ open_cluster_session() {
   open_session --cluster-id "$CLUSTER"
 }
 log_in_to_cluster() {
+  warn_of_quoting "$(name_password "$1")"
   open_cluster_session
   ask "login --username $1 --role admin $(password_option "$(password "$1")")"
 }
@@ -332,20 +348,41 @@ register_approval_key() {
   log_out
 }
 count_signatures() { jq '.signatures | length' approval.json; }
+# add_signature NAME SIGNATURE: replaces an earlier signature of that admin
+add_signature() {
+  # shellcheck disable=SC2016 # these are jq's variables
+  edit_json approval.json --arg name "$1" --arg signature "$2" \
+    '.signatures |= map(select(.username != $name)) + [{username: $name, role: "admin", signature: $signature}]'
+}
+# explain_signing COUNT APPROVER…
+explain_signing() {
+  echo "Within ten minutes, $1 of these admins must approve: ${*:2}. Each runs this beside their key, with their name as NAME:"
+  echo "  echo NAME \$(echo $(jq -r .token approval.json) | openssl base64 -d -A |"
+  echo '    openssl pkeyutl -sign -inkey NAME.key -pkeyopt digest:sha256 | openssl base64 -A)'
+}
+# ask_for_signature APPROVER…
+ask_for_signature() {
+  local name signature
+  read -rp "Paste the line that one admin has got, or press Enter if they have signed $PWD/approval.json itself: " name signature
+  if [[ " $* " == *" $name "* && $signature =~ ^[A-Za-z0-9+/]{342}==$ ]]; then
+    add_signature "$name" "$signature"
+  elif [[ -n $name ]]; then
+    echo "The line must have one of these names, and then a signature of 344 characters: $*."
+  fi
+}
 # collect_approvals COUNT APPROVER…: signs with the keys in this folder, and waits for the other approvers
 collect_approvals() {
   local name signature
   for name in "${@:2}"; do
     if [[ ! -f $name.key ]] || (($(count_signatures) >= $1)); then continue; fi
     signature=$(sign_token "$name.key" "$(jq -r .token approval.json)")
-    # shellcheck disable=SC2016 # these are jq's variables
-    edit_json approval.json --arg name "$name" --arg signature "$signature" '.signatures += [{username: $name, role: "admin", signature: $signature}]'
+    add_signature "$name" "$signature"
   done
-  while (($(count_signatures) < $1)); do
-    [[ -t 0 ]] || abort_session "The stage $STAGE needs the approval of $1 of these admins: ${*:2}." \
-      'Run it at a terminal, where it waits for their signatures, or put their keys into this folder as NAME.key.'
-    read -rp "Have $1 of these admins sign $PWD/approval.json within ten minutes: ${*:2}. Then press Enter. "
-  done
+  (($(count_signatures) < $1)) || return 0
+  [[ -t 0 ]] || abort_session "The stage $STAGE needs the approval of $1 of these admins: ${*:2}." \
+    'Run it at a terminal, where it waits for their signatures, or put their keys into this folder as NAME.key.'
+  explain_signing "$@"
+  while (($(count_signatures) < $1)); do ask_for_signature "${@:2}"; done
 }
 # An admin can have only one token for a service, and an interrupted run can have left one.
 # AWS does not document the answer if there is none, so a refusal does not end the session.
@@ -394,10 +431,25 @@ replicate() {
     on "$SOURCE" as admin "$SOURCE_ADMIN" cloudhsm-cli "${@:2}" --source-cluster-id "$SOURCE" --destination-cluster-id "$TARGET" < /dev/null) &&
     grep -q '"error_code": *0' <<< "$answer"; then
     echo "Copied $1 to $TARGET."
+    echo "$2" >> "$WORK/copied"
   else
     printf '%s\n' "$answer" "Could not copy $1 to $TARGET."
     return 1
   fi
+}
+# Prints the command that causes a backup of CLUSTER, from its last description.
+print_backup_command() {
+  echo "aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $(field '.SubnetMapping | keys[0]')"
+}
+# Call it after each round of copies. It sends no request, because it also runs during an outage.
+warn_of_copies() {
+  [[ -s $WORK/copied ]] || return 0
+  if grep -qx key "$WORK/copied"; then touch "$WORK/has-copied-key"; fi
+  rm "$WORK/copied"
+  touch "copied-to-$TARGET"
+  echo "No backup of $TARGET has these copies yet. AWS takes one every 24 hours, and whenever an HSM is added."
+  echo 'To get one, add an HSM when this stage has ended. It is billed by the hour:'
+  echo "  $(on "$TARGET" print_backup_command)"
 }
 copy_key() { replicate "the key $1" key replicate --filter key-reference="$1"; }
 list_roles() { hsm user list | jq -r '.users[] | select(.role | startswith("internal") | not) | "\(.username) \(.role)"' | LC_ALL=C sort; }
@@ -417,15 +469,16 @@ copy_missing() {
     fi
   done < <(LC_ALL=C comm -23 "$WORK/source-users" "$WORK/target-users")
   while read -r reference _; do copy_key "$reference" || true; done < "$WORK/missing"
+  warn_of_copies
 }
 # compare ARGUMENT…: ends the script unless the answer is yes
-compare() { bash "$SCRIPTS/compare-clusters.sh" "$@" || exit "$(($? == 1 ? 1 : 2))"; }
+compare() { request bash "$SCRIPTS/compare-clusters.sh" "$@" || exit "$(($? == 1 ? 1 : 2))"; }
 
 # The key store
 
 # find_store FIELD VALUE: describes that key store for `store_field`, and fails if there is none
 find_store() {
-  aws kms describe-custom-key-stores --output json > "$WORK/stores" || exit 2
+  request aws kms describe-custom-key-stores --output json > "$WORK/stores" || exit 2
   jq --arg field "$1" --arg value "$2" '.CustomKeyStores[] | select(.[$field] == $value)' "$WORK/stores" > "$WORK/store" || exit 2
   [[ -s $WORK/store ]]
 }
@@ -436,14 +489,23 @@ await_store() {
   await "$STORE" True query "!ends_with(CustomKeyStores[0].ConnectionState, 'ING')" kms describe-custom-key-stores --custom-key-store-id "$STORE"
   read_store
 }
-# change_store ACTION [OPTION…]: a signal waits for the answer, or the request could take effect after the script's last look at the store
-change_store() (
+# send_change ACTION [OPTION…]: a signal waits for the answer, or the request could take effect after the script's last look at the store
+send_change() (
   trap '' "${SIGNALS[@]}"
   aws kms "$1-custom-key-store" --custom-key-store-id "$STORE" "${@:2}" > /dev/null
 )
+# try_change RESULT ACTION [OPTION…]: the jq condition RESULT shows that the change has happened, although its request has failed
+try_change() {
+  if send_change "${@:2}"; then return; fi
+  # Look after any error, because the CLI repeats a request by itself, and may then be refused because its first attempt has worked.
+  read_store
+  [[ $(store_field "$1") == true ]]
+}
+# change_store RESULT ACTION [OPTION…]
+change_store() { repeat_request try_change "$@"; }
 disconnect_store() {
   [[ $(store_state) != DISCONNECTED ]] || return 0
-  change_store disconnect
+  change_store '.ConnectionState | startswith("DISCONNECT")' disconnect
   await_store
 }
 # KMS replaces this password when it connects, so nobody needs to know it. A file keeps it out of the list of processes.
@@ -455,7 +517,12 @@ renew_kms_user() {
   administer user "user $action --username kmsuser --role crypto-user" "$secret"
   require_consistency
 }
-update_store() { change_store update --key-store-password "file://$WORK/kmsuser" "$@"; }
+# Nothing shows whether a password has arrived, but it does no harm to send it again.
+update_password() { change_store false update --key-store-password "file://$WORK/kmsuser"; }
+# switch_cluster CLUSTER
+switch_cluster() {
+  change_store ".CloudHsmClusterId == \"$1\"" update --key-store-password "file://$WORK/kmsuser" --cloud-hsm-cluster-id "$1"
+}
 # Connects the store, whose cluster is CLUSTER.
 connect_store() {
   local error advice=' Remove the cause, and repeat the stage.'
@@ -470,10 +537,10 @@ connect_store() {
       reach
       need_admin
       renew_kms_user
-      update_store
+      update_password
     fi
     echo "Connecting $STORE. On AWS, this can take 20 minutes."
-    change_store connect
+    change_store '.ConnectionState != "DISCONNECTED"' connect
     await_store
   fi
   [[ $(store_state) == CONNECTED ]] ||
@@ -708,16 +775,15 @@ stage_keys() {
   need STORE "the key store's id, unless the stage store has run in this folder"
   for name in $KEYS; do ensure_kms_key "$name"; done
 }
-# Prints the command that adds an HSM to the store's cluster. It fails if you may not describe them.
-print_backup_command() {
+# It fails if you may not describe the store and its cluster.
+print_backup_command_of_store() {
   read_store
   CLUSTER=$(store_field .CloudHsmClusterId)
-  read_cluster || return
-  echo "aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $(field '.SubnetMapping | keys[0]')"
+  read_cluster && print_backup_command
 }
 advise_backup() {
   local command
-  command=$(print_backup_command 2> /dev/null) || command='aws cloudhsmv2 create-hsm --cluster-id CLUSTER --availability-zone ZONE'
+  command=$(print_backup_command_of_store 2> /dev/null) || command='aws cloudhsmv2 create-hsm --cluster-id CLUSTER --availability-zone ZONE'
   echo 'No backup has a new kmsuser or new keys yet. AWS takes one every 24 hours, and whenever an HSM is added.'
   echo 'To get one before you rely on the keys, add an HSM, which is billed by the hour:'
   echo "  $command"
@@ -812,7 +878,7 @@ stage_restore() {
   compare_sizes
 }
 
-# move
+# prepare and move
 
 need_both_clusters() {
   need CLUSTER "the old cluster's id"
@@ -850,6 +916,7 @@ prepare_copying() {
 describe_network() {
   if aws ec2 "describe-$1" --filters "$2" --output json | jq -e '.Subnets // .SecurityGroups | select(length > 0)' > "$WORK/network"; then return; fi
   echo "Not checked: the ${1/-/ } of $CLUSTER, which EC2 does not show you."
+  note_result untested "the ${1/-/ } of $CLUSTER, which EC2 does not show you"
   return 1
 }
 check_subnets() {
@@ -860,6 +927,7 @@ check_subnets() {
     [[ -n $free ]] || fail "KMS could not connect to $CLUSTER, because $id is deleted. Run the stage restore with other SUBNETS."
     [[ $free != 0 ]] || fail "KMS could not connect to $CLUSTER, because $id has no free address. Free one, and repeat the stage."
   done
+  note_result proved "the subnets of $CLUSTER exist, and have free addresses"
 }
 # require_own_rule GROUP FIELD DIRECTION
 require_own_rule() {
@@ -876,10 +944,12 @@ check_security_group() {
   describe_network security-groups "Name=group-id,Values=$group" || return 0
   require_own_rule "$group" IpPermissions ingress
   require_own_rule "$group" IpPermissionsEgress egress
+  note_result proved "the security group of $CLUSTER has the rules that KMS needs"
 }
 # The second check runs during the outage, so it describes only the KMS keys that the first has not seen.
 check_move() { DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE"; }
-switch_store() {
+# Everything that a move does before its outage
+prepare_move() {
   if jq -e --arg cluster "$NEW_CLUSTER" 'any(.CustomKeyStores[]; .CloudHsmClusterId == $cluster)' "$WORK/stores" > /dev/null; then
     fail "$NEW_CLUSTER already backs another key store."
   fi
@@ -892,6 +962,9 @@ switch_store() {
   # KMS changes the password whenever it connects, so the backup can have an older one.
   on "$NEW_CLUSTER" renew_kms_user
   check_move
+}
+switch_store() {
+  prepare_move
   if [[ $(store_state) == CONNECTED ]]; then touch "disconnected-$STORE"; fi
   OUTAGE=begun
   echo "Disconnecting $STORE. None of its keys works until it is connected again."
@@ -899,12 +972,61 @@ switch_store() {
   # Until now, anyone could create a KMS key on the old cluster.
   copy_missing
   check_move
-  update_store --cloud-hsm-cluster-id "$NEW_CLUSTER"
+  switch_cluster "$NEW_CLUSTER"
 }
-stage_move() {
+need_store() {
   recall STORE store-id
   need STORE "the key store's id"
   read_store
+}
+note_copying() {
+  if [[ -n $SOURCE_ADMIN ]]; then
+    note_result proved "$SOURCE_ADMIN can log in to $CLUSTER, and list its keys"
+  else
+    note_result untested "a login to $CLUSTER, without which move can neither copy keys nor return the store there"
+  fi
+  if [[ -e $WORK/has-copied-key ]]; then
+    note_result proved 'key replicate copies keys between these clusters'
+  else
+    note_result untested 'key replicate, because this run has copied no key. To try it, create a KMS key, and repeat the stage'
+  fi
+}
+# describe_approvals CLUSTER
+describe_approvals() {
+  local needed
+  needed=$(on "$1" quorum_value user)
+  if [[ $needed == 1 ]]; then echo 'which needs no approval'; else echo "and $needed admins who can approve a change there"; fi
+}
+summarize_preparation() {
+  local approvals old_approvals='and its approvers'
+  approvals=$(describe_approvals "$NEW_CLUSTER")
+  if [[ -n $SOURCE_ADMIN ]]; then old_approvals=$(describe_approvals "$CLUSTER"); fi
+  note_copying
+  note_result proved "$TARGET_ADMIN can log in to $NEW_CLUSTER, and set the password of kmsuser there"
+  note_result proved 'the comparison says yes, with any exceptions that it names above'
+  note_result untested 'only the outage shows whether you may disconnect, update and connect the store'
+  note_result untested "only the outage shows whether KMS connects to $NEW_CLUSTER and can use its keys, and how long that takes"
+  printf '%s\n' '' "$STORE is unchanged. For this account, the stage has proved:" "$(< "$WORK/proved")" 'Not proved:' "$(< "$WORK/untested")"
+  printf '%s\n' 'Have at hand for the stage move:' \
+    '  - a terminal that stays open, such as tmux, and time for two connections of up to 20 minutes' \
+    "  - the password of an admin of $NEW_CLUSTER, $approvals" \
+    "  - for the way back, active HSMs in two zones of $CLUSTER, and the password of an admin, $old_approvals"
+}
+stage_prepare() {
+  need_store
+  need_both_clusters
+  await_store
+  [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until the stage move has connected it."
+  case $(store_field .CloudHsmClusterId) in
+    "$NEW_CLUSTER") echo "$STORE already uses $NEW_CLUSTER, so there is nothing to prepare." && return ;;
+    "$CLUSTER") rm -f "$WORK"/{proved,untested} ;;
+    *) fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER." ;;
+  esac
+  prepare_move
+  summarize_preparation
+}
+stage_move() {
+  need_store
   OLD_CLUSTER=${CLUSTER:-}
   if [[ -f disconnected-$STORE ]]; then OUTAGE=inherited; fi
   need_both_clusters
@@ -945,7 +1067,7 @@ return_to_old_cluster() {
   # KMS has replaced its password for this cluster with that for the new one.
   renew_kms_user
   disconnect_store
-  update_store --cloud-hsm-cluster-id "$CLUSTER"
+  switch_cluster "$CLUSTER"
   connect_store
 }
 reconnect_store() {
@@ -966,6 +1088,7 @@ reconnect_store() {
 print_move_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 STORE=$STORE bash $(printf %q "$0") move"; }
 end_outage() {
   date -u '+It is %F %T UTC.'
+  RETRY_DEADLINE=$((SECONDS + WAIT_TIMEOUT))
   # cloudhsm-cli handles Ctrl-C by itself, so it must leave the terminal's session.
   # shellcheck disable=SC2317,SC2329 # the other functions call it
   if type -P setsid > /dev/null; then cloudhsm-cli() { setsid cloudhsm-cli "$@"; }; fi
@@ -1053,6 +1176,9 @@ stage_retire() {
   if grep -qsF "$CLUSTER" "$CLI_CONFIG"; then configure_cli remove-cluster --cluster-id "$CLUSTER"; fi
   echo "$CLUSTER is deleted. Its backups expire with its retention policy. To keep the last one, run:"
   echo "  aws cloudhsmv2 modify-backup-attributes --never-expires --backup-id $(newest_backup BackupId clusterIds="$CLUSTER")"
+  [[ -f copied-to-$NEW_CLUSTER ]] || return 0
+  echo "Only a backup of $NEW_CLUSTER that is newer than its copied keys has them. To cause one, add an HSM:"
+  echo "  $(on "$NEW_CLUSTER" print_backup_command)"
 }
 
 # recover
@@ -1078,13 +1204,22 @@ copy_lost_keys() {
       echo "Not copied: the key $reference $(jq -a . <<< "$label"). To copy it, add its reference to REFERENCES."
     fi
   done < "$WORK/missing"
+  warn_of_copies
+}
+# If NEW_CLUSTER names the same cluster, STORE has yet to move there, and lacks keys without which it cannot.
+find_recovered_store() {
+  if find_store CloudHsmClusterId "$CLUSTER"; then
+    STORE=${STORE:-$(store_field .CustomKeyStoreId)}
+  elif [[ -n ${STORE:-} && ${NEW_CLUSTER:-} == "$CLUSTER" ]]; then
+    read_store
+  fi
+  [[ ${STORE:-} == "$(store_field .CustomKeyStoreId)" ]] || fail "$STORE does not use $CLUSTER."
 }
 stage_recover() {
   need CLUSTER 'the id of the cluster that has lost keys'
   need BACKUP 'the id of a backup from a time when the keys existed'
   require_cluster
-  if find_store CloudHsmClusterId "$CLUSTER"; then STORE=${STORE:-$(store_field .CustomKeyStoreId)}; fi
-  [[ ${STORE:-} == "$(store_field .CustomKeyStoreId)" ]] || fail "$STORE does not use $CLUSTER."
+  find_recovered_store
   reach_keys
   need_admin
   TARGET=$CLUSTER TARGET_ADMIN=$ADMIN
@@ -1092,7 +1227,7 @@ stage_recover() {
   list_keys "$ADMIN" > /dev/null
   restore_like_cluster "recovers $CLUSTER"
   CLONE=$RESTORED SOURCE=$RESTORED
-  echo "$CLONE is temporary, and is billed until you delete it. When you have your keys back, run:"
+  echo "$CLONE is temporary, and is billed until you delete it. When your keys work again, run:"
   echo "  CLUSTER=$CLONE NEW_CLUSTER=$CLUSTER bash $0 retire"
   start_restored 1
   require_clone "$CLONE"
@@ -1100,7 +1235,8 @@ stage_recover() {
   on "$CLONE" need_admin
   SOURCE_ADMIN=$ADMIN
   copy_lost_keys
-  if [[ -n ${STORE:-} ]]; then compare --try "$CLUSTER" "$STORE"; fi
+  [[ -n ${STORE:-} ]] || return 0
+  if [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]]; then compare --try "$CLUSTER" "$STORE"; else echo 'Now repeat the stage move.'; fi
 }
 
 finish() {

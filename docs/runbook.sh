@@ -6,7 +6,7 @@
 # It writes keys and certificates to the current folder. Comments that start with "On AWS:" mark what differs there.
 set -euo pipefail
 export AWS_PAGER=
-unset CLOUDHSM_ROLE CLOUDHSM_PIN
+unset CLOUDHSM_ROLE CLOUDHSM_PIN RETRY_DEADLINE
 HOME_REGION=${AWS_REGION:?}
 export REMOTE_REGION=${REMOTE_REGION:-us-west-2}
 # All three are in seconds. An HSM usually takes five minutes on AWS, but it can take 25.
@@ -28,12 +28,30 @@ done
 use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
 query() { aws "${@:2}" --output text --query "$1"; }
 cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"; }
+# is_transient ERRORS: whether the AWS CLI reports throttling, a server's error or a lost connection
+is_transient() {
+  local codes='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout'
+  grep -qE -e "An error occurred \((5[0-9][0-9]|[A-Za-z]*($codes)[A-Za-z]*)\)" -e 'Could not connect to the endpoint' \
+    -e '(Connect|Read) timeout on endpoint' -e 'Connection (was closed|reset|aborted|broken)' -e 'EOF occurred' <<< "$1"
+}
+# repeat_request COMMAND…: repeats the command after transient errors, for a minute or until a caller's RETRY_DEADLINE
+repeat_request() {
+  local RETRY_DEADLINE=${RETRY_DEADLINE:-$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))} errors status
+  while true; do
+    status=0
+    { errors=$("$@" 2>&1 >&5 5>&-) || status=$?; } 5>&1
+    [ -z "$errors" ] || printf '%s\n' "$errors" >&2
+    if ((status == 0 || SECONDS >= RETRY_DEADLINE)) || ! is_transient "$errors"; then return "$status"; fi
+    echo 'Trying again.' >&2
+    sleep 2
+  done
+}
 # await SUBJECT VALUE COMMAND…: repeats the command until it prints the value
 await() {
   local subject=$1 wanted=$2 answer
   local deadline=$((SECONDS + WAIT_TIMEOUT))
   while true; do
-    answer=$("${@:3}") || fail "Stopped waiting for $subject, because the request failed."
+    answer=$(repeat_request "${@:3}") || fail "Stopped waiting for $subject, because the request failed."
     case $answer in
       "$wanted") return 0 ;;
       DEGRADED | DELETE_IN_PROGRESS | DELETED | PENDING_DELETION) fail "Stopped waiting for $subject, because it is $answer." ;;

@@ -1,11 +1,8 @@
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';
-import { RunbookRehearsal, saying } from '../../support/manual/runbook-rehearsal.js';
+import { findCommand, RunbookRehearsal, saying } from '../../support/manual/runbook-rehearsal.js';
 import { MANY_STEPS, step } from '../../support/step.js';
-
-const findCommand = (output: string, program: string): string =>
-  output.split('\n').find((line) => line.startsWith(`  ${program} `)) ?? expect.unreachable(output);
 
 test('a cluster is not initialized with unfit certificates by accident', MANY_STEPS, async () => {
   const rehearsal = await RunbookRehearsal.start();

@@ -44,6 +44,38 @@ test('a wait stops at once when its request fails', async () => {
   );
 });
 
+const failing = (message: string, condition: string): string => `sleep() { :; }
+  aws() { if ${condition}; then echo '${message}' >&2; return 255; fi; echo ACTIVE; }`;
+const AWAIT = 'await cluster-1 ACTIVE cluster State; echo done';
+
+test.each([
+  'An error occurred (ThrottlingException) when calling the DescribeClusters operation',
+  'An error occurred (CloudHsmInternalFailureException) when calling the DescribeClusters operation',
+  'An error occurred (503) when calling the DescribeClusters operation',
+  'Could not connect to the endpoint URL',
+  'Read timeout on endpoint URL',
+  'Connection was closed before we received a valid response from endpoint URL',
+])('a wait goes on after: %s', async (message) => {
+  const script = `${failing(message, 'mkdir first || mkdir second')}\n${AWAIT}`;
+  expect(await runFunctions(script)).toContain('done');
+});
+
+test('a wait does not repeat a refused request', async () => {
+  const refusal = failing('An error occurred (AccessDeniedException)', 'mkdir first');
+  await expect(runFunctions(`${refusal}\n${AWAIT}`)).rejects.toThrow('AccessDeniedException');
+});
+
+test.each([
+  ['after a minute', '', 60],
+  ['at a deadline of its caller', 'RETRY_DEADLINE=$((SECONDS + 600))', 600],
+])('a request that keeps failing is given up %s', async (_, deadline, seconds) => {
+  const script = `${failing('Could not connect to the endpoint URL', 'true')}
+    sleep() { SECONDS=$((SECONDS + 30)); }
+    SECONDS=0; ${deadline}
+    repeat_request aws 2> /dev/null || echo "$((SECONDS / 30 * 30))"`;
+  expect(Number(await runFunctions(script))).toBe(seconds);
+});
+
 test.each(['WAIT_TIMEOUT', 'SESSION_TIMEOUT'])('%s with a unit is refused', async (name) => {
   await expect(runFunctions('true', { [name]: '5m' })).rejects.toThrow(`${name} must be a whole`);
 });

@@ -120,3 +120,7 @@ export const saying = (code: number, words: string) => ({
   code,
   output: expect.stringContaining(words),
 });
+
+/** Finds the first advised command that begins with this text. */
+export const findCommand = (output: string, start: string): string =>
+  output.split('\n').find((line) => line.startsWith(`  ${start}`)) ?? expect.unreachable(output);
