@@ -1,7 +1,7 @@
 // Applies the clauses about correctness to each answer of the load. One wrong answer fails them.
 import { equalConstantTime, formatBase64 } from '../../core/bytes.js';
 import { writeXksBody } from '../../protocol/xks/body.js';
-import { XksFailure, type XksFault } from '../../protocol/xks/failure.js';
+import { XksFailure } from '../../protocol/xks/failure.js';
 import { requireIntegrity, requireSameLength } from '../../protocol/xks/kms-requests.js';
 import { writeXksPath } from '../../protocol/xks/operations.js';
 import type { Exchange as ClientExchange } from '../../protocol/xks/proxy-client.js';
@@ -25,12 +25,6 @@ export const LOAD_CLAUSES: ReadonlySet<string> = new Set<LoadClause>([
   'earlier-ivs',
 ]);
 
-/** A proxy may answer a damaged ciphertext with these, but they can also be transient. */
-const DOUBTFUL: ReadonlySet<XksFault> = new Set([
-  'ValidationException',
-  'KeyNotFoundException',
-  'InvalidStateException',
-]);
 const DOUBTED_MAX = 100;
 
 interface Mistake {
@@ -52,15 +46,16 @@ export function toExchange({ access, keyId }: ProxyPlan, ended: ClientExchange):
 export class LoadAnswers {
   /** the ciphertexts that no Decrypt has been sent for */
   readonly #waiting: Sample[] = [];
-  /** the ciphertexts that got a `DOUBTFUL` error */
-  readonly #doubted = new Set<Sample>();
+  /** the ciphertexts that got an error, which may be transient or may mean that they are damaged */
+  readonly #doubted = new Map<Sample, ClientExchange>();
+  /** the ciphertexts that are not known to be right or wrong */
+  readonly #unchecked = new Set<Sample>();
   readonly #probe: Probe;
   readonly #ivs: Set<string>;
   readonly #earlierIvs: ReadonlySet<string>;
   readonly #mistakes = new Map<string, Mistake & { exchange: Exchange; times: number }>();
   /** the latest ciphertext that was decrypted correctly */
   #verified: Sample;
-  #isRepeating = false;
 
   constructor(probe: Probe) {
     this.#probe = probe;
@@ -83,10 +78,26 @@ export class LoadAnswers {
     return this.#waiting.shift() ?? this.#verified;
   }
 
-  /** Lets the doubted ciphertexts wait for a second Decrypt, which must not refuse them. */
+  get doubted(): number {
+    return this.#doubted.size;
+  }
+
+  /** Lets the doubted ciphertexts wait for another Decrypt. */
   repeatDoubted(): void {
-    this.#waiting.push(...this.#doubted);
-    this.#isRepeating = true;
+    this.#waiting.push(...this.#doubted.keys());
+    this.#doubted.clear();
+  }
+
+  /** Call it if they have failed every repetition, although the proxy decrypts others. */
+  blameDoubted(): void {
+    for (const [sample, ended] of this.#doubted) this.#noteWrongDecrypt(ended, sample);
+  }
+
+  describeUnchecked(): string | undefined {
+    const { size } = this.#unchecked;
+    if (size === 0) return undefined;
+    const subject = `${count(size, 'ciphertext')} of the load`;
+    return `${subject} could not be checked, because Decrypt was throttled or failed.`;
   }
 
   /** @returns why the answer is unreadable, if it claims success */
@@ -102,6 +113,7 @@ export class LoadAnswers {
       this.#meets('integrity-value', ended, integrity, () => requireIntegrity(request, answer));
       const sample = toSample(request, answer);
       this.#waiting.push(sample);
+      this.#unchecked.add(sample);
       for (const iv of fingerprint(sample)) this.#judgeIv(ended, iv);
     }
     return undefined;
@@ -112,17 +124,15 @@ export class LoadAnswers {
     const { response, answer, failure } = ended;
     if (answer && equalConstantTime(answer.plaintext, sample.plaintext)) {
       this.#verified = sample;
+      this.#unchecked.delete(sample);
       return undefined;
     }
-    if (failure && DOUBTFUL.has(failure.fault)) {
-      if (this.#doubted.size < DOUBTED_MAX) this.#doubted.add(sample);
-      if (!this.#isRepeating) return undefined;
-    } else if (failure?.fault !== 'InvalidCiphertextException' && response?.status !== 200)
-      return undefined;
-    const reason = failure?.message ?? 'Decrypt returns a different plaintext';
-    const expected = `{"plaintext":"${formatBase64(sample.plaintext)}"}, as given to Encrypt`;
-    this.#note('decrypt', ended, { reason, expected });
-    return reason;
+    if (failure?.fault === 'InvalidCiphertextException' || response?.status === 200)
+      return this.#noteWrongDecrypt(ended, sample);
+    const isRefused = response !== undefined && failure?.fault !== 'ThrottlingException';
+    if (isRefused && this.#unchecked.has(sample) && this.#doubted.size < DOUBTED_MAX)
+      this.#doubted.set(sample, ended);
+    return undefined;
   }
 
   /** @returns the violations by the id of their clause */
@@ -135,6 +145,15 @@ export class LoadAnswers {
       violations.set(id, new Violation(message, { exchange, expected, advice }));
     }
     return violations;
+  }
+
+  /** @returns the reason */
+  #noteWrongDecrypt(ended: ClientExchange, sample: Sample): string {
+    const reason = ended.failure?.message ?? 'Decrypt returns a different plaintext';
+    const expected = `{"plaintext":"${formatBase64(sample.plaintext)}"}, as given to Encrypt`;
+    this.#unchecked.delete(sample);
+    this.#note('decrypt', ended, { reason, expected });
+    return reason;
   }
 
   #judgeIv(ended: ClientExchange, iv: string): void {

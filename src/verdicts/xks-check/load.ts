@@ -52,6 +52,8 @@ interface Outcome {
 
 /** A sender that has fallen behind reads the answers after this many requests. */
 const BURST_MAX = 16;
+/** If 1 % of requests fail at random, a sound ciphertext fails all these once in a million. */
+const REPEATS = 3;
 /** enough for a counter of one byte to wrap around */
 const IVS_MIN = 257;
 const IVS_AT_ONCE = 8;
@@ -89,6 +91,23 @@ function record(probe: Probe, tally: Tally, outcome: Outcome, ms: number): void 
     tally.errors += 1;
     tally.firstError ??= { reason, advice, exchange: toExchange(probe.plan, ended) };
   } else if (failure?.isLate || ms > XKS_BOUNDS.answer_ms) tally.late += 1;
+}
+
+/** Decrypts the waiting ciphertexts, and tells damaged ones from transient errors. */
+async function decryptRest(
+  answers: LoadAnswers,
+  rate: number,
+  decryptNext: () => Promise<Outcome>,
+): Promise<void> {
+  await pace({ rate, turns: answers.waiting }, decryptNext);
+  for (let repeats = 0; repeats < REPEATS; repeats += 1) {
+    answers.repeatDoubted();
+    await pace({ rate, turns: answers.waiting }, decryptNext);
+  }
+  if (answers.doubted === 0) return;
+  // none is waiting, so this is a ciphertext that has worked before
+  const { ended } = await decryptNext();
+  if (!ended.failure) answers.blameDoubted();
 }
 
 /** Makes up for a light load. It gives up if the proxy throttles, or gives no further IV. */
@@ -140,10 +159,9 @@ export async function applyLoad(probe: Probe, { rate, seconds }: Load): Promise<
     record(probe, tally, outcome, monotonic() - dueMs);
   });
   // these are not timed
-  const decryptNext = (): Promise<Outcome> => decrypt(answers.takeSample());
-  await pace({ rate, turns: answers.waiting }, decryptNext);
-  answers.repeatDoubted();
-  await pace({ rate, turns: answers.waiting }, decryptNext);
+  await decryptRest(answers, rate, () => decrypt(answers.takeSample()));
+  const unchecked = answers.describeUnchecked();
+  if (unchecked) probe.notes.add(unchecked);
   await collectIvs(answers, encrypt);
   return { tally, violations: answers.listViolations() };
 }

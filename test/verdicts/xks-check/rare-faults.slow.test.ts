@@ -4,7 +4,7 @@ import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
 import { CLAUSES, examine, type ProxyReport } from '../../../src/verdicts/xks-check/examination.js';
 import { listFailures } from '../../../src/verdicts/xks-check/report-text.js';
 import { describeRun, type SavedRun } from '../../../src/verdicts/xks-check/saved-run.js';
-import { judge, LIGHT_LOAD, planFor } from '../../support/xks/judged-proxy.js';
+import { judge, LIGHT_LOAD, listFailed, planFor } from '../../support/xks/judged-proxy.js';
 import { sendJson, XksProxy } from '../../support/xks/xks-proxy.js';
 
 /** 1 % of it is two requests. */
@@ -65,7 +65,10 @@ test('the last ciphertext of the load is decrypted too', async () => {
   expect(listFailures(report)).toMatchObject([{ id: 'decrypt' }]);
 });
 
-test('a ciphertext that is refused twice as malformed fails the clause decrypt', async () => {
+test.each([
+  [400, 'ValidationException'],
+  [500, 'InternalException'],
+])('a ciphertext that always gets %i fails the clause decrypt', async (refusal, errorName) => {
   await using proxy = await XksProxy.start();
   const report = await judgeChanged(
     proxy,
@@ -73,11 +76,27 @@ test('a ciphertext that is refused twice as malformed fails the clause decrypt',
     () => {
       proxy.once.add('damages the ciphertext');
       proxy.fault = (response, { status, body }) =>
-        sendJson(response, status, status === 400 ? { errorName: 'ValidationException' } : body);
+        status === 400 ? sendJson(response, refusal, { errorName }) : sendJson(response, 200, body);
     },
     { rate: 1, seconds: 1 },
   );
   expect(listFailures(report)).toMatchObject([{ id: 'decrypt' }]);
+});
+
+test.each([
+  [429, 'ThrottlingException'],
+  [500, 'InternalException'],
+])('if every Decrypt of the load gets %i, its ciphertexts are unchecked', async (code, name) => {
+  await using proxy = await XksProxy.start();
+  const refuseDecrypt = (): void => {
+    proxy.fault = (response, { status, body }) => {
+      if ('plaintext' in body) sendJson(response, code, { errorName: name });
+      else sendJson(response, status, body);
+    };
+  };
+  const report = await judgeChanged(proxy, LAST_CLAUSE, refuseDecrypt);
+  expect(listFailed(report)).toEqual([]);
+  expect(report.notes).toContainEqual(expect.stringContaining('3 ciphertexts of the load'));
 });
 
 test('many wrong answers fail the latency too, and are explained once', async () => {
