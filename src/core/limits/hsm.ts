@@ -142,6 +142,8 @@ export const HSM_LIMITS = {
   drill_new_resources_max: 10_000,
   /** the markers of `short-pages` that a program may have yet to follow */
   drill_open_markers_max: 10_000,
+  /** how long a server has to follow one */
+  drill_marker_grace_ms: 3_000,
   /** a run may take this many times as long as the normal run, plus `drill_grace_ms` */
   drill_slowdown_factor: 3,
   drill_grace_ms: 20_000,

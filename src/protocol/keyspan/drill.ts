@@ -126,6 +126,8 @@ export interface DrillObservation {
   /** the actions that returned a list, and not only what the request had named */
   readonly lists?: readonly string[] | undefined;
   readonly unreadPages?: UnreadPages | undefined;
+  /** the same, without the markers that a running program may be about to follow */
+  readonly overduePages?: UnreadPages | undefined;
   /**
    * which test first repeated the failed operation with success; absent if no kit has told the
    * daemon of the tests

@@ -33,7 +33,8 @@ async function runOnce(
   if (drill.probe) {
     const prober = new Prober(drill, failure);
     const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });
-    return { ...observe(run), probes: prober.result };
+    const { result, unreadPages } = prober;
+    return { ...observe(run), probes: result, ...(unreadPages && { unreadPages }) };
   }
   const limit = timeout ? { limitMs: timeout * 1_000 } : defaultLimit;
   return observe(await runner.runCaptured(request, limit));

@@ -141,3 +141,17 @@ test('an ordinary drill leaves it out, and mentions it only after a list', async
   const other = await drill([], `${retry} await patient.generateRandom({ NumberOfBytes: 1 });`);
   expect(other.stdout).not.toContain('short-pages');
 });
+
+test.each([
+  ['that is stopped in the middle of a list passes', 'page.NextMarker', 0],
+  ['that reads only first pages fails', 'undefined', 1],
+])('a server %s', async (_, next, code) => {
+  const server = `for (let Marker; ; ) {
+    const page = await kms.listAliases({ Marker });
+    if (!Marker) await new Promise((resolve) => setTimeout(resolve, 500));
+    Marker = ${next};
+  }`;
+  const outcome = await drill([...ONLY, '--probe', 'sleep 1', '--probes', '2'], server);
+  expect(outcome.code, outcome.stdout).toBe(code);
+  expect(outcome.report.rows).toMatchObject([{ result: code === 0 ? 'passed' : 'failed' }]);
+});

@@ -2,7 +2,11 @@
 import { sumCounts, type Counts } from '../../../core/counts.js';
 import { deadlineIn, hasPassed, pause } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { DrillObservation, PlannedFailure } from '../../../protocol/keyspan/drill.js';
+import type {
+  DrillObservation,
+  PlannedFailure,
+  UnreadPages,
+} from '../../../protocol/keyspan/drill.js';
 import type { RunningServer as Server } from '../../runner/runner.js';
 import type { DrillPlan } from '../plan.js';
 import { runProbe } from './probe-command.js';
@@ -37,6 +41,8 @@ const LATE_FAILURES_MAX = 1;
 /** Probes one run of the server, one request after another. */
 export class Prober {
   readonly result: Probes = { sent: 0, failed: 0, ending: 'never ready', startUpCalls: {} };
+  /** for `short-pages`, the markers that the server had the time to follow, and did not */
+  unreadPages: UnreadPages | undefined;
   readonly #plan: DrillPlan;
   readonly #failure: PlannedFailure | undefined;
 
@@ -48,6 +54,7 @@ export class Prober {
 
   async drive(server: Server): Promise<void> {
     const ending = await this.#probeThrough(server);
+    if (this.#failure?.name === 'short-pages') this.unreadPages = await countOverduePages(server);
     this.result.ending = server.ended.aborted ? 'server exited' : ending;
   }
 
@@ -139,6 +146,14 @@ export class Prober {
 
 const observe = async ({ peek }: Server): Promise<DrillObservation[]> =>
   (await peek()).flatMap(({ drill }) => drill ?? []);
+
+/** The drill may stop a server in the middle of a list, so its newest markers must not count. */
+async function countOverduePages(server: Server): Promise<UnreadPages | undefined> {
+  await pause(LIMITS.drill_marker_grace_ms, server.ended);
+  const all = (await observe(server)).flatMap(({ overduePages }) => overduePages ?? []);
+  if (all.length === 0 || server.ended.aborted) return undefined;
+  return sumCounts(all.map((pages) => ({ ...pages }))) as Counts & UnreadPages;
+}
 
 /** Returns what the installation has seen in which the failure was injected. */
 const findInjection = async (server: Server): Promise<DrillObservation | undefined> =>

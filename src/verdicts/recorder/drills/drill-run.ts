@@ -167,6 +167,7 @@ export class DrillRun implements Drill, Disposable {
       newResourceUse,
       lists: [...this.#pages.listed],
       unreadPages: this.#pages.unread,
+      overduePages: this.#pages.overdue,
       repeatedIn,
       hasStruckJce: call?.isJce,
       fired: fired && unansweredRequest ? { ...fired, error: NO_RESPONSE } : fired,

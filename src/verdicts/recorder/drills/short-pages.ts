@@ -1,4 +1,5 @@
 // The failure `short-pages`: a list begins with an empty page, and goes on with one item a page.
+import { deadlineIn, hasPassed, type Deadline } from '../../../core/deadline.js';
 import type { ApplicationCall, ListRequest } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
@@ -75,6 +76,11 @@ export const isPagedList = (call: string): boolean => LISTS.has(call);
 /** A serial number, by which each page is known, and the service's own marker if there is one. */
 const MARKER = /^page-(\d+)-(.*)$/;
 
+interface OpenMarker {
+  readonly kind: keyof UnreadPages;
+  readonly due: Deadline;
+}
+
 interface ShortPagesParts {
   /** the action whose lists get short pages; undefined in other runs, which only note the lists */
   readonly action: string | undefined;
@@ -87,7 +93,7 @@ export class ShortPages {
   readonly listed = new Set<string>();
   readonly #unread = { first: 0, firstOfOne: 0, later: 0 };
   /** the markers that have not been followed, by their serial numbers */
-  readonly #open = new BoundedMap<keyof UnreadPages>(LIMITS.drill_open_markers_max);
+  readonly #open = new BoundedMap<OpenMarker>(LIMITS.drill_open_markers_max);
   readonly #parts: ShortPagesParts;
   #serial = 0;
 
@@ -97,6 +103,15 @@ export class ShortPages {
 
   get unread(): UnreadPages | undefined {
     return this.#parts.action === undefined ? undefined : { ...this.#unread };
+  }
+
+  get overdue(): UnreadPages | undefined {
+    if (this.#parts.action === undefined) return undefined;
+    const counts = { ...this.#unread };
+    for (const { kind, due } of this.#open.values()) {
+      if (!hasPassed(due)) counts[kind] -= 1;
+    }
+    return counts;
   }
 
   /** @throws the service's error, since it performs every request */
@@ -128,13 +143,13 @@ export class ShortPages {
 
   #announce({ announce }: List, kind: keyof UnreadPages, ownMarker: string): Fields {
     this.#serial += 1;
-    this.#open.set(String(this.#serial), kind);
+    this.#open.set(String(this.#serial), { kind, due: deadlineIn(LIMITS.drill_marker_grace_ms) });
     this.#unread[kind] += 1;
     return announce(`page-${this.#serial}-${ownMarker}`);
   }
 
   #noteFollowed(serial: string): void {
-    const kind = this.#open.get(serial);
+    const kind = this.#open.get(serial)?.kind;
     // a program may follow a marker twice, for example when it repeats a request
     if (kind === undefined) return;
     this.#open.delete(serial);
