@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Takes key-store-runbook.sh through the whole job with mistakes and interruptions. It runs under `keyspan check`,
-# in a folder with the three scripts, after the tutorial's preparation. Each line with "=>" is an observation.
+# as the operator's role, after the tutorial's preparation. Each line with "=>" is an observation.
 set -euo pipefail
 
 # This `aws` forwards each request. If the request is AT_REQUEST, it then runs the command THEN.
@@ -100,13 +100,13 @@ observe 'move' move
 observe 'move again' move
 observe_store
 
-aws kms disable-key --key-id "$LATE"
+keyspan aws kms disable-key --key-id "$LATE"
 observe 'gate with a key that cannot be tried' gate
 observe 'retire with that key' retire
 ACCEPT="$LATE nobody" observe 'retire with a mistyped name' retire
 ACCEPT=$LATE interrupt delete-hsm retire
 observe 'retire without accepting the key again' retire
-aws kms enable-key --key-id "$LATE"
+keyspan aws kms enable-key --key-id "$LATE"
 interrupt delete-hsm retire
 interrupt delete-hsm retire
 observe 'retire' retire

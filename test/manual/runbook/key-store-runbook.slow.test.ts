@@ -13,8 +13,20 @@ import { outputIn } from '../../support/programs/installed-project.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const TUTORIAL = 'docs/tutorials/a-key-store-runbook.md';
-const OPEN_SHELL = 'keyspan check --hsms 1 --cloudhsm --require-waits -- bash';
+const FILES = [
+  'key-store-runbook.sh',
+  'key-store-runbook-policy.json',
+  'runbook.sh',
+  'compare-clusters.sh',
+];
 const MISHAPS = packageFile('test/manual/runbook/key-store-runbook-mishaps.sh');
+
+/** The tutorial's indented lines write the seed, and end with the command that opens the shell. */
+function readOpening(): string {
+  const [opening = ''] = /(?<=\n\n)(?: {4}.*\n)+/.exec(readFileSync(packageFile(TUTORIAL), 'utf8'));
+  expect(opening).toMatch(/keyspan check .* --as role\/operator -- bash\n$/);
+  return opening.trim();
+}
 
 /**
  * Runs the commands in the shell that the tutorial opens.
@@ -22,16 +34,14 @@ const MISHAPS = packageFile('test/manual/runbook/key-store-runbook-mishaps.sh');
  */
 async function rehearse(commands: string, before = ''): Promise<string> {
   const folder = temporaryDirectory();
-  for (const name of ['key-store-runbook.sh', 'runbook.sh', 'compare-clusters.sh'])
-    copyFileSync(packageFile(`docs/${name}`), join(folder, name));
+  for (const name of FILES) copyFileSync(packageFile(`docs/${name}`), join(folder, name));
   writeFileSync(join(folder, 'commands.sh'), commands);
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
-  const script = `exec 2>&1\n${before}\n${OPEN_SHELL} -euo pipefail commands.sh`;
+  const script = `exec 2>&1\n${before}\n${readOpening()} -euo pipefail commands.sh`;
   return outputIn(folder, ['bash', '-ec', script], env);
 }
 
-test('the tutorial passes the check, as printed', async () => {
-  expect(readFileSync(packageFile(TUTORIAL), 'utf8')).toContain(`    ${OPEN_SHELL}\n`);
+test('the tutorial passes the check as the role operator, as printed', async () => {
   await expectTutorial([TUTORIAL], async (script) => {
     const namesNewCluster = '[[ $(< cluster-id) == $(< "replacement-of-$CLUSTER") ]]';
     const [useEverydayHome, ...commands] = script.split('\n');

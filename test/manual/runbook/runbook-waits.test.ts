@@ -50,7 +50,7 @@ const AWAIT = 'await cluster-1 ACTIVE cluster State; echo done';
 
 test.each([
   'An error occurred (ThrottlingException) when calling the DescribeClusters operation',
-  'An error occurred (CloudHsmInternalFailureException) when calling the DescribeClusters operation',
+  'An error occurred (CloudHsmInternalFailureException) when calling the CreateHsm operation',
   'An error occurred (503) when calling the DescribeClusters operation',
   'Could not connect to the endpoint URL',
   'Read timeout on endpoint URL',
