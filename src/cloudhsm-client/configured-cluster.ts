@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { FoundCluster } from '../client/address-lookup.js';
-import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
+import { deadlineIn, pause, waitUntil, type Deadline } from '../core/deadline.js';
 import { KeyspanError, type ErrorCode } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { retry } from '../core/tasks/retry.js';
@@ -164,11 +164,9 @@ export class ConfiguredCluster {
 
   /** Gives a home that is restarting as much time as an ENI. */
   async #waitForHome(link: InstallationLink): Promise<void> {
-    const deadline = this.#chooseDeadline();
-    while (link.isInStoppedHome) {
-      if (hasPassed(deadline)) throw this.#fail(UNREACHABLE, NOT_LISTENING);
-      await pause(LIMITS.client_backoff_first_ms);
-    }
+    const timing = { deadline: this.#chooseDeadline(), pollMs: LIMITS.client_backoff_first_ms };
+    const isRunning = await waitUntil(() => !link.isInStoppedHome, timing);
+    if (!isRunning) throw this.#fail(UNREACHABLE, NOT_LISTENING);
   }
 
   #chooseDeadline(): Deadline {

@@ -47,3 +47,18 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
     signal?.addEventListener('abort', done, { once: true });
   });
 }
+
+/**
+ * Tests the condition at once, and then every `pollMs`. It tests once more after the deadline.
+ * @returns whether the condition holds
+ */
+export async function waitUntil(
+  condition: () => boolean | Promise<boolean>,
+  { deadline, pollMs, signal }: { deadline: Deadline; pollMs: number; signal?: AbortSignal },
+): Promise<boolean> {
+  while (!(await condition())) {
+    if (signal?.aborted || hasPassed(deadline)) return false;
+    await pause(pollMs, signal);
+  }
+  return true;
+}

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { lstatSync, rmSync } from 'node:fs';
-import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
+import { deadlineIn, hasPassed, pause, waitUntil, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { createExclusively } from '../core/files/exclusive-file.js';
 import type { Home } from '../core/home-paths.js';
@@ -49,13 +49,10 @@ function identifyFile(path: string): string | undefined {
 
 /** @throws KeyspanError KeyspanRefused if a restart is still in progress at the deadline */
 export async function waitForRestart(home: Home, deadline: Deadline): Promise<void> {
-  for (;;) {
-    const owner = findOwnProcess(home, home.restartLock);
-    if (!owner) return;
-    if (hasPassed(deadline)) {
-      const message = `Process ${owner.pid} is still restarting the installation. Try again later.`;
-      throw new KeyspanError('KeyspanRefused', message);
-    }
-    await pause(POLL_MS);
-  }
+  const findOwner = (): number | undefined => findOwnProcess(home, home.restartLock)?.pid;
+  if (await waitUntil(() => findOwner() === undefined, { deadline, pollMs: POLL_MS })) return;
+  const owner = findOwner();
+  if (owner === undefined) return;
+  const message = `Process ${owner} is still restarting the installation. Try again later.`;
+  throw new KeyspanError('KeyspanRefused', message);
 }

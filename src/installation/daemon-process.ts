@@ -3,7 +3,7 @@ import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { deadlineIn, pause, remainingMs, within } from '../core/deadline.js';
+import { deadlineIn, within, waitUntil } from '../core/deadline.js';
 import { readDetail } from '../core/errors/detail.js';
 import { tryOr } from '../core/fallback.js';
 import { DAEMON_FLAGS } from '../core/processes/node-flags.js';
@@ -222,12 +222,7 @@ export async function stopDaemon(
  * @returns false if it is still running after `timeoutMs`
  */
 export async function waitForExit(pid: number, timeoutMs: number): Promise<boolean> {
-  const deadline = deadlineIn(timeoutMs);
-  while (!isGone(pid)) {
-    if (remainingMs(deadline) <= 0) return false;
-    await pause(POLL_MS);
-  }
-  return true;
+  return await waitUntil(() => isGone(pid), { deadline: deadlineIn(timeoutMs), pollMs: POLL_MS });
 }
 
 /**

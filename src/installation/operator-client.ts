@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { deadlineIn, pause, waitUntil } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
 import { errorWithRemedy } from '../core/errors/remedy.js';
@@ -99,10 +99,12 @@ const POLL_MS = 50;
 export async function awaitSockets(given: Home): Promise<Home> {
   const deadline = deadlineIn(LIMITS.socket_return_timeout_ms);
   let home = given;
-  while (!existsSync(home.runtime) && findDaemon(home) && !hasPassed(deadline)) {
-    await pause(POLL_MS);
+  const isSettled = (): boolean => existsSync(home.runtime) || !findDaemon(home);
+  const isSettledNow = (): boolean => {
     home = findOriginalHome(home.root);
-  }
+    return isSettled();
+  };
+  if (!isSettled()) await waitUntil(isSettledNow, { deadline, pollMs: POLL_MS });
   return home;
 }
 
@@ -112,7 +114,7 @@ export async function awaitSockets(given: Home): Promise<Home> {
  */
 async function awaitReplacement({ root }: Home): Promise<void> {
   const deadline = deadlineIn(LIMITS.work_answer_timeout_ms);
-  while (isBeingStarted(root) && !hasPassed(deadline)) await pause(POLL_MS);
+  await waitUntil(() => !isBeingStarted(root), { deadline, pollMs: POLL_MS });
 }
 
 /** by the root of each home that this process has used */

@@ -1,4 +1,5 @@
 import { LIMITS } from '../core/limits.js';
+import { SortedList } from '../core/text/sorted-list.js';
 import type { RangeOptions } from './store.js';
 
 /**
@@ -26,51 +27,19 @@ export function pageSize(options: RangeOptions): number {
   return Math.max(0, Math.min(options.limit ?? LIMITS.store_range_max, LIMITS.store_range_max));
 }
 
-/** Keys in byte order. Appending the last key is cheap. */
-export class SortedKeys {
-  readonly #keys: string[] = [];
-
-  /** the first position whose key is not less than `key` */
-  #find(key: string): number {
-    let low = 0;
-    let high = this.#keys.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareKeys(this.#keys[middle] ?? '', key) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-
-  add(key: string): void {
-    const last = this.#keys.at(-1);
-    if (last === undefined || compareKeys(last, key) < 0) {
-      this.#keys.push(key);
-      return;
-    }
-    const at = this.#find(key);
-    if (this.#keys[at] !== key) this.#keys.splice(at, 0, key);
-  }
-
-  delete(key: string): void {
-    const at = this.#find(key);
-    if (this.#keys[at] === key) this.#keys.splice(at, 1);
+/** Keys in byte order. */
+export class SortedKeys extends SortedList<string> {
+  constructor() {
+    super([], (key) => key, compareKeys);
   }
 
   /** At most `limit` keys that begin with `prefix` and sort after `after`. */
   select(prefix: string, options: { after?: string | undefined; limit: number }): string[] {
     const { after, limit } = options;
-    let at = this.#find(prefix);
-    if (after !== undefined && compareKeys(after, prefix) >= 0) {
-      at = this.#find(after);
-      if (this.#keys[at] === after) at += 1;
-    }
-    const keys: string[] = [];
-    for (; keys.length < limit; at += 1) {
-      const key = this.#keys[at];
-      if (key === undefined || !key.startsWith(prefix)) break;
-      keys.push(key);
-    }
-    return keys;
+    const hasPrefix = (key: string): boolean => key.startsWith(prefix);
+    if (after !== undefined && compareKeys(after, prefix) >= 0)
+      return this.takeWhile(after, limit, hasPrefix);
+    const exact = limit > 0 && this.has(prefix) ? [prefix] : [];
+    return [...exact, ...this.takeWhile(prefix, limit - exact.length, hasPrefix)];
   }
 }

@@ -10,7 +10,7 @@ import {
 } from '../core/faults/application-faults.js';
 import { wipe } from '../core/bytes.js';
 import { copyOutcome, type Call } from '../core/call.js';
-import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
+import { deadlineIn, pause, remainingMs, waitUntil } from '../core/deadline.js';
 import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
 import { isPermanentLimit } from '../core/errors/retryable.js';
 import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unavailable.js';
@@ -178,8 +178,8 @@ export class Connection {
   async leave(): Promise<void> {
     this.#leaving = true;
     const { webSocket } = this.#options;
-    const until = deadlineIn(LIMITS.close_grace_ms);
-    while (this.#inflight > 0 && until > deadlineIn(0)) await pause(5);
+    const deadline = deadlineIn(LIMITS.close_grace_ms);
+    await waitUntil(() => this.#inflight === 0, { deadline, pollMs: 5 });
     webSocket.close(SERVICE_RESTART, 'this HSM is stopping');
     await pause(50);
     if (webSocket.readyState !== webSocket.CLOSED) webSocket.terminate();

@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import { deadlineIn, hasPassed, pause, remainingMs, within } from '../../src/core/deadline.js';
+import {
+  deadlineIn,
+  hasPassed,
+  pause,
+  remainingMs,
+  waitUntil,
+  within,
+} from '../../src/core/deadline.js';
 
 const never = new Promise<never>(() => undefined);
 
@@ -33,4 +40,16 @@ test('a pause ends early when its signal aborts', async () => {
   await waiting;
   await pause(3_600_000, aborting.signal);
   await pause(1);
+});
+
+test.each([
+  ['holds at once', 1, { deadline: deadlineIn(-1) }, true, 1],
+  ['holds at the third test', 3, { deadline: Infinity }, true, 3],
+  ['does not hold by the deadline', 3, { deadline: deadlineIn(-1) }, false, 1],
+  ['is given up', 3, { deadline: Infinity, signal: AbortSignal.abort() }, false, 1],
+])('waits for a condition that %s', async (_, holdsAt, limits, holds, expectedTests) => {
+  let tests = 0;
+  const condition = async () => (tests += 1) >= holdsAt;
+  expect(await waitUntil(condition, { ...limits, pollMs: 1 })).toBe(holds);
+  expect(tests).toBe(expectedTests);
 });

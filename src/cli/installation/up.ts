@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isAccount } from '../../core/arn.js';
-import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
+import { deadlineIn, hasPassed, pause, waitUntil, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
@@ -213,11 +213,12 @@ async function awaitRunning(
     await pause(POLL_MS);
   }
   const { findStatus } = await import('../../installation/operator-client.js');
-  let status = await findStatus(home);
-  while (status?.state === 'STARTING' && !hasPassed(deadline)) {
-    await pause(POLL_MS);
+  let status: InstallationStatus | undefined;
+  const hasStarted = async (): Promise<boolean> => {
     status = await findStatus(home);
-  }
+    return status?.state !== 'STARTING';
+  };
+  await waitUntil(hasStarted, { deadline, pollMs: POLL_MS });
   return status;
 }
 

@@ -1,4 +1,4 @@
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { deadlineIn, hasPassed, pause, waitUntil } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { hasCode } from '../../core/errors/retryable.js';
 import { timedOut } from '../../core/errors/timeout.js';
@@ -140,9 +140,8 @@ export class Mount {
     const deadline = deadlineIn(LIMITS.partition_exit_wait_ms);
     const hasCrashed = (): boolean => supervisor.crashes > this.#crashes;
     // the socket closes shortly before the process's exit is reported
-    while (!hasCrashed() && supervisor.pid === this.#pid && !hasPassed(deadline)) {
-      await pause(POLL_MS);
-    }
+    const hasExited = (): boolean => hasCrashed() || supervisor.pid !== this.#pid;
+    await waitUntil(hasExited, { deadline, pollMs: POLL_MS });
     return hasCrashed();
   }
 

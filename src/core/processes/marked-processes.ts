@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { deadlineIn, hasPassed, pause } from '../deadline.js';
+import { deadlineIn, hasPassed, waitUntil } from '../deadline.js';
 import { tryOr } from '../fallback.js';
 import { LIMITS } from '../limits.js';
 import { startTime } from './process-identity.js';
@@ -65,10 +65,12 @@ export async function waitForProcesses(
   leader?: number,
 ): Promise<string[]> {
   let found: Map<number, string> | undefined;
-  for (const deadline = deadlineIn(ms); ; await pause(SEARCH_POLL_MS)) {
+  const haveEnded = (): boolean => {
     found = findProcesses(mark, leader, found);
-    if (found.size === 0 || hasPassed(deadline)) return [...found.values()];
-  }
+    return found.size === 0;
+  };
+  await waitUntil(haveEnded, { deadline: deadlineIn(ms), pollMs: SEARCH_POLL_MS });
+  return [...(found?.values() ?? [])];
 }
 
 /** Waits longer for as long as a filter reads on, because a slow one may have a full pipe. */
@@ -129,6 +131,6 @@ export async function killProcesses(mark: string, leader?: number): Promise<void
   if (leader !== undefined) signal(-leader, 'SIGKILL');
   const killed = [...stopped].filter((pid) => signal(pid, 'SIGKILL'));
   // the next run may need their ports and locks
-  const isLeft = (): boolean => killed.some((pid) => startTime(pid) !== undefined);
-  for (const end = deadlineIn(KILL_TIMEOUT_MS); isLeft() && !hasPassed(end);) await pause(POLL_MS);
+  const areGone = (): boolean => killed.every((pid) => startTime(pid) === undefined);
+  await waitUntil(areGone, { deadline: deadlineIn(KILL_TIMEOUT_MS), pollMs: POLL_MS });
 }

@@ -9,7 +9,7 @@ import { listAnchors } from '../../cluster/users/mtls-changes.js';
 import { quorumValues } from '../../cluster/users/quorum.js';
 import { rootArn } from '../../core/arn.js';
 import { newCall } from '../../core/call.js';
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { deadlineIn, waitUntil } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { EvidenceFile } from '../../protocol/cloudhsm/review.js';
@@ -132,7 +132,7 @@ async function awaitFirstBackup({ hsms }: AwsOptions, cluster: RunningCluster): 
     isActivated(cluster.record) &&
     cluster.members.some(({ channel }) => channel) &&
     !hsms.backups.present().some((one) => one.cluster === cluster.id);
-  while (isDue() && !hasPassed(deadline)) await pause(LIMITS.backup_quiet_poll_ms);
+  await waitUntil(() => !isDue(), { deadline, pollMs: LIMITS.backup_quiet_poll_ms });
 }
 
 export async function collectEvidence(options: AwsOptions, id: string): Promise<EvidenceFile[]> {

@@ -1,5 +1,5 @@
 import type { ServedClusters } from '../../cluster/clusters.js';
-import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
+import { deadlineIn, hasPassed, waitUntil, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
@@ -53,11 +53,11 @@ export async function startMachine(
     context,
     deadline: deadlineIn(context.config.startTimeoutSeconds * 1_000),
   };
-  await waitUntil(start, 'No machine became the leader in time.', () => isLed(machine));
+  await waitForStep(start, 'No machine became the leader in time.', () => isLed(machine));
   const seedWarning = seed && (await forwardSeed(machine, seed)).warning;
   const { hsms, status, open } = await startFollower(context, machine, local);
   await waitForHsms(start, hsms);
-  await waitUntil(start, NO_CERTIFICATE, () => !awaitsCertificate(hsms));
+  await waitForStep(start, NO_CERTIFICATE, () => !awaitsCertificate(hsms));
   await open();
   return { status, seedWarning };
 }
@@ -68,27 +68,23 @@ interface Start {
   readonly deadline: Deadline;
 }
 
-async function waitUntil(
+async function waitForStep(
   { context, deadline }: Start,
   failure: string,
   isDone: () => boolean | Promise<boolean>,
 ): Promise<void> {
   const { signal } = context.ending;
-  while (!(await isDone())) {
-    if (signal.aborted) {
-      if (isKeyspanError(signal.reason)) throw signal.reason;
-      throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
-    }
-    if (hasPassed(deadline)) {
-      const limit = `startTimeoutSeconds is ${context.config.startTimeoutSeconds}.`;
-      throw new KeyspanError(
-        'KeyspanDeadlineExceeded',
-        `${failure} ${limit} ${TIMEOUT_ADVICE}`,
-        withKind('timeout'),
-      );
-    }
-    await pause(LIMITS.machine_retry_ms / 2, signal);
+  if (await waitUntil(isDone, { deadline, pollMs: LIMITS.machine_retry_ms / 2, signal })) return;
+  if (signal.aborted) {
+    if (isKeyspanError(signal.reason)) throw signal.reason;
+    throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
   }
+  const limit = `startTimeoutSeconds is ${context.config.startTimeoutSeconds}.`;
+  throw new KeyspanError(
+    'KeyspanDeadlineExceeded',
+    `${failure} ${limit} ${TIMEOUT_ADVICE}`,
+    withKind('timeout'),
+  );
 }
 
 /** Whether a leader has started, and so has created whatever a new installation lacks. */
@@ -112,11 +108,11 @@ async function waitForHsms(start: Start, { clusters }: ServedClusters): Promise<
     start.deadline - LIMITS.start_settle_ms * 2,
     deadlineIn(LIMITS.hsm_step_timeout_ms / 2),
   );
-  await waitUntil(start, '', () => isEquipped() || hasPassed(patience));
+  await waitForStep(start, '', () => isEquipped() || hasPassed(patience));
   const settled = deadlineIn(LIMITS.start_settle_ms);
   const isComplete = (): boolean =>
     clusters.all.every(({ members }) =>
       members.every(({ channel, supervisor }) => channel ?? !supervisor.isExpected),
     );
-  await waitUntil({ ...start, deadline: Infinity }, '', () => isComplete() || hasPassed(settled));
+  await waitForStep({ ...start, deadline: Infinity }, '', () => isComplete() || hasPassed(settled));
 }

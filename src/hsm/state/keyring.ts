@@ -18,7 +18,7 @@ import { toKeyNote, type KeyNote, type KeyNotes, type Manifest } from './manifes
 import { getKeyKind, proveCopy } from './proofs.js';
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from '../authority/records.js';
 import type { RecordWatcher } from './reference-index.js';
-import { SortedList } from './sorted-list.js';
+import { SortedList } from '../../core/text/sorted-list.js';
 import { UnlistedKeys } from './unlisted-keys.js';
 
 /** A key object on this token. */
@@ -204,7 +204,7 @@ export class Keyring {
     const entry: KeyEntry = { record: this.#newest(record), handle, proof, ...NOT_CACHED };
     this.#noteChange(this.#entries.get(record.id)?.record, entry.record);
     this.#entries.set(record.id, entry);
-    if (!this.#unlisted?.found(record.id)) this.#sorted?.put(record.id);
+    if (!this.#unlisted?.found(record.id)) this.#sorted?.add(record.id);
     if (proof === 'due') this.#unproven.push(record.id);
     return entry;
   }
@@ -263,7 +263,7 @@ export class Keyring {
     }
     this.#withheld.delete(id);
     this.#entries.set(id, entry);
-    this.#sorted?.put(id);
+    this.#sorted?.add(id);
     this.#noteChange(undefined, record);
     return entry;
   }

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { getReference } from '../authority/key-authority.js';
 import type { KeyRecord } from '../authority/records.js';
-import { SortedList } from './sorted-list.js';
+import { SortedList } from '../../core/text/sorted-list.js';
 
 export type RecordTest = (record: KeyRecord) => boolean;
 
@@ -63,7 +63,7 @@ export class ReferenceIndex {
 
   readonly #update: RecordWatcher = (before, after) => {
     if (before) this.#built?.delete(before);
-    if (after) this.#built?.put(after);
+    if (after) this.#built?.add(after);
     for (const total of this.#totals.values()) {
       if (before && total.test(before)) total.count -= 1;
       if (after && total.test(after)) total.count += 1;

@@ -9,7 +9,7 @@ import {
   type KeyRecord,
 } from '../authority/records.js';
 import type { RecordWatcher } from './reference-index.js';
-import { SortedList } from './sorted-list.js';
+import { SortedList } from '../../core/text/sorted-list.js';
 
 /** A key or object that is stored as a data object of the token. */
 export interface SealedKey {
@@ -136,7 +136,7 @@ export class SealedKeys {
       this.#keyCount = undefined;
       const isStored = this.#store.get(id) !== undefined;
       if (!isStored) this.#withheld.delete(id);
-      if (isStored && !this.#withheld.has(id)) this.#sorted?.put(id);
+      if (isStored && !this.#withheld.has(id)) this.#sorted?.add(id);
       else this.#sorted?.delete(id);
       this.#watcher?.(before, this.get(id)?.record);
     }

@@ -1,19 +1,25 @@
+type Comparison = (a: string, b: string) => number;
+
+const compareCodeUnits: Comparison = (a, b) => (a < b ? -1 : Number(a > b));
+
 /** A list that stays sorted as it changes, so that reading a page never needs a new sort. */
 export class SortedList<T> {
   readonly #items: T[];
   readonly #getPosition: (item: T) => string;
+  readonly #compare: Comparison;
 
   /** @param getPosition returns what to sort by, which must be unique */
-  constructor(items: readonly T[], getPosition: (item: T) => string) {
+  constructor(items: readonly T[], getPosition: (item: T) => string, compare = compareCodeUnits) {
     this.#getPosition = getPosition;
+    this.#compare = compare;
     this.#items = items
       .map((item) => ({ item, position: getPosition(item) }))
-      .sort((a, b) => (a.position < b.position ? -1 : 1))
+      .sort((a, b) => compare(a.position, b.position))
       .map(({ item }) => item);
   }
 
-  /** Adds an item, or replaces the one at its position. */
-  put(item: T): void {
+  /** Adds an item, or replaces the one at its position. Appending the last item is cheap. */
+  add(item: T): void {
     const { end, isPresent } = this.#locate(item);
     if (isPresent) this.#items[end - 1] = item;
     else this.#items.splice(end, 0, item);
@@ -40,6 +46,21 @@ export class SortedList<T> {
     return this.#items.slice(this.#firstAfter(start), this.#firstAfter(end));
   }
 
+  has(item: T): boolean {
+    return this.#locate(item).isPresent;
+  }
+
+  /** The first `limit` items after a position, up to the first one that fails the test. */
+  takeWhile(position: string, limit: number, test: (item: T) => boolean): T[] {
+    const found: T[] = [];
+    for (let at = this.#firstAfter(position); found.length < limit; at += 1) {
+      const item = this.#items[at];
+      if (item === undefined || !test(item)) break;
+      found.push(item);
+    }
+    return found;
+  }
+
   #locate(item: T): { end: number; isPresent: boolean } {
     const position = this.#getPosition(item);
     const end = this.#firstAfter(position);
@@ -47,12 +68,15 @@ export class SortedList<T> {
   }
 
   #firstAfter(position: string): number {
+    const isAfter = (at: number): boolean =>
+      this.#compare(this.#getPosition(this.#items[at] as T), position) > 0;
     let low = 0;
     let high = this.#items.length;
+    if (high === 0 || !isAfter(high - 1)) return high;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (this.#getPosition(this.#items[middle] as T) <= position) low = middle + 1;
-      else high = middle;
+      if (isAfter(middle)) high = middle;
+      else low = middle + 1;
     }
     return low;
   }
