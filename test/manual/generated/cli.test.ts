@@ -1,9 +1,7 @@
-import { readFileSync } from 'node:fs';
 import type { Argument, Command, Option } from 'commander';
 import { expect, test } from 'vitest';
 import { describeLoss } from '../../../src/cli/help/losses.js';
 import { loadProgram } from '../../../src/cli/program.js';
-import { packageFile } from '../../../src/core/package-file.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -78,7 +76,8 @@ function formatCommand(command: Command): string[] {
   ];
 }
 
-test('the page of commands is generated from their definitions', async () => {
+/** The tests read this instead of the file, which `--update` rewrites only after they have run. */
+function generatePage(): { page: string; listed: string[] } {
   const listed: string[] = [];
   const page = fillSections(PAGE, (section) => {
     if (section === 'shared options') {
@@ -90,6 +89,11 @@ test('the page of commands is generated from their definitions', async () => {
     listed.push(...names);
     return names.flatMap(findCommands).flatMap(listLeaves).flatMap(formatCommand);
   });
+  return { page, listed };
+}
+
+test('the page of commands is generated from their definitions', async () => {
+  const { page, listed } = generatePage();
   const names = listVerbs(program).map((command) => command.name());
   expect(listed.toSorted(), `name each command in one marker of ${PAGE}`).toEqual(names.toSorted());
   await expectCurrentPage(PAGE, page);
@@ -97,8 +101,6 @@ test('the page of commands is generated from their definitions', async () => {
 
 const listCommands = (group: Command): Command[] =>
   listVerbs(group).flatMap((command) => [command, ...listCommands(command)]);
-
-const readPage = (): string => readFileSync(packageFile(PAGE), 'utf8');
 
 /** Leaves out Markdown's marks and line breaks, so that the page can be compared with the help. */
 const toPlainText = (text: string): string =>
@@ -109,8 +111,9 @@ const toPlainText = (text: string): string =>
     .toLowerCase();
 
 test('the page gives the meaning of every option, under each command that has it', () => {
-  const [introduction = ''] = readPage().split('\n## ');
-  const entries = readPage().split(/^(?=- \*\*`|<!-- end)/m);
+  const { page } = generatePage();
+  const [introduction = ''] = page.split('\n## ');
+  const entries = page.split(/^(?=- \*\*`|<!-- end)/m);
   const options = listCommands(program).flatMap((command) => {
     const title = new RegExp(`^- \\*\\*\`${formatPath(command)}(?:\`| [<[])`);
     const entry = entries.find((text) => title.test(text)) ?? '';
@@ -127,7 +130,7 @@ test('the page gives the meaning of every option, under each command that has it
 });
 
 test('no option that a help shows is called an earlier spelling', () => {
-  const earlier = readPage().match(/(?<=^\| `)--[\w-]+(?=` \| `--[\w-]+` \|$)/gm) ?? [];
+  const earlier = generatePage().page.match(/(?<=^\| `)--[\w-]+(?=` \| `--[\w-]+` \|$)/gm) ?? [];
   expect(earlier).toContain('--az');
   const shown = new Set(
     listCommands(program)
