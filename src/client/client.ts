@@ -37,7 +37,7 @@ import { readConnectArguments, type EndpointUrls } from './calls/connect-argumen
 import { completeOptions, type ClientOptions, type EnvironmentOptions } from './connect-options.js';
 import { isClusterId } from '../core/ids.js';
 
-// The public interface of the package, and the only file that re-exports names.
+// The public interface of the package.
 export { KeyspanError } from '../core/errors.js';
 export type { ErrorCode } from '../core/errors.js';
 export { ServiceError } from './service-error.js';

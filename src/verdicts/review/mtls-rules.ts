@@ -33,7 +33,7 @@ export const MTLS_RULES = {
         throw new Unchecked(`${stray} may need this cluster, and KMS cannot use mutual TLS`);
       const text = isOff
         ? `${cluster.ClusterId} has no trust anchor, which mutual TLS needs.`
-        : `${cluster.ClusterId} has the enforcement level "${level}" instead of "cluster".`;
+        : `${cluster.ClusterId} enforces mutual TLS at the level "${level}" instead of "cluster".`;
       yield { text, repair: enforceMtls };
     },
   },
