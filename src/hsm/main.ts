@@ -95,11 +95,12 @@ function readNotices(reopen: (socket: string) => void): void {
 }
 
 /**
- * Sends heartbeats from the main thread, to show that its event loop is running. The daemon reads
- * everything else from the process state. On systems that do not expose it, a worker thread takes
- * over the heartbeats.
+ * Sends heartbeats, which show that the main thread's event loop is running. If they stop, the
+ * daemon must tell a busy HSM from a hung one. On Linux, it reads that from /proc. Elsewhere, a
+ * worker thread takes over the heartbeats, and reports when the main thread is busy.
  */
 function startHeartbeat(): void {
+  // `BEATS` in src/cluster/supervision/process.ts has the meaning of these bytes
   const mark = HAS_PROCESS_STATES ? 'a' : 'c';
   const beat = (): void => writeToDaemon(HEARTBEAT_FD, mark);
   beat();

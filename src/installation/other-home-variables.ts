@@ -11,7 +11,7 @@ import { findOwnLists } from '../native-files/redirect-variables.js';
 /** The variables that name a folder of AWS's client. */
 export const CLIENT_FOLDERS = ['KEYSPAN_CLOUDHSM_PREFIX', 'OPENSSL_ENGINES', 'OPENSSL_MODULES'];
 
-/** A path in the client of `up --cloudhsm`. The group is its home. */
+/** Matches a path inside the client that `up --cloudhsm` installs, and captures the home's path. */
 const IN_HOME_CLIENT = /^(.+)\/public\/cloudhsm(?:\/|$)/;
 
 interface Changes {

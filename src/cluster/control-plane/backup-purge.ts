@@ -44,8 +44,8 @@ export class BackupPurge {
   }
 
   /**
-   * An old copy of the store does not know which backups were marked to be kept since. Any token
-   * may reveal that the store is one, so this includes the time in which an HSM is starting.
+   * No backup may expire if the store is an old copy, because it may lack a later order to keep
+   * that backup. While an HSM is starting, its token could still show that the store is old.
    */
   #mayStoreBeOld(): boolean {
     const clusters = this.#options.clusters();

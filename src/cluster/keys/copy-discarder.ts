@@ -58,7 +58,8 @@ export class CopyDiscarder implements AsyncDisposable {
     } finally {
       this.#abandoning.delete(id);
     }
-    // this daemon's own attempt may go even if the store is an old copy, but only outside the queue
+    // The queue destroys nothing if the store is an old copy. This daemon has just created this key
+    // itself, so it can safely destroy it anyway.
     if (this.#options.isStoreBehind()) return await this.discard(id);
     this.enqueue([id]);
     await this.#lastTurn;

@@ -14,7 +14,7 @@ import { readInventory, type InventoryOptions } from './inventory.js';
 import type { JoiningOptions } from './joining.js';
 
 const STEP_MS = LIMITS.hsm_step_timeout_ms;
-/** An HSM in service gets one copy at a time instead, because requests wait behind its writes. */
+/** for an HSM that is out of service. Any other gets one at a time, since copies delay requests. */
 const CONCURRENT_COPIES = 8;
 
 /** The result of a repair, as counts of keys. */

@@ -23,8 +23,8 @@ const REST_MS = 40;
  * when other processes (perhaps the one that must respond) need the core.
  */
 export class BusyWait {
-  /** whether the last message arrived soon */
-  #wasSoon = 0;
+  /** whether the last message arrived within `SOON_MS` of being expected */
+  #wasLastQuick = false;
   #failures = 0;
   /** the monotonic time of the last `expect`, if no message has arrived since */
   #since: number | undefined;
@@ -36,7 +36,7 @@ export class BusyWait {
   expect(): void {
     const now = monotonic();
     this.#since = now;
-    if (this.#isAwake || this.#wasSoon === 0 || now < this.#restUntil) return;
+    if (this.#isAwake || !this.#wasLastQuick || now < this.#restUntil) return;
     this.#isAwake = true;
     this.#lastTurn = now;
     setImmediate(this.#turn);
@@ -48,7 +48,7 @@ export class BusyWait {
    */
   cancel(): void {
     this.#since = undefined;
-    this.#wasSoon = 0;
+    this.#wasLastQuick = false;
   }
 
   /** Signals that a message has arrived. */
@@ -56,7 +56,7 @@ export class BusyWait {
     if (this.#since === undefined) return;
     const waited = monotonic() - this.#since;
     this.#since = undefined;
-    this.#wasSoon = waited < SOON_MS ? 1 : 0;
+    this.#wasLastQuick = waited < SOON_MS;
     if (this.#isAwake && this.#failures > 0) this.#failures -= 1;
   }
 

@@ -53,7 +53,7 @@ export async function ensureRootCertificate(
     return;
   }
 
-  if (isCurrent(present, Date.now()) || !isHomesOwn(present, ca, principal)) return;
+  if (isCurrent(present, Date.now()) || !wasIssuedAsRoot(present, ca, principal)) return;
   if (await isRevoked(present, store)) return;
   // a half-written certificate would make the next start replace the key
   const renewed = recertifyClient(present, terms);
@@ -82,12 +82,22 @@ function readIntactCertificate(home: Home): X509Certificate | undefined {
   return certificate.checkPrivateKey(key) ? certificate : undefined;
 }
 
-/** The client CAs of all homes have the same name. A damaged signature looks like this too. */
+/**
+ * The client CAs of all homes have the same name, so only the signature tells them apart. This is
+ * also true for a certificate whose signature is damaged.
+ */
 const isFromOtherHome = (certificate: X509Certificate, ca: X509Certificate): boolean =>
   certificate.issuer === ca.subject && !tryOr(() => certificate.verify(ca.publicKey), false);
 
-/** A certificate from `cert issue` has a shorter validity, and one of `--as` has an OU. */
-const isHomesOwn = (certificate: X509Certificate, ca: X509Certificate, root: string): boolean =>
+/**
+ * Whether the home has issued it as its `root.crt`. Other certificates can name the root user too,
+ * but those from `cert issue` are valid for a shorter time, and those for `--as` have an OU.
+ */
+const wasIssuedAsRoot = (
+  certificate: X509Certificate,
+  ca: X509Certificate,
+  root: string,
+): boolean =>
   isIssuedBy(certificate, ca) &&
   certificate.subjectAltName === `URI:${root}` &&
   !certificate.toLegacyObject().subject.OU &&

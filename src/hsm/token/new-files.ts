@@ -31,9 +31,8 @@ export class NewFiles implements Disposable {
   }
 
   /**
-   * Adds to `names` every file that was created before this call, unless an earlier call took it.
-   * At every moment, such a file is either in `peek` or in `names`. A promise of the names would
-   * leave a gap until it is awaited.
+   * Takes all new files that were created before this call, and adds them to `names`. It does not
+   * return them, because they would then be neither in `peek` nor in `names` until the caller ran.
    */
   async moveTo(names: Set<string>): Promise<void> {
     if (this.#watcher) await receiveEvents();

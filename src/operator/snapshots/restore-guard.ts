@@ -18,8 +18,9 @@ const DATA_PREFIXES = [...RESTORED_PREFIXES, ...NETWORK_PREFIXES, KEYSPACE.userT
 const BOOKKEEPING_PREFIXES = [KEYSPACE.completions, KEYSPACE.allKmsUsage];
 
 /**
+ * Says what a restore would undo, after an entry of the store has changed.
  * @param readValue reads the entry's new value, which is undefined after a deletion
- * @returns undefined if a restore would take nothing from whoever has changed this entry
+ * @returns undefined if a restore leaves the entry alone, or if no user would notice its loss
  */
 export function classifyChange(
   key: string,

@@ -7,9 +7,12 @@ export type FinalPace = 'usual' | 'slow' | 'unknown';
 /** In a shorter time, or with fewer operations, the pace is a matter of chance. */
 const WINDOW_MIN_MS = 500;
 const OPERATIONS_MIN = 8;
-/** The window is this share of the time in which the normal run worked, or since the outage. */
+/**
+ * The window is the final stretch of a run, whose operations are counted. It is at most a quarter of
+ * the normal run's working time, and at most half of the time since the outage ended.
+ */
 const WINDOW_SHARE_MAX = { ofWork: 1 / 4, sinceOutage: 1 / 2 };
-/** A usual run has at least these shares of the normal run's pace and length. */
+/** To count as usual, a run must reach these fractions of the normal run's pace and length. */
 const PACE_MIN = 2 / 3;
 const LENGTH_MIN = 0.9;
 
@@ -45,7 +48,7 @@ export function measureFinalPace(run: TimedRun, normal: TimedRun, outageMs = 0):
   const usualCount = countFinal(normal, idleMs + windowMs);
   if (usualCount < OPERATIONS_MIN) return 'unknown';
   if (countFinal(run, idleMs + windowMs) < PACE_MIN * usualCount) return 'slow';
-  // without pauses between its requests, a run that skips some only ends sooner
+  // a program that skips requests and never pauses keeps its pace, but ends early
   if (measureLength(run) < LENGTH_MIN * measureLength(normal)) return 'unknown';
   return 'usual';
 }

@@ -38,7 +38,7 @@ export class PendingRestores {
     });
   }
 
-  /** A worker that is alive after a commit proves that the change came before its death. */
+  /** If one of a test's processes is dead, the change may be someone else's, and counts as late. */
   noteChange(kind: ChangeKind): void {
     for (const { worker, owner, lateChanges } of this.#pending.values()) {
       if (!lateChanges.has(kind) && ![worker, owner].every(isRunning)) lateChanges.add(kind);

@@ -15,11 +15,11 @@ const INDEX_INTERVAL_MS = 10_000;
 /** a batch of this size takes about 5 ms */
 const FILES_PER_BATCH = 200;
 const BATCH_PAUSE_MS = 5;
-/** A file has this name while the module confirms that it is the right one. */
+/** the temporary name of an object's file, until we know that it was the right file */
 const SET_ASIDE = 'removed';
 /**
- * A new generation and half an attribute. SoftHSM frees an object's attributes when it reads such a
- * file, whereas it would keep them in memory if the file were just missing.
+ * The contents of a truncated object file: a new generation number, and then an incomplete
+ * attribute. When SoftHSM reads it, it frees the object's memory. It does not if the file is missing.
  */
 const TORN_FILE = Buffer.alloc(16, 0x7f);
 
@@ -88,7 +88,10 @@ export class FileRemover implements ObjectRemover {
     return tokenKey && new FileIndex(this.#folder, tokenKey);
   }
 
-  /** Removes the file if the module loses the object without it. Otherwise it is put back. */
+  /**
+   * Checks that the file belongs to the object, and only then removes it. For the check, a
+   * truncated file takes its place, which must make the object disappear.
+   */
   #removeIfConfirmed(handle: Handle, path: string): boolean {
     const aside = join(this.#folder, SET_ASIDE);
     const setAside = (): boolean => {
