@@ -9,7 +9,7 @@ const COSTS = 'node_modules/.cache/keyspan/costs.tsv';
 /** A run that a test has started must not replace the costs of the surrounding run. */
 const IS_NESTED = process.env['VITEST_WORKER_ID'] !== undefined;
 const PROGRESS_INTERVAL_MS = 30_000;
-const SLOWEST_SHOWN = 5;
+const SLOWEST_SHOWN = 20;
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
@@ -79,15 +79,22 @@ function describeSkip(test: TestCase): string[] {
 
 const seconds = (module: TestModule): number => module.diagnostic().duration / 1_000;
 
+/** @returns its CPU time and its duration, in seconds */
+const listCosts = (module: TestModule): number[] => [
+  module.meta()['cpuSeconds'] ?? 0,
+  seconds(module),
+];
+
 function recordCost(module: TestModule): void {
-  const costs = [module.meta()['cpuSeconds'] ?? 0, seconds(module)].map((cost) => cost.toFixed(1));
+  const costs = listCosts(module).map((cost) => cost.toFixed(1));
   appendFileSync(COSTS, `${[...costs, module.relativeModuleId, module.project.name].join('\t')}\n`);
 }
 
 function printSlowest(modules: readonly TestModule[]): void {
-  print('keyspan: the slowest files:');
+  print('keyspan: the slowest files, with their duration and CPU time:');
   for (const one of modules.toSorted((a, b) => seconds(b) - seconds(a)).slice(0, SLOWEST_SHOWN)) {
-    print(`${seconds(one).toFixed(0).padStart(6)} s  ${one.relativeModuleId}`);
+    const costs = listCosts(one).map((cost) => `${cost.toFixed(0).padStart(6)} s`);
+    print(`${costs.toReversed().join('')}  ${one.relativeModuleId}`);
   }
 }
 
