@@ -551,15 +551,15 @@ check_store() {
 
 # The backups that may have missing material
 
-# Writes $WORK/creation-dates, $WORK/all-clusters and $WORK/all-backups. It fails if a request does.
-read_history() {
+# Writes $WORK/creation-dates, $WORK/all-clusters and $WORK/all-backups. It fails if a request does, but does not end the script.
+read_history() (
   local arn
   while read -r arn; do
     attempt_aws kms describe-key --key-id "$arn" && read_output '.KeyMetadata.CreationDate | tojson' || return
   done < "$WORK/lost-keys" > "$WORK/creation-dates"
   attempt_aws cloudhsmv2 describe-clusters && mv "$WORK/output" "$WORK/all-clusters" || return
   attempt_aws cloudhsmv2 describe-backups && mv "$WORK/output" "$WORK/all-backups"
-}
+)
 # Prints lines of "BACKUP CLUSTER OLDER", with each related cluster's newest backup, and how many older ones may have the material too.
 # AWS soon stops listing a deleted cluster. It is then known only as the source of a backup, or from a tag of the runbook.
 find_backups() {

@@ -43,13 +43,14 @@ done
 
 # shellcheck source=SCRIPTDIR/runbook.sh
 source "$SCRIPTS/runbook.sh"
+declare -F runbook_retry > /dev/null || stop "$SCRIPTS/runbook.sh is older than this script. Copy both from the same release."
 # Exit code 1 is reserved for a comparison that says no.
 fail() { stop "$@"; }
 # Older versions of the AWS CLI ignore these two variables.
 aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}; }
 
 # request COMMAND…: during an outage, AWS's transient errors must not stop the script
-request() { if [[ -n $OUTAGE ]]; then repeat_request "$@"; else "$@"; fi; }
+request() { if [[ -n $OUTAGE ]]; then runbook_retry "$@"; else "$@"; fi; }
 # note_result KIND TEXT: adds a line to what the stage prepare lists as "proved" or "untested"
 note_result() { echo "  - $2" >> "$WORK/$1"; }
 
@@ -118,7 +119,7 @@ need_new_password() {
 needs_quoting() { [[ ! $1 =~ ^[A-Za-z0-9][A-Za-z0-9_-]*$ ]]; }
 # warn_of_quoting VARIABLE: warns only once
 warn_of_quoting() {
-  if [[ -e $WORK/warned-of-$1 ]] || ! needs_quoting "${!1}"; then return; fi
+  if [[ -e $WORK/warned-of-$1 ]] || ! needs_quoting "${!1}"; then return 0; fi
   touch "$WORK/warned-of-$1"
   echo "Warning: $1 has characters that need quotes in cloudhsm-cli interactive, and AWS does not document quoting there." >&2
   echo 'A password that is read wrongly can lock its user. Prefer letters, digits, _ and -, beginning with a letter or digit.' >&2
@@ -179,7 +180,7 @@ explain_quota() {
     echo "$CLUSTER keeps working without this HSM:"
   else
     id=$(field 'first(.Hsms[]? | select(.State == "DEGRADED")).HsmId')
-    if [[ -z $id ]]; then echo "$CLUSTER has no HSM to spare. Run delete-hsm for another cluster." && return; fi
+    if [[ -z $id ]]; then echo "$CLUSTER has no HSM to spare. Run delete-hsm for another cluster." && return 0; fi
     echo 'This HSM is degraded. If you delete it, any key that is on no other HSM and in no backup is lost for good:'
   fi
   echo "  aws cloudhsmv2 delete-hsm --region $AWS_REGION --cluster-id $CLUSTER --hsm-id $id"
@@ -254,7 +255,7 @@ need_trust_anchor() {
 # Adds the cluster to the CLI's configuration, unless the CLI reaches it already.
 reach() {
   local subcommand=(add-cluster)
-  if try_hsm user list < /dev/null; then return; fi
+  if try_hsm user list < /dev/null; then return 0; fi
   need_trust_anchor
   # A new installation has a placeholder, which the first cluster must replace.
   if grep -qs %%HSM_IP_ADDRESS%% "$CLI_CONFIG"; then subcommand=(); fi
@@ -294,7 +295,7 @@ find_admin() {
   names=$(list_users '.role == "admin" and (.locked | tostring) == "false" and all(.mfa[]?; .status == "disabled")')
   for ADMIN in $names; do
     variable=$(name_password "$ADMIN")
-    if [[ -n ${!variable:-} ]]; then return; fi
+    if [[ -n ${!variable:-} ]]; then return 0; fi
   done
   ADMIN=''
   [[ -n $names && -t 0 ]] || return 0
@@ -367,7 +368,7 @@ ask_for_signature() {
   if [[ " $* " == *" $name "* && $signature =~ ^[A-Za-z0-9+/]{342}==$ ]]; then
     add_signature "$name" "$signature"
   elif [[ -n $name ]]; then
-    echo "The line must have one of these names, and then a signature of 344 characters: $*."
+    echo "The line must have one of these names, and then a signature of 344 characters: $*." >&2
   fi
 }
 # collect_approvals COUNT APPROVER…: signs with the keys in this folder, and waits for the other approvers
@@ -381,7 +382,7 @@ collect_approvals() {
   (($(count_signatures) < $1)) || return 0
   [[ -t 0 ]] || abort_session "The stage $STAGE needs the approval of $1 of these admins: ${*:2}." \
     'Run it at a terminal, where it waits for their signatures, or put their keys into this folder as NAME.key.'
-  explain_signing "$@"
+  explain_signing "$@" >&2
   while (($(count_signatures) < $1)); do ask_for_signature "${@:2}"; done
 }
 # An admin can have only one token for a service, and an interrupted run can have left one.
@@ -496,13 +497,13 @@ send_change() (
 )
 # try_change RESULT ACTION [OPTION…]: the jq condition RESULT shows that the change has happened, although its request has failed
 try_change() {
-  if send_change "${@:2}"; then return; fi
+  if send_change "${@:2}"; then return 0; fi
   # Look after any error, because the CLI repeats a request by itself, and may then be refused because its first attempt has worked.
   read_store
   [[ $(store_field "$1") == true ]]
 }
 # change_store RESULT ACTION [OPTION…]
-change_store() { repeat_request try_change "$@"; }
+change_store() { runbook_retry try_change "$@"; }
 disconnect_store() {
   [[ $(store_state) != DISCONNECTED ]] || return 0
   change_store '.ConnectionState | startswith("DISCONNECT")' disconnect
@@ -599,7 +600,7 @@ verify_chain() {
 has_requested_key() { [[ $(openssl x509 -in "$1" -pubkey -noout) == "$(openssl req -in "$CLUSTER.csr" -pubkey -noout)" ]]; }
 verify_hsm() {
   need_roots
-  if [[ ${VERIFY_HSM:-} == no ]]; then echo 'The HSM is not verified, because VERIFY_HSM is no.' && return; fi
+  if [[ ${VERIFY_HSM:-} == no ]]; then echo 'The HSM is not verified, because VERIFY_HSM is no.' && return 0; fi
   field .Certificates.HsmCertificate > "$WORK/hsm.crt"
   verify_chain "$AWS_ROOT" AwsHardwareCertificate
   verify_chain "$MANUFACTURER_ROOT" ManufacturerHardwareCertificate
@@ -614,10 +615,10 @@ check_lifetime() {
   local later=$(($(date +%s) + 90 * 86400 - 3600))
   local problem="$CLUSTER.crt or one of its CAs expires within 90 days, and a cluster's certificate cannot be renewed."
   [[ ${ALLOW_SHORT_CERTIFICATE:-} != yes ]] || return 0
-  if openssl verify -attime "$later" -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null 2>&1; then return; fi
+  if openssl verify -attime "$later" -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null 2>&1; then return 0; fi
   if [[ -z ${ALLOW_SHORT_CERTIFICATE:-} ]] && is_rehearsal; then
     echo "Warning: $problem On AWS, the stage would stop here." >&2
-    return
+    return 0
   fi
   fail "$problem" 'Sign the CSR again with a CA that lasts, and repeat the stage:' "$(print_signing_command)" \
     'To initialize the cluster anyway, set ALLOW_SHORT_CERTIFICATE=yes.'
@@ -758,7 +759,7 @@ ensure_kms_key() {
   if [[ -n $found ]]; then
     [[ $(jq -r .CustomKeyStoreId <<< "$found") == "$STORE" ]] || fail "alias/$1 already names a key outside $STORE."
     echo "alias/$1 is $(jq -r '.KeyId + ", which is " + .KeyState' <<< "$found")."
-    return
+    return 0
   fi
   # The search describes every key of the account, so it runs only after an interruption.
   if [[ -f creating-$1 ]]; then id=$(find_kms_key "$description"); fi
@@ -805,7 +806,7 @@ take_backup() {
 choose_backup() {
   if (($(count_active_hsms) > 0)); then
     take_backup
-    return
+    return 0
   fi
   BACKUP=$(newest_backup BackupId clusterIds="$CLUSTER")
   [[ $BACKUP != None ]] || fail "$CLUSTER has no active HSM, and no backup in $AWS_REGION. Name a backup in BACKUP."
@@ -891,7 +892,7 @@ need_both_clusters() {
 }
 # require_clone OTHER: a cluster keeps its certificate when it is restored
 require_clone() {
-  if is_gone; then return; fi
+  if is_gone; then return 0; fi
   [[ $(field .Certificates.ClusterCertificate) == "$(on "$1" field .Certificates.ClusterCertificate)" ]] ||
     fail "$1 and $CLUSTER have different certificates, so they share no backup."
 }
@@ -914,7 +915,7 @@ prepare_copying() {
 }
 # describe_network KIND FILTER: writes the list to $WORK/network, and fails with a note if EC2 refuses or lists nothing
 describe_network() {
-  if aws ec2 "describe-$1" --filters "$2" --output json | jq -e '.Subnets // .SecurityGroups | select(length > 0)' > "$WORK/network"; then return; fi
+  if aws ec2 "describe-$1" --filters "$2" --output json | jq -e '.Subnets // .SecurityGroups | select(length > 0)' > "$WORK/network"; then return 0; fi
   echo "Not checked: the ${1/-/ } of $CLUSTER, which EC2 does not show you."
   note_result untested "the ${1/-/ } of $CLUSTER, which EC2 does not show you"
   return 1
@@ -1018,7 +1019,7 @@ stage_prepare() {
   await_store
   [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until the stage move has connected it."
   case $(store_field .CloudHsmClusterId) in
-    "$NEW_CLUSTER") echo "$STORE already uses $NEW_CLUSTER, so there is nothing to prepare." && return ;;
+    "$NEW_CLUSTER") echo "$STORE already uses $NEW_CLUSTER, so there is nothing to prepare." && return 0 ;;
     "$CLUSTER") rm -f "$WORK"/{proved,untested} ;;
     *) fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER." ;;
   esac
@@ -1088,7 +1089,7 @@ reconnect_store() {
 print_move_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 STORE=$STORE bash $(printf %q "$0") move"; }
 end_outage() {
   date -u '+It is %F %T UTC.'
-  RETRY_DEADLINE=$((SECONDS + WAIT_TIMEOUT))
+  RUNBOOK_RETRY_DEADLINE=$((SECONDS + WAIT_TIMEOUT))
   # cloudhsm-cli handles Ctrl-C by itself, so it must leave the terminal's session.
   # shellcheck disable=SC2317,SC2329 # the other functions call it
   if type -P setsid > /dev/null; then cloudhsm-cli() { setsid cloudhsm-cli "$@"; }; fi
@@ -1154,14 +1155,14 @@ delete_cluster() {
 # In that case, this sets CLUSTER to the cluster that has already been deleted. It never selects one that still exists.
 recall_retired() {
   local file
-  if [[ -z ${CLUSTER:-} || ${NEW_CLUSTER:-$CLUSTER} != "$CLUSTER" ]]; then return; fi
-  if [[ -z ${NEW_CLUSTER:-} && -f replacement-of-$CLUSTER ]]; then return; fi
+  if [[ -z ${CLUSTER:-} || ${NEW_CLUSTER:-$CLUSTER} != "$CLUSTER" ]]; then return 0; fi
+  if [[ -z ${NEW_CLUSTER:-} && -f replacement-of-$CLUSTER ]]; then return 0; fi
   for file in retiring-cluster-*; do
     if grep -qsxF "$CLUSTER" "$file" && on "${file#retiring-}" read_cluster && on "${file#retiring-}" is_gone; then
       NEW_CLUSTER=$CLUSTER
       CLUSTER=${file#retiring-}
       echo "$NEW_CLUSTER has replaced $CLUSTER, and stays."
-      return
+      return 0
     fi
   done
 }
@@ -1174,11 +1175,12 @@ stage_retire() {
   if grep -qsxF "$CLUSTER" cluster-id; then remember cluster-id "$NEW_CLUSTER"; fi
   # The CLI must not keep the addresses of HSMs that are gone.
   if grep -qsF "$CLUSTER" "$CLI_CONFIG"; then configure_cli remove-cluster --cluster-id "$CLUSTER"; fi
+  if [[ -f copied-to-$NEW_CLUSTER ]]; then
+    echo "Only a backup of $NEW_CLUSTER that is newer than its copied keys has them. To cause one, add an HSM:"
+    echo "  $(on "$NEW_CLUSTER" print_backup_command)"
+  fi
   echo "$CLUSTER is deleted. Its backups expire with its retention policy. To keep the last one, run:"
   echo "  aws cloudhsmv2 modify-backup-attributes --never-expires --backup-id $(newest_backup BackupId clusterIds="$CLUSTER")"
-  [[ -f copied-to-$NEW_CLUSTER ]] || return 0
-  echo "Only a backup of $NEW_CLUSTER that is newer than its copied keys has them. To cause one, add an HSM:"
-  echo "  $(on "$NEW_CLUSTER" print_backup_command)"
 }
 
 # recover
@@ -1186,7 +1188,7 @@ stage_retire() {
 # is_wanted REFERENCE LABEL: a key may have been deleted on purpose, so only named keys and those of the store's KMS keys come back
 is_wanted() {
   local found
-  if [[ " ${REFERENCES:-} " == *" $1 "* ]]; then return; fi
+  if [[ " ${REFERENCES:-} " == *" $1 "* ]]; then return 0; fi
   [[ -n ${STORE:-} && $2 =~ ^\"(arn:[a-z-]+:kms:$AWS_REGION:[0-9]+:key/[a-z0-9-]+)\"$ ]] || return 1
   found=$(describe_kms_key "${BASH_REMATCH[1]}" < /dev/null) || exit 2
   [[ $(jq -r .CustomKeyStoreId <<< "$found") == "$STORE" ]]

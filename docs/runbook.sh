@@ -6,7 +6,7 @@
 # It writes keys and certificates to the current folder. Comments that start with "On AWS:" mark what differs there.
 set -euo pipefail
 export AWS_PAGER=
-unset CLOUDHSM_ROLE CLOUDHSM_PIN RETRY_DEADLINE
+unset CLOUDHSM_ROLE CLOUDHSM_PIN RUNBOOK_RETRY_DEADLINE
 HOME_REGION=${AWS_REGION:?}
 export REMOTE_REGION=${REMOTE_REGION:-us-west-2}
 # All three are in seconds. An HSM usually takes five minutes on AWS, but it can take 25.
@@ -28,20 +28,25 @@ done
 use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
 query() { aws "${@:2}" --output text --query "$1"; }
 cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"; }
-# is_transient ERRORS: whether the AWS CLI reports throttling, a server's error or a lost connection
-is_transient() {
+# runbook_is_transient ERRORS: whether the AWS CLI reports throttling, a server's error or a lost connection
+runbook_is_transient() {
   local codes='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout'
-  grep -qE -e "An error occurred \((5[0-9][0-9]|[A-Za-z]*($codes)[A-Za-z]*)\)" -e 'Could not connect to the endpoint' \
+  grep -qE -e "An error occurred \((5[0-9][0-9]|[A-Za-z]*($codes)[A-Za-z]*)\)" -e 'connect to (the endpoint|proxy)' \
     -e '(Connect|Read) timeout on endpoint' -e 'Connection (was closed|reset|aborted|broken)' -e 'EOF occurred' <<< "$1"
 }
-# repeat_request COMMAND…: repeats the command after transient errors, for a minute or until a caller's RETRY_DEADLINE
-repeat_request() {
-  local RETRY_DEADLINE=${RETRY_DEADLINE:-$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))} errors status
+# runbook_retry COMMAND…: repeats the command after transient errors, for a minute or until a caller's RUNBOOK_RETRY_DEADLINE.
+# The prefix keeps these variables from hiding those that the command reads.
+runbook_retry() {
+  local RUNBOOK_RETRY_DEADLINE=${RUNBOOK_RETRY_DEADLINE:-$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))}
+  local runbook_output runbook_errors runbook_status
   while true; do
-    status=0
-    { errors=$("$@" 2>&1 >&5 5>&-) || status=$?; } 5>&1
-    [ -z "$errors" ] || printf '%s\n' "$errors" >&2
-    if ((status == 0 || SECONDS >= RETRY_DEADLINE)) || ! is_transient "$errors"; then return "$status"; fi
+    runbook_status=0
+    exec {runbook_output}>&1
+    runbook_errors=$("$@" 2>&1 1>&"$runbook_output" {runbook_output}>&-) || runbook_status=$?
+    exec {runbook_output}>&-
+    [ -z "$runbook_errors" ] || printf '%s\n' "$runbook_errors" >&2
+    if ((runbook_status == 0 || SECONDS >= RUNBOOK_RETRY_DEADLINE)); then return "$runbook_status"; fi
+    runbook_is_transient "$runbook_errors" || return "$runbook_status"
     echo 'Trying again.' >&2
     sleep 2
   done
@@ -51,7 +56,7 @@ await() {
   local subject=$1 wanted=$2 answer
   local deadline=$((SECONDS + WAIT_TIMEOUT))
   while true; do
-    answer=$(repeat_request "${@:3}") || fail "Stopped waiting for $subject, because the request failed."
+    answer=$(runbook_retry "${@:3}") || fail "Stopped waiting for $subject, because the request failed."
     case $answer in
       "$wanted") return 0 ;;
       DEGRADED | DELETE_IN_PROGRESS | DELETED | PENDING_DELETION) fail "Stopped waiting for $subject, because it is $answer." ;;
@@ -98,10 +103,10 @@ create_user() { printf '%s\n' "$(password "$2")"{,} | as admin admin cloudhsm-cl
 sign() { as crypto-user orders cloudhsm-cli crypto sign ecdsa --key-filter attr.label=orders --hash-function sha256 --data b3JkZXI=; }
 collect() { keyspan cluster review "$CLUSTER" --commands > collect.sh && mkdir "$1" && (cd "$1" && sh ../collect.sh); }
 
-# newest_backup EXPRESSION FILTER: prints None if there is no backup. Each page prints a line of its own, unless it is empty.
+# newest_backup EXPRESSION FILTER: prints None if there is no backup. With [Backups][], empty pages and the CLI's NextToken print nothing.
 newest_backup() {
   local newest
-  newest=$(query "Backups[:1].[$1]" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending | sed -n 1p) || return
+  newest=$(query "[Backups][].[$1]" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending --max-items 1) || return $?
   echo "${newest:-None}"
 }
 # await_backup_after OLDER: waits for a newer backup than that one, and sets BACKUP to its id

@@ -1,6 +1,6 @@
 // What the runbook refuses before it sends a request. Its tools are stand-ins that note a call.
 import { spawnSync } from 'node:child_process';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -61,4 +61,20 @@ test.each([
   ],
 ])("%s sets none of the tutorial's passwords outside a rehearsal", (stage, variables, name) => {
   expectRefusal(stage, variables, `${name} is a rehearsal's password`);
+});
+
+test('it refuses to start beside a runbook.sh that cannot repeat requests', () => {
+  const cwd = temporaryDirectory();
+  copyFileSync(packageFile('docs/key-store-runbook.sh'), join(cwd, 'script.sh'));
+  for (const name of ['runbook.sh', 'compare-clusters.sh']) writeFileSync(join(cwd, name), '');
+  const env = { PATH: process.env['PATH'], AWS_REGION: 'us-east-1' };
+  const { status, stderr } = spawnSync('bash', ['script.sh', 'move'], { cwd, env });
+  expect(String(stderr)).toContain('runbook.sh is older');
+  expect(status).toBe(2);
+});
+
+// The store is reconnected in a trap, where bash 5.0 and earlier would return the trap's own status.
+test('every return names its status', () => {
+  const script = readFileSync(packageFile('docs/key-store-runbook.sh'), 'utf8');
+  expect(script.match(/.*\breturn *(?:;|$).*/gm)).toBeNull();
 });

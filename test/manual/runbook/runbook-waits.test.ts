@@ -53,11 +53,22 @@ test.each([
   'An error occurred (CloudHsmInternalFailureException) when calling the CreateHsm operation',
   'An error occurred (503) when calling the DescribeClusters operation',
   'Could not connect to the endpoint URL',
+  'Failed to connect to proxy URL',
   'Read timeout on endpoint URL',
   'Connection was closed before we received a valid response from endpoint URL',
 ])('a wait goes on after: %s', async (message) => {
   const script = `${failing(message, 'mkdir first || mkdir second')}\n${AWAIT}`;
   expect(await runFunctions(script)).toContain('done');
+});
+
+test.each([
+  ['descriptor 5', 'exec 5> notes; check() { echo noted >&5 && echo ACTIVE; }'],
+  ['trace', 'exec 5> trace; BASH_XTRACEFD=5; set -x; check() { echo ACTIVE; }'],
+  ['variables', 'status=ACT errors=IVE; check() { echo "$status$errors"; }'],
+  ['functions', 'repeat_request() { false; }; check() { echo ACTIVE; }'],
+])("a wait leaves its caller's %s alone", async (_, setUp) => {
+  const script = `${setUp}\nawait cluster-1 ACTIVE check; echo done`;
+  expect(await runFunctions(script, { WAIT_TIMEOUT: '1' })).toContain('done');
 });
 
 test('a wait does not repeat a refused request', async () => {
@@ -67,12 +78,12 @@ test('a wait does not repeat a refused request', async () => {
 
 test.each([
   ['after a minute', '', 60],
-  ['at a deadline of its caller', 'RETRY_DEADLINE=$((SECONDS + 600))', 600],
+  ['at a deadline of its caller', 'RUNBOOK_RETRY_DEADLINE=$((SECONDS + 600))', 600],
 ])('a request that keeps failing is given up %s', async (_, deadline, seconds) => {
   const script = `${failing('Could not connect to the endpoint URL', 'true')}
     sleep() { SECONDS=$((SECONDS + 30)); }
     SECONDS=0; ${deadline}
-    repeat_request aws 2> /dev/null || echo "$((SECONDS / 30 * 30))"`;
+    runbook_retry aws 2> /dev/null || echo "$((SECONDS / 30 * 30))"`;
   expect(Number(await runFunctions(script))).toBe(seconds);
 });
 
