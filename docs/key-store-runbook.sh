@@ -382,6 +382,7 @@ collect_approvals() {
   (($(count_signatures) < $1)) || return 0
   [[ -t 0 ]] || abort_session "The stage $STAGE needs the approval of $1 of these admins: ${*:2}." \
     'Run it at a terminal, where it waits for their signatures, or put their keys into this folder as NAME.key.'
+  IS_PASTED=yes
   explain_signing "$@" >&2
   while (($(count_signatures) < $1)); do ask_for_signature "${@:2}"; done
 }
@@ -392,21 +393,40 @@ discard_tokens() (
   abort_session() { exit 0; }
   ask 'quorum token-sign delete --scope user'
 )
+# Like ask, but a refusal does not end the session.
+try_to_ask() (
+  # shellcheck disable=SC2317,SC2329 # ask calls it
+  abort_session() { printf '%s\n' "$@" >&2 && exit 1; }
+  ask "$@"
+)
+# ask_with_approvals SERVICE COMMAND COUNT APPROVER…: a person's mistake gets two more tries, because it must not prolong an outage
+ask_with_approvals() {
+  local tries IS_PASTED
+  for tries in 2 1 0; do
+    IS_PASTED=''
+    discard_tokens
+    ask "quorum token-sign generate --service $1 --token approval.json"
+    collect_approvals "${@:3}"
+    if [[ -z $IS_PASTED ]] || ((tries == 0)); then break; fi
+    if try_to_ask "$2"; then return 0; fi
+    echo 'A signature may be wrong or too old, or may have the wrong name. The admins must sign a new token.' >&2
+  done
+  ask "$2"
+}
 # administer SERVICE COMMAND [PASSWORD]: runs the command as ADMIN, with approvals if its service needs them
 administer() {
-  local needed approvers option=''
+  local needed approvers option
   needed=$(quorum_value "$1")
   [[ $needed =~ ^[0-9]+$ ]] || fail "The HSMs of $CLUSTER disagree about the quorum value of the service $1."
   approvers=$(list_users '.role == "admin" and any(.quorum[]?; .status == "enabled")')
   log_in_to_cluster "$ADMIN"
+  option=${3:+ $(password_option "$3")}
   if ((needed > 1)); then
-    discard_tokens
-    ask "quorum token-sign generate --service $1 --token approval.json"
     # shellcheck disable=SC2086 # one word for each name
-    collect_approvals "$needed" $approvers
-    option=' --approval approval.json'
+    ask_with_approvals "$1" "$2 --approval approval.json$option" "$needed" $approvers
+  else
+    ask "$2$option"
   fi
-  ask "$2$option${3:+ $(password_option "$3")}"
   log_out
 }
 
@@ -442,14 +462,19 @@ replicate() {
 print_backup_command() {
   echo "aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $(field '.SubnetMapping | keys[0]')"
 }
+explain_backups() {
+  echo 'AWS takes one every 24 hours, and whenever an HSM is added or deleted. An added HSM is billed by the hour, and counts'
+  echo 'toward your quota, so delete it when the backup is ready. At the quota, delete a spare HSM of this cluster instead.'
+}
 # Call it after each round of copies. It sends no request, because it also runs during an outage.
 warn_of_copies() {
   [[ -s $WORK/copied ]] || return 0
   if grep -qx key "$WORK/copied"; then touch "$WORK/has-copied-key"; fi
   rm "$WORK/copied"
   touch "copied-to-$TARGET"
-  echo "No backup of $TARGET has these copies yet. AWS takes one every 24 hours, and whenever an HSM is added."
-  echo 'To get one, add an HSM when this stage has ended. It is billed by the hour:'
+  echo "No backup of $TARGET has these copies yet."
+  explain_backups
+  echo 'To get a backup, run this when the stage has ended:'
   echo "  $(on "$TARGET" print_backup_command)"
 }
 copy_key() { replicate "the key $1" key replicate --filter key-reference="$1"; }
@@ -500,7 +525,8 @@ try_change() {
   if send_change "${@:2}"; then return 0; fi
   # Look after any error, because the CLI repeats a request by itself, and may then be refused because its first attempt has worked.
   read_store
-  [[ $(store_field "$1") == true ]]
+  [[ $(store_field "$1") == true ]] || return 1
+  echo "The request to $2 $STORE has taken effect anyway."
 }
 # change_store RESULT ACTION [OPTION…]
 change_store() { runbook_retry try_change "$@"; }
@@ -785,8 +811,9 @@ print_backup_command_of_store() {
 advise_backup() {
   local command
   command=$(print_backup_command_of_store 2> /dev/null) || command='aws cloudhsmv2 create-hsm --cluster-id CLUSTER --availability-zone ZONE'
-  echo 'No backup has a new kmsuser or new keys yet. AWS takes one every 24 hours, and whenever an HSM is added.'
-  echo 'To get one before you rely on the keys, add an HSM, which is billed by the hour:'
+  echo 'No backup has a new kmsuser or new keys yet.'
+  explain_backups
+  echo 'To get a backup before you rely on the keys, run:'
   echo "  $command"
 }
 
@@ -925,8 +952,8 @@ check_subnets() {
   describe_network subnets "Name=subnet-id,Values=$(field '[.SubnetMapping[]] | join(",")')" || return 0
   for id in $(field '.SubnetMapping[]'); do
     free=$(jq --arg id "$id" '.[] | select(.SubnetId == $id).AvailableIpAddressCount' "$WORK/network")
-    [[ -n $free ]] || fail "KMS could not connect to $CLUSTER, because $id is deleted. Run the stage restore with other SUBNETS."
-    [[ $free != 0 ]] || fail "KMS could not connect to $CLUSTER, because $id has no free address. Free one, and repeat the stage."
+    [[ -n $free ]] || fail "KMS would be unable to connect to $CLUSTER, because $id is deleted. Run the stage restore with other SUBNETS."
+    [[ $free != 0 ]] || fail "KMS would be unable to connect to $CLUSTER, because $id has no free address. Free one, and repeat the stage."
   done
   note_result proved "the subnets of $CLUSTER exist, and have free addresses"
 }
@@ -935,7 +962,7 @@ require_own_rule() {
   jq -e --arg group "$1" --arg field "$2" '[.[0][$field][]? | select(any(.UserIdGroupPairs[]?; .GroupId == $group))] as $rules
     | all(2223, 2224, 2225; . as $port
       | any($rules[]; .IpProtocol == "-1" or (.IpProtocol | IN("tcp", "6")) and .FromPort <= $port and $port <= .ToPort))' "$WORK/network" > /dev/null ||
-    fail "KMS could not connect to $CLUSTER, because $1 lacks its own $3 rule. Add the rule, and repeat the stage:" \
+    fail "KMS would be unable to connect to $CLUSTER, because $1 lacks its own $3 rule. Add the rule, and repeat the stage:" \
       "  aws ec2 authorize-security-group-$3 --region $AWS_REGION --group-id $1 \\" \
       "    --ip-permissions 'IpProtocol=tcp,FromPort=2223,ToPort=2225,UserIdGroupPairs=[{GroupId=$1}]'"
 }
@@ -989,7 +1016,14 @@ note_copying() {
   if [[ -e $WORK/has-copied-key ]]; then
     note_result proved 'key replicate copies keys between these clusters'
   else
-    note_result untested 'key replicate, because this run has copied no key. To try it, create a KMS key, and repeat the stage'
+    note_result untested 'key replicate, because this run has copied no key. If no earlier run has either, create a KMS key, and repeat the stage'
+  fi
+}
+note_way_back() {
+  if (($(list_active_zones | wc -l) > 1)); then
+    note_result proved "$CLUSTER has the active HSMs in two zones that the way back needs"
+  else
+    note_result untested "the way back is CLOSED, because $CLUSTER lacks active HSMs in two zones. If you can, add an HSM first"
   fi
 }
 # describe_approvals CLUSTER
@@ -1003,6 +1037,7 @@ summarize_preparation() {
   approvals=$(describe_approvals "$NEW_CLUSTER")
   if [[ -n $SOURCE_ADMIN ]]; then old_approvals=$(describe_approvals "$CLUSTER"); fi
   note_copying
+  note_way_back
   note_result proved "$TARGET_ADMIN can log in to $NEW_CLUSTER, and set the password of kmsuser there"
   note_result proved 'the comparison says yes, with any exceptions that it names above'
   note_result untested 'only the outage shows whether you may disconnect, update and connect the store'
@@ -1166,6 +1201,11 @@ recall_retired() {
     fi
   done
 }
+# A backup cannot be modified while it is being created. The cluster is gone by now, so a failure here must not fail the stage.
+await_last_backup() {
+  [[ $(newest_backup BackupState clusterIds="$CLUSTER") == CREATE_IN_PROGRESS ]] || return 0
+  (await "the last backup of $CLUSTER" READY newest_backup BackupState clusterIds="$CLUSTER") || true
+}
 stage_retire() {
   recall_retired
   need_both_clusters
@@ -1179,8 +1219,9 @@ stage_retire() {
     echo "Only a backup of $NEW_CLUSTER that is newer than its copied keys has them. To cause one, add an HSM:"
     echo "  $(on "$NEW_CLUSTER" print_backup_command)"
   fi
+  await_last_backup
   echo "$CLUSTER is deleted. Its backups expire with its retention policy. To keep the last one, run:"
-  echo "  aws cloudhsmv2 modify-backup-attributes --never-expires --backup-id $(newest_backup BackupId clusterIds="$CLUSTER")"
+  echo "  aws cloudhsmv2 modify-backup-attributes --region $AWS_REGION --never-expires --backup-id $(newest_backup BackupId clusterIds="$CLUSTER")"
 }
 
 # recover

@@ -28,16 +28,23 @@ test('admins approve with the printed openssl command alone', MANY_STEPS, async 
   const awaitPrompt = (count: number) =>
     expect.poll(() => screen.split('Paste the line'), { timeout: 60_000 }).toHaveLength(count + 1);
 
+  const sign = (name: string) => {
+    const command = screen.match(/echo NAME .*\n.*/g).at(-1);
+    return rehearsal.shell(`cd elsewhere; ${command.replaceAll('NAME', name)}`);
+  };
+  let prompts = 1;
+  const paste = async (line: string) => {
+    script.stdin.write(`${line}\n`);
+    await awaitPrompt((prompts += 1));
+  };
+
   await awaitPrompt(1);
-  const [command] = /echo NAME .*\n.*/.exec(screen);
-  const sign = (name: string) =>
-    rehearsal.shell(`cd elsewhere; ${command.replaceAll('NAME', name)}`);
   const carol = await sign('carol');
   // neither a damaged line nor a second signature of one admin counts
-  for (const [at, line] of [carol.slice(0, -9), carol, carol].entries()) {
-    script.stdin.write(`${line}\n`);
-    await awaitPrompt(at + 2);
-  }
+  for (const line of [carol.slice(0, -9), carol, carol]) await paste(line);
+  // a signature under another name is refused, and both admins sign a new token
+  await paste((await sign('dave')).replace('dave', 'admin'));
+  await paste(await sign('carol'));
   script.stdin.write(`${await sign('dave')}\n`);
   const [code] = await ended;
   expect({ code, output: screen }).toMatchObject(saying(0, `is connected to ${CLUSTER}`));

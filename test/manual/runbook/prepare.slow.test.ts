@@ -21,7 +21,7 @@ test('prepare tries the first half of a move, and claims only that', MANY_STEPS,
     const { code, output, requests } = await rehearsal.runStages('prepare');
     expect(code, output).toBe(0);
     expect(requests.join()).not.toMatch(CHANGES_STORE);
-    expect(readSummary(output).proved).toContain('key replicate');
+    expect(readSummary(output).proved).toMatch(/key replicate[^]*way back/);
     expect(output.match(/PASSWORD_OF_ADMIN has characters/g)).toHaveLength(1);
     const listBackups = async () => (await rehearsal.run('backup list')).split(restored).length;
     const before = await listBackups();
@@ -32,9 +32,10 @@ test('prepare tries the first half of a move, and claims only that', MANY_STEPS,
   await step('a second run names what it could not try', async () => {
     const denial = { action: 'ec2:DescribeSubnets', error: 'UnauthorizedOperation' };
     await rehearsal.keyspan.fault(denial);
+    await rehearsal.run(`hsm kill b --cluster ${old}`);
     const { output } = await rehearsal.runStages('prepare');
     const { proved, untested } = readSummary(output);
-    for (const subject of ['key replicate', 'subnets']) {
+    for (const subject of ['key replicate', 'subnets', 'way back']) {
       expect(proved).not.toContain(subject);
       expect(untested).toContain(subject);
     }
@@ -65,7 +66,9 @@ test("a key comes back from a retired cluster's backup before the move", MANY_ST
   const unrelated = await rehearsal.run('backup create');
   await rehearsal.run('key create --key-store shop --alias late');
   await rehearsal.run('backup create');
-  expect(await rehearsal.runStages('move retire')).toMatchObject(saying(0, `${old} is deleted`));
+  const retired = await rehearsal.runStages('move retire');
+  expect(retired).toMatchObject(saying(0, `${old} is deleted`));
+  await rehearsal.shell(findCommand(retired.output, 'aws cloudhsmv2 modify-backup-attributes'));
 
   for (const zone of ['a', 'b']) await rehearsal.run(`hsm kill ${zone} --cluster ${restored}`);
   const third = await rehearsal.run(`cluster create --from-backup ${withoutKey}`);
