@@ -209,7 +209,9 @@ describe('the latency', () => {
     const { latency } = report;
     expect(latency).toMatchObject({ requests: 10, throttled: 0 });
     expect(latency.max).toBeGreaterThanOrEqual(latency.median);
-    const load = proxy.seen;
+    // the requests after the last Decrypt only collect IVs
+    const end = proxy.seen.findLastIndex(({ path }) => path.endsWith('/decrypt'));
+    const load = proxy.seen.slice(0, end + 1);
     expect(load.filter(({ path }) => path.endsWith('/decrypt')).length).toBeGreaterThanOrEqual(5);
     expect(load.every(({ body }) => 'additionalAuthenticatedData' in body)).toBe(true);
     const hasIntegrity = load.filter(({ body }) => 'ciphertextDataIntegrityValueAlgorithm' in body);
