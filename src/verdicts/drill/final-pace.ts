@@ -8,8 +8,8 @@ export type FinalPace = 'usual' | 'slow' | 'unknown';
 const WINDOW_MIN_MS = 500;
 const OPERATIONS_MIN = 8;
 /**
- * The window is the final stretch of a run, whose operations are counted. It is at most a quarter of
- * the normal run's working time, and at most half of the time since the outage ended.
+ * The window is the final stretch of a run, whose operations are counted. It is at most a quarter
+ * of the normal run's working time, and at most half of the time since the outage ended.
  */
 const WINDOW_SHARE_MAX = { ofWork: 1 / 4, sinceOutage: 1 / 2 };
 /** To count as usual, a run must reach these fractions of the normal run's pace and length. */

@@ -73,7 +73,7 @@ test('it refuses to start beside a runbook.sh that cannot repeat requests', () =
   expect(status).toBe(2);
 });
 
-// The store is reconnected in a trap, where bash 5.0 and earlier would return the trap's own status.
+// The store is reconnected in a trap, where bash 5.0 and earlier would return the trap's status.
 test('every return names its status', () => {
   const script = readFileSync(packageFile('docs/key-store-runbook.sh'), 'utf8');
   expect(script.match(/.*\breturn *(?:;|$).*/gm)).toBeNull();

@@ -19,7 +19,8 @@ const BATCH_PAUSE_MS = 5;
 const SET_ASIDE = 'removed';
 /**
  * The contents of a truncated object file: a new generation number, and then an incomplete
- * attribute. When SoftHSM reads it, it frees the object's memory. It does not if the file is missing.
+ * attribute. When SoftHSM reads it, it frees the object's memory. It does not do so if the file is
+ * only missing.
  */
 const TORN_FILE = Buffer.alloc(16, 0x7f);
 
