@@ -110,6 +110,9 @@ keyspan aws kms enable-key --key-id "$LATE"
 interrupt delete-hsm retire
 interrupt delete-hsm retire
 observe 'retire' retire
+# The advised command must work at once, although the last backup takes time.
+KEEP_BACKUP=$(grep ' modify-backup-attributes ' "$OUTPUT")
+eval "$KEEP_BACKUP"
 observe 'retire again' retire
 CLUSTER=$NEW observe 'retire with the id from cluster-id' retire
 
