@@ -54,14 +54,15 @@ export class LoadAnswers {
   readonly #ivs: Set<string>;
   readonly #earlierIvs: ReadonlySet<string>;
   readonly #mistakes = new Map<string, Mistake & { exchange: Exchange; times: number }>();
-  /** the latest ciphertext that was decrypted correctly */
-  #verified: Sample;
+  /** the load's first ciphertext */
+  #first: Sample | undefined;
+  /** the latest ciphertext that was decrypted correctly during the load */
+  #verified: Sample | undefined;
 
   constructor(probe: Probe) {
     this.#probe = probe;
     this.#ivs = new Set(probe.samples.flatMap(fingerprint));
     this.#earlierIvs = new Set(probe.plan.earlier?.ivs);
-    this.#verified = findSample(probe);
   }
 
   get waiting(): number {
@@ -73,9 +74,17 @@ export class LoadAnswers {
     return this.#ivs.size;
   }
 
-  /** If Encrypt lags behind, a ciphertext is decrypted again, so that the rate stays steady. */
+  /** a ciphertext that the proxy has decrypted correctly, during the load or before it */
+  get verified(): Sample {
+    return this.#verified ?? findSample(this.#probe);
+  }
+
+  /**
+   * If Encrypt lags behind, a ciphertext is decrypted again, so that the rate stays steady. The
+   * load's own come first, because losing an older one is a fault that other clauses explain.
+   */
   takeSample(): Sample {
-    return this.#waiting.shift() ?? this.#verified;
+    return this.#waiting.shift() ?? this.#verified ?? this.#first ?? this.verified;
   }
 
   get doubted(): number {
@@ -112,6 +121,7 @@ export class LoadAnswers {
       const integrity = 'the correct ciphertextDataIntegrityValue';
       this.#meets('integrity-value', ended, integrity, () => requireIntegrity(request, answer));
       const sample = toSample(request, answer);
+      this.#first ??= sample;
       this.#waiting.push(sample);
       this.#unchecked.add(sample);
       for (const iv of fingerprint(sample)) this.#judgeIv(ended, iv);

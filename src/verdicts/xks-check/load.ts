@@ -97,16 +97,16 @@ function record(probe: Probe, tally: Tally, outcome: Outcome, ms: number): void 
 async function decryptRest(
   answers: LoadAnswers,
   rate: number,
-  decryptNext: () => Promise<Outcome>,
+  decrypt: (sample: Sample) => Promise<Outcome>,
 ): Promise<void> {
+  const decryptNext = (): Promise<Outcome> => decrypt(answers.takeSample());
   await pace({ rate, turns: answers.waiting }, decryptNext);
   for (let repeats = 0; repeats < REPEATS; repeats += 1) {
     answers.repeatDoubted();
     await pace({ rate, turns: answers.waiting }, decryptNext);
   }
   if (answers.doubted === 0) return;
-  // none is waiting, so this is a ciphertext that has worked before
-  const { ended } = await decryptNext();
+  const { ended } = await decrypt(answers.verified);
   if (!ended.failure) answers.blameDoubted();
 }
 
@@ -159,7 +159,7 @@ export async function applyLoad(probe: Probe, { rate, seconds }: Load): Promise<
     record(probe, tally, outcome, monotonic() - dueMs);
   });
   // these are not timed
-  await decryptRest(answers, rate, () => decrypt(answers.takeSample()));
+  await decryptRest(answers, rate, decrypt);
   const unchecked = answers.describeUnchecked();
   if (unchecked) probe.notes.add(unchecked);
   await collectIvs(answers, encrypt);

@@ -181,9 +181,13 @@ test.each([
   expect(listFailures(report)).toMatchObject([{ id: 'optional-fields', ...advice }]);
 });
 
-test('a rotation that loses the old key during the check is explained once', async () => {
+test.each([
+  ['keeps up', { rate: 2, seconds: 2 }],
+  // all requests are sent before the first answer is read
+  ['lags behind', { rate: 1_000_000_000, seconds: 8 / 1_000_000_000 }],
+])('a rotation that loses the old key is explained once if Encrypt %s', async (_, load) => {
   await using proxy = await XksProxy.start();
-  const report = await judgeChanged(proxy, 'later-decrypt', () => proxy.addKey('external-1'));
+  const report = await judgeChanged(proxy, 'later-decrypt', () => proxy.addKey('external-1'), load);
   expect(listFailures(report).filter(({ groupedWith }) => !groupedWith)).toMatchObject([
     { title: 'The proxy can no longer decrypt a ciphertext from the start of the check' },
   ]);
