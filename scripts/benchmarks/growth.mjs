@@ -45,7 +45,7 @@ async function forEachConcurrently(items, work) {
  * @param {Client} client
  * @param {number} count
  */
-async function fill(client, count) {
+export async function fill(client, count) {
   const keys = await listKeys(client);
   await forEachConcurrently(Array.from({ length: count - keys.length }), async () => {
     const { KeyId } = await client.kms.createKey();
@@ -119,7 +119,7 @@ async function measureDeletion({ cli }, home, client) {
 }
 
 /** @param {string} home */
-function removeManifests(home) {
+export function removeManifests(home) {
   const hsms = join(home, 'hsms');
   for (const hsm of readdirSync(hsms)) rmSync(join(hsms, hsm, 'manifest'), { force: true });
 }

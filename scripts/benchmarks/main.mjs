@@ -26,6 +26,7 @@ import { jce } from './jce.mjs';
 import { http, https, manyKeys, policies } from './kms.mjs';
 import { keyStores } from './key-stores.mjs';
 import { logs } from './logs.mjs';
+import { manifest } from './manifest.mjs';
 import { mlKem } from './ml-kem.mjs';
 import { pkcs11 } from './pkcs11.mjs';
 import { pkcs11Port } from './pkcs11-port.mjs';
@@ -257,6 +258,7 @@ const LONG = {
   flush: () => flush({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   scale: () => scale({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   growth: () => growth({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
+  manifest: () => manifest({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
