@@ -104,6 +104,8 @@ export interface EntryTable {
 const holds = (table: EntryTable, compare: Compare): boolean =>
   (table.find(compare.key)?.modRevision ?? null) === compare.modRevision;
 
+const hasLease = (write: Write): boolean => write.op === 'put' && write.lease !== undefined;
+
 /**
  * Applies the writes of a checked commit if all its compares hold. The embedded stores use it.
  * @param revision the revision of the commit, if it changes anything
@@ -113,6 +115,7 @@ const holds = (table: EntryTable, compare: Compare): boolean =>
 export function applyPart(table: EntryTable, part: CommitPart, revision: number): WatchEvent[] {
   if (part.fence && !holds(table, part.fence)) throw new KeyspanError('StoreFenced');
   if (!part.compares.every((one) => holds(table, one))) throw new KeyspanError('StoreConflict');
+  assert(!part.writes.some(hasLease), 'only a shared store has sessions');
   const events: WatchEvent[] = [];
   for (const write of part.writes) {
     const before = table.find(write.key);
@@ -127,7 +130,6 @@ export function applyPart(table: EntryTable, part: CommitPart, revision: number)
       value: write.value,
       createRevision: before?.createRevision ?? revision,
       modRevision: revision,
-      ...(write.lease === undefined ? {} : { lease: write.lease }),
     };
     table.put(entry);
     events.push({ type: 'put', key: write.key, entry });

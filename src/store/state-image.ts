@@ -10,7 +10,7 @@ import type { Store } from './store.js';
  * The entries that restoring a snapshot brings back: everything that users change through KMS and
  * IAM (src/store/DESIGN.md, "Snapshots of the installation"). Keys and users on the HSMs are
  * restored separately. The entries of clusters, HSMs and backups are left alone, and so are
- * Keyspan's own, whose counters, leases and seals must never go backwards.
+ * Keyspan's own, whose counters and seals must never go backwards.
  */
 export const RESTORED_PREFIXES = [
   KEYSPACE.clock,

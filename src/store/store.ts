@@ -65,13 +65,13 @@ export interface Watch extends AsyncIterable<WatchBatch>, AsyncDisposable {}
  */
 export interface StoreSession extends AsyncDisposable {
   readonly id: string;
-  /** aborted when the session was lost; a shared store may learn that only after `validUntil` */
+  /** aborted when the session was lost; the store may learn that only after `validUntil` */
   readonly lost: AbortSignal;
   /**
    * The monotonic time until which the session certainly exists; -Infinity once it has ended. Each
    * renewal moves it. Check this before acting on the session, because `lost` comes late in a
-   * process that was suspended. In a shared store, this process's watches have also delivered
-   * every change that was committed more than the session's TTL before this time.
+   * process that was suspended. This process's watches have also delivered every change that was
+   * committed more than the session's TTL before this time.
    */
   readonly validUntil: Deadline;
 }
@@ -114,8 +114,14 @@ export interface Store extends StoreReader, AsyncDisposable {
    * have been applied, and all sessions of this store are lost.
    */
   commit(part: CommitPart): Promise<number>;
-  /** @param ttlMs how long the session survives without being renewed; etcd may round it up */
-  session(ttlMs: number): Promise<StoreSession>;
   /** Deletes the history up to `revision`. Watches from before it fail with StoreCompacted. */
   compact(revision: number): Promise<void>;
 }
+
+/** A store whose users can tell each other that they are alive. Only etcd's is one. */
+export interface SessionStore extends Store {
+  /** @param ttlMs how long the session survives without being renewed; etcd may round it up */
+  session(ttlMs: number): Promise<StoreSession>;
+}
+
+export const hasSessions = (store: Store): store is SessionStore => 'session' in store;

@@ -188,6 +188,15 @@ describe('a session', () => {
     await expectCode(write(store, putOp('c', '', 'nobody')), 'StoreSessionLost');
   });
 
+  test('is lost when its store closes, which then opens no other', async () => {
+    const store = await open(etcd.url());
+    const session = await store.session(60_000);
+    await store[Symbol.asyncDispose]();
+    expect(session.lost.aborted).toBe(true);
+    await expectCode(store.session(1), 'StoreClosed');
+    await session[Symbol.asyncDispose]();
+  });
+
   test('is renewed, and when cut off stops being valid before its entries go', async () => {
     const { near, far, link } = await openPair();
     const session = await far.session(3_000);

@@ -379,22 +379,18 @@ export function testStore(kind: string, openStore: () => Promise<Store>): void {
   });
 
   describe('closing', () => {
-    test('closes watches and sessions, and refuses every later call', async () => {
+    test('closes watches, and refuses every later call', async () => {
       const store = await open();
-      const session = await store.session(10_000);
       const watch = await store.watch('', (await store.range('')).revision);
       const reading = watch[Symbol.asyncIterator]().next();
       const refused = expectCode(reading, 'StoreClosed');
       await store[Symbol.asyncDispose]();
       await refused;
-      expect(session.lost.aborted).toBe(true);
       await expectCode(store.get('a'), 'StoreClosed');
       await expectCode(store.range('a'), 'StoreClosed');
       await expectCode(store.watch('a', 0), 'StoreClosed');
-      await expectCode(store.session(1), 'StoreClosed');
       await expectCode(store.compact(1), 'StoreClosed');
       await expectCode(write(store, putOp('a')), 'StoreClosed');
-      await session[Symbol.asyncDispose]();
       await watch[Symbol.asyncDispose]();
       await store[Symbol.asyncDispose]();
     });

@@ -39,7 +39,6 @@ const SINGLE: readonly string[] = [
   KEYSPACE.authority('clients'),
   KEYSPACE.hsmSecret(cluster, hsm),
   KEYSPACE.userSecret(cluster, 'admin'),
-  KEYSPACE.lease(cluster),
   KEYSPACE.resourceTags(cluster),
   KEYSPACE.kmsGrantName(account, region, kmsKey, 'a'.repeat(64)),
 ];

@@ -48,7 +48,6 @@ const STAYING_PREFIXES = [
   // except for the clusters whose users are restored
   'user-secret/',
   'user-table/',
-  'lease/',
   'machine/',
   'machine-activity/',
   'ledger/',

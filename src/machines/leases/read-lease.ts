@@ -5,14 +5,14 @@ import { UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import type { Store, StoreSession } from '../../store/store.js';
+import type { SessionStore, StoreSession } from '../../store/store.js';
 import { PRESENCE, type PresenceRecord } from '../records/records.js';
 import type { Roster } from '../records/roster.js';
 
 export const CUT_OFF = UNAVAILABLE_MESSAGES['cut-off'];
 
 export interface ReadLeaseOptions {
-  readonly store: Store;
+  readonly store: SessionStore;
   readonly roster: Roster;
   readonly machine: string;
   readonly presence: PresenceRecord;

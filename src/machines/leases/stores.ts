@@ -13,7 +13,6 @@ export const withCommit = (store: Store, commit: (part: CommitPart) => Promise<n
   get: (key) => store.get(key),
   range: (prefix, options) => store.range(prefix, options),
   watch: (prefix, afterRevision) => store.watch(prefix, afterRevision),
-  session: (ttlMs) => store.session(ttlMs),
   compact: (revision) => store.compact(revision),
   [Symbol.asyncDispose]: () => Promise.resolve(),
 });

@@ -7,7 +7,7 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import { checkKey, checkPart, checkPrefix } from '../conditional-commit.js';
 import { History } from '../history.js';
 import { compareKeys, pageSize } from '../key-order.js';
-import type { Entry, Range, RangeOptions, Store, StoreSession, Watch } from '../store.js';
+import type { Entry, Range, RangeOptions, SessionStore, StoreSession, Watch } from '../store.js';
 import { compactIfAlone } from './compaction.js';
 import { Connection, type Send } from './connection.js';
 import { Feed } from './feed.js';
@@ -42,7 +42,7 @@ interface Opened {
 }
 
 /** A store in etcd, which several processes can share (src/store/DESIGN.md, "etcd"). */
-export class EtcdStore implements Store {
+export class EtcdStore implements SessionStore {
   readonly id: string;
   readonly openedAt: number;
   readonly isShared = true;

@@ -195,7 +195,6 @@ class SlowStore implements Store {
   get: Store['get'] = (key) => this.#store.get(key);
   range: Store['range'] = (prefix, options) => this.#store.range(prefix, options);
   commit: Store['commit'] = (part) => this.#store.commit(part);
-  session: Store['session'] = (ttlMs) => this.#store.session(ttlMs);
   compact: Store['compact'] = (revision) => this.#store.compact(revision);
   [Symbol.asyncDispose] = (): Promise<void> => Promise.resolve(this.#store[Symbol.asyncDispose]());
 }

@@ -235,7 +235,8 @@ describe('with several machines', () => {
     for (let count = 0; count < 20; count += 1) await write('presence');
     Object.assign(store, { isShared: true });
     const number = await write(KEYSPACE.machineLeader);
-    const term = await Term.begin(store, await store.session(600_000), number);
+    const endless = { lost: new AbortController().signal, validUntil: Infinity };
+    const term = await Term.begin(store, endless as never, number);
     onTestFinished(() => term.ending.abort());
     const record = () => ({ id: 'cluster-a', adoption }) as ClusterRecord;
     age = new StoreAge({ store: term.store, record, log: silentLog() });

@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import { appendFileSync, chmodSync, copyFileSync, truncateSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { guardHome } from '../../../src/core/files/home-guard.js';
 import { DATABASE_FILE, WAL_FILE } from '../../../src/core/home-paths.js';
 import { SqliteStore } from '../../../src/store/sqlite/sqlite.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -66,12 +65,4 @@ test('the merge of the log after a write error is no foreign write', async () =>
   // SQLite may merge the log, wholly or in part, as the failed thread closes its files
   appendFileSync(database, new Uint8Array(4_096));
   expect([watch.isOverwritten, watch.isWalStale]).toEqual([false, false]);
-});
-
-test('a lease ends without an error after the home was replaced', async () => {
-  const { store } = await reopen();
-  const session = await store.session(60_000);
-  onTestFinished(() => guardHome(() => undefined));
-  guardHome(() => 'replaced');
-  await expect(session[Symbol.asyncDispose]()).resolves.toBeUndefined();
 });

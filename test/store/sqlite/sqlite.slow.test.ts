@@ -86,13 +86,15 @@ test('a revision is never used twice, even when all history was compacted', asyn
   expect(await write(store, putOp('d'))).toBe(4);
 });
 
-test('entries of sessions are deleted on restart, in one revision that watches see', async () => {
+test("an older release's leases are deleted at the start, in one revision", async () => {
   const directory = temporaryDirectory();
   const before = await SqliteStore.open(directory);
-  const session = await before.session(60_000);
-  await write(before, putOp('lease/1', 'x', session.id), putOp('lease/2', 'x', session.id));
+  await write(before, putOp('lease/1'), putOp('lease/2'));
   await write(before, putOp('kept'));
   await before[Symbol.asyncDispose]();
+  const db = openDatabase(join(directory, DATABASE_FILE));
+  db.exec("UPDATE entries SET lease = 'of a killed daemon' WHERE mod_revision = 1");
+  db.close();
   const store = await open(directory);
   const range = await store.range('');
   expect(range.entries.map((entry) => entry.key)).toEqual(['kept']);
