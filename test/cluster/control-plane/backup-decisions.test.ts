@@ -143,7 +143,6 @@ describe('an automatic backup', () => {
   });
 
   test.each<[string, () => unknown]>([
-    ['that another daemon leads', () => (first.isLeader = false)],
     ['without an active HSM', () => first.killAll()],
     ['that is being restored', () => (first.record.restoreFrom = newBackupId())],
   ])('is not attempted for a cluster %s', async (_, arrange) => {

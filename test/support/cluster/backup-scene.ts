@@ -42,7 +42,6 @@ class FakeCluster {
   attempts = 0;
   holdsKmsKeys = false;
   isStoreBehind = false;
-  isLeader = true;
   readonly ledger = {
     refresh: async () => undefined,
     all: () => this.keys,
@@ -53,7 +52,6 @@ class FakeCluster {
     hsmsWithout: (key: HsmKeyId) =>
       new Set(this.omitted.includes(key) ? this.members.map(({ id }) => id) : []),
   };
-  readonly leads = async (): Promise<boolean> => this.isLeader;
 
   get running(): RunningCluster {
     return this as unknown as RunningCluster;

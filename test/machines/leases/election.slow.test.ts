@@ -1,3 +1,4 @@
+// @module-tag etcd
 import { once } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
@@ -7,12 +8,14 @@ import type { Term } from '../../../src/machines/leases/term.js';
 import { MACHINE } from '../../../src/machines/records/records.js';
 import { Roster } from '../../../src/machines/records/roster.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
-import { MemoryStore } from '../../../src/store/memory.js';
+import { openEtcdStore, startEtcd } from '../../support/machines/etcd.js';
 import { silentLog } from '../../support/silent-log.js';
 
 /** One machine that holds its lease and leads. */
 async function open() {
-  const store = await MemoryStore.open();
+  const etcd = await startEtcd();
+  onTestFinished(() => etcd[Symbol.asyncDispose]());
+  const store = await openEtcdStore(etcd.url());
   const record = { id: 'a', name: 'a', zone: 'a', isFirst: true, needsHsm: false };
   const [key, value] = [KEYSPACE.machineRecord('a'), MACHINE.encode(record)];
   await store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
@@ -49,5 +52,5 @@ test('a leader that could not resign says why it has no lease, and later leads a
   expect(reasons).toEqual([[{ err }, 'this machine cannot take its lease in etcd']]);
   commit.mockRestore();
   await expect.poll(() => terms.length).toBe(2);
-  expect(lease.isHeld).toBe(true);
+  await expect.poll(() => lease.isHeld).toBe(true);
 });
