@@ -1,8 +1,9 @@
+// @module-tag etcd
 // @module-tag guard
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -19,18 +20,22 @@ import { Peers } from '../../../src/machines/peers/peers.js';
 import { MACHINE_ID } from '../../../src/machines/records/records.js';
 import { Roster } from '../../../src/machines/records/roster.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
-import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
+import { openEtcdStore, startEtcd, type Etcd } from '../../support/machines/etcd.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const KEY = Buffer.alloc(32, 7);
 const apply = (id: string, name?: string) => ({ id, name, zone: undefined, hostname: 'host' });
 
+let etcd: Etcd;
+beforeAll(async () => void (etcd = await startEtcd()));
+afterAll(() => etcd?.[Symbol.asyncDispose]());
+
 /** A first machine that only admits others, over real TLS. */
 async function open() {
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-admission-'));
   const log = silentLog();
-  const store = await MemoryStore.open();
+  const store = await openEtcdStore(etcd.url());
   const secrets = new Secrets(store, new Sealer(new InstallationKey(KEY)));
   const { authority } = await loadMembership(apply('first'), { store, secrets });
   const roster = await Roster.open(store);
