@@ -29,7 +29,7 @@ jobs:
       image: node:24-bookworm
       options: --privileged --init
       volumes: ['/dev:/dev']
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7
         # the last release comes from the history

@@ -1,3 +1,5 @@
+// In CI, test/aws/s3 covers S3.
+// @module-tag long
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { ALGORITHMS } from '../../src/aws/s3/formats/checksums.js';

@@ -24,6 +24,7 @@ import { condaPackages, installOnce } from '../support/programs/installed-progra
 import { outputIn } from '../support/programs/installed-project.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
 import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
+import { sample } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';
 import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
 import { SCENARIOS, type Runner } from './scenarios.js';
@@ -63,8 +64,14 @@ afterAll(() => rmSync(top, { recursive: true, force: true }));
 const outputOfFailure = (...command: Parameters<typeof outputIn>): Promise<string> =>
   outputIn(...command).catch(String);
 
-function runScenarios(runner: Runner, scenarios = { ...SCENARIOS, ...PROTOCOL_SCENARIOS }): void {
-  for (const [title, scenario] of Object.entries(scenarios))
+/** All kits share the engine of `keyspan/testing`, which runs each of its scenarios. */
+const KIT_SCENARIOS = [
+  ...sample(Object.entries(SCENARIOS), 1),
+  ...sample(Object.entries(PROTOCOL_SCENARIOS), 1),
+];
+
+function runScenarios(runner: Runner, scenarios = KIT_SCENARIOS): void {
+  for (const [title, scenario] of scenarios)
     test(title, MANY_STEPS, () => scenario(runner, keyspan()));
 }
 
@@ -84,7 +91,7 @@ describe('keyspan/testing', () => {
       folder: top,
       env: { ...process.env, PUPPET_OPTIONS: options },
     }),
-    SCENARIOS,
+    Object.entries(SCENARIOS),
   );
 });
 

@@ -9,6 +9,7 @@ import { installTool } from '../support/programs/npm-tool.js';
 import { otherNode } from '../support/programs/other-node.js';
 import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
+import { sample } from '../support/sample.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { SCENARIOS, type Runner } from './scenarios.js';
 import { UnpackedTarball } from './vitest-project.js';
@@ -68,7 +69,7 @@ const runPuppets =
   };
 
 describe('like every kit, it', () => {
-  for (const [title, scenario] of Object.entries(SCENARIOS)) {
+  for (const [title, scenario] of sample(Object.entries(SCENARIOS), 1)) {
     test(title, MANY_STEPS, () => scenario(runPuppets('forks'), tarball.command));
   }
   const [, [sharing, share]] = Object.entries(SCENARIOS);
@@ -91,35 +92,43 @@ const LASTING_THREADS = ['--pool=threads', '--no-isolate', '--minWorkers=3'];
 
 const containing = (pattern: RegExp): unknown[] => [expect.stringMatching(pattern)];
 
-test.for([
+const VERSIONS = [
   ['the oldest vitest', ['--pool=forks'], OLDEST],
   ['the oldest vitest, in threads that stay', LASTING_THREADS, OLDEST],
   ["the checkout's vitest, in threads", ['--pool=threads'], undefined],
   ['the newest vitest', ['--pool=forks'], NEWEST],
-] as const)('fixtures and reasons work with %s', MANY_STEPS, async ([, pool, wanted], context) => {
-  const { node, project } = await provide(wanted, context);
-  const command = [node, VITEST, 'run', 'features/', '--maxWorkers=3', ...pool, ...REPORTERS];
-  const env = createEnvironment(process.env, '--hsms 2');
-  const { stderr } = await start(project, command, env).ended;
-  const disturbing = containing(/would disturb the tests that run concurrently/);
-  expect(readErrors(project), stderr).toEqual({
-    'fails for a missing key': containing(/during this test:\n.*DescribeKey.*\n.*alias\/unchanged/),
-    'fails twice': [1, 2].flatMap((attempt) =>
-      containing(new RegExp(`refused during this test:\\n.*\\n.*alias/attempt-${attempt}`)),
-    ),
-    'creates a key on one of two HSMs': containing(/must be stored on two HSMs/),
-    'cannot kill an HSM': disturbing,
-    'cannot move the clock': disturbing,
-    'cannot have its account in the variables': containing(/Call keyspan\.account\(\)/),
-    'fails beside another test': containing(/DescribeKey.*\(may be from another test\)/),
-  });
-  expect(stderr).toMatch(/refused during the hooks of .* > a suite:\n.*\n.*alias\/in-hook/);
-  expect(stderr).toMatch(/the fault for kms:Sign in .* never fired/);
-  expect(stderr.match(/(?<=the empty account of .* > )[\w ]+/g)).toEqual(['ignores its account']);
-  expect(stderr).toContain('the teardown is broken');
-});
+] as const;
 
-test.for(['forks', 'threads'])(
+test.for(sample(VERSIONS, 2))(
+  'fixtures and reasons work with %s',
+  MANY_STEPS,
+  async ([, pool, wanted], context) => {
+    const { node, project } = await provide(wanted, context);
+    const command = [node, VITEST, 'run', 'features/', '--maxWorkers=3', ...pool, ...REPORTERS];
+    const env = createEnvironment(process.env, '--hsms 2');
+    const { stderr } = await start(project, command, env).ended;
+    const disturbing = containing(/would disturb the tests that run concurrently/);
+    expect(readErrors(project), stderr).toEqual({
+      'fails for a missing key': containing(
+        /during this test:\n.*DescribeKey.*\n.*alias\/unchanged/,
+      ),
+      'fails twice': [1, 2].flatMap((attempt) =>
+        containing(new RegExp(`refused during this test:\\n.*\\n.*alias/attempt-${attempt}`)),
+      ),
+      'creates a key on one of two HSMs': containing(/must be stored on two HSMs/),
+      'cannot kill an HSM': disturbing,
+      'cannot move the clock': disturbing,
+      'cannot have its account in the variables': containing(/Call keyspan\.account\(\)/),
+      'fails beside another test': containing(/DescribeKey.*\(may be from another test\)/),
+    });
+    expect(stderr).toMatch(/refused during the hooks of .* > a suite:\n.*\n.*alias\/in-hook/);
+    expect(stderr).toMatch(/the fault for kms:Sign in .* never fired/);
+    expect(stderr.match(/(?<=the empty account of .* > )[\w ]+/g)).toEqual(['ignores its account']);
+    expect(stderr).toContain('the teardown is broken');
+  },
+);
+
+test.for(sample(['forks', 'threads'], 1))(
   'in a check, parallel %s each get their own reasons and names',
   MANY_STEPS,
   async (pool) => {

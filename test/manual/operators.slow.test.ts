@@ -1,3 +1,5 @@
+// In CI, test/cli/clusters and test/cloudhsm-client cover these commands.
+// @module-tag long
 // @module-tag jq
 // @module-tag aws-cli
 import { execFile } from 'node:child_process';

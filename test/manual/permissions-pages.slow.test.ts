@@ -1,3 +1,5 @@
+// In CI, test/verdicts/permissions covers the command.
+// @module-tag long
 import { execFile } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';

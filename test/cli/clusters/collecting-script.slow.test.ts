@@ -1,3 +1,5 @@
+// In CI, test/verdicts/review/key-trials.test.ts covers the results of the trials.
+// @module-tag long
 // @module-tag aws-cli
 // The collecting script tries a key store's keys, with plain sh and the real AWS CLI.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

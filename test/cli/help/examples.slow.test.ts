@@ -1,3 +1,5 @@
+// In CI, each command's own tests cover it.
+// @module-tag long
 // @module-tag man
 // @module-tag openssl-pkcs11
 // Runs the examples of every help page in Bash. Those of `call ACTION` have a file of their own.

@@ -1,4 +1,6 @@
 // The engine and the provider in web servers, with unusual keys, and while HSMs fail.
+// In CI, openssl.slow.test.ts covers the engine and the provider.
+// @module-tag long
 // @module-tag apache
 // @module-tag bwrap
 // @module-tag haproxy

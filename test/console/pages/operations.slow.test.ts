@@ -1,3 +1,5 @@
+// In CI, the other files in this folder cover each page.
+// @module-tag long
 // @module-tag chrome
 // @module-tag aws-cli
 // The jobs of someone who prototypes a key store, and of an operator. The test follows one cluster

@@ -1,3 +1,5 @@
+// In CI, test/operator/diagnosis/key-stores.slow.test.ts covers the failures of a store.
+// @module-tag long
 // @module-tag jq
 // @module-tag aws-cli
 import { test } from 'vitest';

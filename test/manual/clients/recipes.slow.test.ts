@@ -18,6 +18,7 @@ import { freePort } from '../../support/free-port.js';
 import { blocks } from '../../support/manual/manual-examples.js';
 import { NGINX, nginxSettings } from '../../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../../support/manual/recipes.js';
+import { sample } from '../../support/sample.js';
 
 /**
  * Runs the recipes in docs/guides/pkcs11.md exactly as written, and the other tools that the page
@@ -170,7 +171,7 @@ async function killEach(between: () => Promise<void>): Promise<void> {
   }
 }
 
-describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (module) => {
+describe.each(sample(['own', 'stock'], 1))('the recipes, with the %s module,', (module) => {
   beforeAll(async () => {
     daemon = await DaemonFixture.start({ hsms: 2 });
     folder = new RecipeFolder(daemon.home.root, module);

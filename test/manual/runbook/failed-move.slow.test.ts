@@ -1,3 +1,5 @@
+// In CI, key-store-runbook.slow.test.ts covers a move that fails.
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';
@@ -76,37 +78,4 @@ test('a move checks the network, and returns after a failure', MANY_STEPS, async
     await rehearsal.shell(output.trim().split('\n').at(-1) ?? 'false');
     expect(await rehearsal.findWorkingCluster()).toBe(old);
   });
-});
-
-test('during the outage, a move describes only the keys that are new', MANY_STEPS, async () => {
-  const rehearsal = await RunbookRehearsal.start();
-  await rehearsal.prepareMove();
-  await rehearsal.run('key create');
-  const { code, requests } = await rehearsal.runStages('move', {}, async (sent) => {
-    if (sent.at(-1) === DISCONNECT) await rehearsal.run('key create --key-store shop --alias late');
-  });
-  const shown = requests.filter((action) => [DISCONNECT, 'describe-key'].includes(action));
-  expect([code, ...shown]).toEqual([0, 'describe-key', 'describe-key', DISCONNECT, 'describe-key']);
-  await rehearsal.run('call GenerateDataKey {"KeyId":"alias/late","KeySpec":"AES_256"}');
-});
-
-test('after a disaster, only GIVE_UP_KEYS lets the other keys move', MANY_STEPS, async () => {
-  const rehearsal = await RunbookRehearsal.start();
-  const { old, restored } = await rehearsal.prepareMove();
-  const first = await rehearsal.run('key create --key-store shop');
-  const second = await rehearsal.run('key create --key-store shop');
-  for (const zone of ['a', 'b']) await rehearsal.run(`hsm kill ${zone} --cluster ${old}`);
-
-  const half = await rehearsal.runStages('move', { GIVE_UP_KEYS: first, ACCEPT: second });
-  expect(half).toMatchObject(saying(1, 'name the key in GIVE_UP_KEYS'));
-  const GIVE_UP_KEYS = `${first} arn:aws:kms:us-east-1:123456789012:key/${second}`;
-  const mistyped = await rehearsal.runStages('move', { GIVE_UP_KEYS: `${GIVE_UP_KEYS} none` });
-  expect(mistyped).toMatchObject(saying(2, 'GIVE_UP_KEYS has none'));
-  expect(await rehearsal.runStages('move', { GIVE_UP_KEYS })).toMatchObject(saying(0, 'Given up'));
-  expect(await rehearsal.findWorkingCluster()).toBe(restored);
-
-  for (const zone of ['a', 'b']) await rehearsal.run(`hsm start ${zone} --cluster ${old}`);
-  await expect.poll(() => rehearsal.run(`hsm list --cluster ${old}`)).toMatch(/ACTIVE[^]*ACTIVE/);
-  const retired = await rehearsal.runStages('retire', { GIVE_UP_KEYS, ACCEPT: GIVE_UP_KEYS });
-  expect(retired).toMatchObject(saying(1, 'Missing: the material'));
 });

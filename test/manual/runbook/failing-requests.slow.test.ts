@@ -1,4 +1,6 @@
 // AWS fails for a while during the outage of a move.
+// In CI, runbook-waits.test.ts covers the retries.
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';

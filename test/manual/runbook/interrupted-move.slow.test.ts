@@ -1,3 +1,5 @@
+// In CI, key-store-runbook.slow.test.ts kills a move at its changes.
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import type { ChildProcess } from 'node:child_process';

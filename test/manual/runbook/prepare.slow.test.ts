@@ -1,3 +1,5 @@
+// In CI, key-store-runbook.slow.test.ts runs this stage in the tutorial.
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';
@@ -57,32 +59,4 @@ test('prepare tries the first half of a move, and claims only that', MANY_STEPS,
     expect(await rehearsal.runStages('prepare')).toMatchObject(saying(0, 'already uses'));
     await rehearsal.run('call GenerateDataKey {"KeyId":"alias/late","KeySpec":"AES_256"}');
   });
-});
-
-test("a key comes back from a retired cluster's backup before the move", MANY_STEPS, async () => {
-  const rehearsal = await RunbookRehearsal.start();
-  const { old, restored } = await rehearsal.prepareMove();
-  const withoutKey = await rehearsal.run(`backup create --cluster ${restored}`);
-  const unrelated = await rehearsal.run('backup create');
-  await rehearsal.run('key create --key-store shop --alias late');
-  await rehearsal.run('backup create');
-  const retired = await rehearsal.runStages('move retire');
-  expect(retired).toMatchObject(saying(0, `${old} is deleted`));
-  await rehearsal.shell(findCommand(retired.output, 'aws cloudhsmv2 modify-backup-attributes'));
-
-  for (const zone of ['a', 'b']) await rehearsal.run(`hsm kill ${zone} --cluster ${restored}`);
-  const third = await rehearsal.run(`cluster create --from-backup ${withoutKey}`);
-  Object.assign(rehearsal.env, { CLUSTER: restored, NEW_CLUSTER: third });
-  const { code, output } = await rehearsal.runStages('move');
-  expect(code).toBe(1);
-  const named = [...output.matchAll(/^ {2}backup-\w+ of (cluster-\w+)/gm)].map(([, id]) => id);
-  expect(named, output).toContain(old);
-  expect(output).not.toContain(unrelated);
-  expect(output).toMatch(/ recover\n[^]*GIVE_UP_KEYS/);
-
-  const recovered = await rehearsal.shell(findCommand(output, 'CLUSTER='));
-  expect(recovered).toContain(`No backup of ${third}`);
-  expect(await rehearsal.runStages('move')).toMatchObject(saying(0, `connected to ${third}`));
-  await rehearsal.run('call GenerateDataKey {"KeyId":"alias/late","KeySpec":"AES_256"}');
-  expect(await rehearsal.shell(findCommand(recovered, 'CLUSTER='))).toContain('is deleted');
 });

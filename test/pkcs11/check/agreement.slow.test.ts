@@ -1,4 +1,6 @@
 // Runs random programs on SoftHSM2 under the check and on AWS's client layout, step by step.
+// In CI, cloudhsm-check.slow.test.ts covers the rules.
+// @module-tag long
 import { execFile, fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
 // `--module`, with libraries other than the installed SoftHSM2.
+// In CI, watcher.slow.test.ts covers the watcher with SoftHSM2.
+// @module-tag long
 // @module-tag nss
 // @module-tag opencryptoki
 // @module-tag p11-kit

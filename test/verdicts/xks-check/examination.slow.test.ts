@@ -1,3 +1,5 @@
+// In CI, planted-faults.slow.test.ts and rare-faults.slow.test.ts cover the check.
+// @module-tag long
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { ServerOptions } from 'node:https';
