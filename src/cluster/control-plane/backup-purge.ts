@@ -77,11 +77,13 @@ export class BackupPurge {
 
   /**
    * Selects the backups that the next pass will remove. That includes a cluster's latest backup if
-   * it is overdue, because the pass first takes a newer one.
+   * it is overdue, because the pass first takes a newer one. It also includes an overdue backup
+   * that is still being written.
    */
-  async selectExpiring(records: readonly BackupRecord[]): Promise<BackupRecord[]> {
+  async selectExpiring(candidates: readonly BackupRecord[]): Promise<BackupRecord[]> {
     const { clusters, simulated, rewound } = this.#options;
     if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
+    const records = candidates.map((one) => ({ ...one, readyMs: one.readyMs ?? one.createdMs }));
     const overdue = listOverdue(records, simulated(), this.#getRetentionDays, rewound());
     const expiring = overdue.filter((record) => {
       const cluster = clusters().find(({ id }) => id === record.cluster);

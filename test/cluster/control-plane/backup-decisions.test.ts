@@ -239,6 +239,13 @@ describe('of three overdue backups', () => {
     expect(await purge()).toEqual(['latest']);
   });
 
+  test('one that is still being written goes once it is complete, as predicted', async () => {
+    const unfinished = { ...old.older, readyMs: null };
+    const expiring = await jobs.purge.selectExpiring([old.oldest, unfinished]);
+    expect(expiring.map(({ id }) => id)).toEqual([old.oldest.id, old.older.id]);
+    expect(await purge()).toEqual([]);
+  });
+
   test('all stay while an HSM that may reveal an old store is starting', async () => {
     const [member] = first.members;
     member.record.joined = true;
