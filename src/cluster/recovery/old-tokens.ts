@@ -13,7 +13,7 @@ import type { Store } from '../../store/store.js';
 import type { Clusters } from '../clusters.js';
 import { readMaskedKeys } from '../keys/masked-copies.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { fingerprintTokens } from './token-folders.js';
+import { fingerprintTokens } from '../../core/files/token-folders.js';
 import type { TokenFolder, TokenTrials } from './token-trials.js';
 
 /** A token that opens, and the live keys of which it has a genuine copy. */

@@ -13,7 +13,7 @@ import { Member } from '../records/member.js';
 import type { Secrets } from '../records/secrets.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { getHsmSocket, prepareLaunch } from '../startup/launch.js';
-import { copyToken, listTokens } from './token-folders.js';
+import { copyToken, listTokens } from '../../core/files/token-folders.js';
 import { TrialHsm } from './trial-hsm.js';
 import { removeLargeFolder } from '../../core/files/large-folder.js';
 import { requireHomeInPlace } from '../../core/files/home-guard.js';

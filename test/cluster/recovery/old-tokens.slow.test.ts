@@ -2,7 +2,7 @@
 import { readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { fingerprintTokens } from '../../../src/cluster/recovery/token-folders.js';
+import { fingerprintTokens } from '../../../src/core/files/token-folders.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { deleteBackup, openScene } from '../../support/daemon/recovery-scene.js';
 import { MANY_STEPS, step } from '../../support/step.js';
