@@ -14,7 +14,8 @@ import { refreshHealth } from '../../installation/proxy-health.js';
 import { statusText } from '../status-text.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
-import { warnOfExpiringClients, findMissingParts, warnOfReadableSecret } from './upkeep.js';
+import { findMissingParts } from './missing-parts.js';
+import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
 import { addHome } from '../../terminal/advised-home.js';
 import { judgeDaemon, withWarnings } from './daemon-findings.js';
 import { noticeDeletion } from './homeless-daemon.js';
@@ -42,7 +43,8 @@ async function addWarnings(home: Home, found: InstallationStatus): Promise<Insta
       ? [judgeClusterCertificates(home, found, judgeValidity), warnOfExpiringClients(home)]
       : [];
   const upkeep = await Promise.all([...certificates, warnOfReadableSecret(home)]);
-  const findings = [...judgeDaemon(found), ...findMissingParts(home, found), ...upkeep.flat()];
+  const missing = await findMissingParts(home, found);
+  const findings = [...judgeDaemon(found), ...missing, ...upkeep.flat()];
   return withWarnings(found, findings);
 }
 

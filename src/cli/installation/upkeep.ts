@@ -7,11 +7,9 @@ import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
-import { isMissing } from '../../core/files/file-identity.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { ClientCertificateStatus } from '../../protocol/keyspan/credential-actions.js';
-import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { warning, wrong, type Finding } from '../finding.js';
+import { warning, type Finding } from '../finding.js';
 
 const NAMED_CERTIFICATES_MAX = 5;
 /** The permission bits of the group and of all users. */
@@ -55,22 +53,6 @@ export function warnOfRootCertificate({ clientCertificate: path }: Home): Findin
   if (now < from) return [warning(line`${path} is not valid before ${from.toISOString()}`, advice)];
   if (now > to) return [warning(line`${path} expired at ${to.toISOString()}`, advice)];
   return [];
-}
-
-/** A running daemon may work without these parts of its home, but the next one could not start. */
-export function findMissingParts(home: Home, status: InstallationStatus): Finding[] {
-  if (status.ephemeral || status.homeChange || status.state === 'STARTING') return [];
-  const findings: Finding[] = [];
-  if (isMissing(home.installationKey)) {
-    const advice = 'Put it back before you stop the daemon, or all keys and backups are lost.';
-    findings.push(warning(line`${home.installationKey} is missing`, advice));
-  }
-  const hasHsms = [status.cluster, ...status.clusters].some((cluster) => cluster?.hsms.length);
-  if (hasHsms && status.machine === undefined && isMissing(home.hsms)) {
-    const advice = "It holds the HSMs' keys. Put it back, or run: keyspan cluster check";
-    findings.push(wrong(line`${home.hsms} is missing`, advice));
-  }
-  return findings;
 }
 
 export async function warnOfReadableSecret({ config }: Home): Promise<Finding[]> {

@@ -13,9 +13,9 @@ import type { Home } from '../../core/home-paths.js';
 import { findCacheInUse, findModuleLibrary } from '../../core/pkcs11-libraries/module-profile.js';
 import { suggestStart } from '../../home/service.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
+import { findMissingParts } from '../installation/missing-parts.js';
 import {
   warnOfExpiringClients,
-  findMissingParts,
   warnOfReadableSecret,
   warnOfRootCertificate,
 } from '../installation/upkeep.js';
@@ -63,7 +63,7 @@ export async function diagnose(
     ...daemon(home, status),
     ...(status ? await judgeClusterCertificates(home, status) : []),
     ...(status ? await warnOfExpiringClients(home) : []),
-    ...(status ? findMissingParts(home, status) : []),
+    ...(status ? await findMissingParts(home, status) : []),
     ...warnOfRootCertificate(home),
     ...(await warnOfReadableSecret(home)),
     ...faults(status?.activeFaults),

@@ -237,6 +237,13 @@ test('deleted tokens are reported, and a start does not replace a missing key', 
   expect((await run(home, 'status')).stdout).toContain('hsms is missing');
   expect((await keyspan(['doctor'], { home })).code).toBe(1);
   shell('mv hsms home/hsms');
+  const [first, second] = readdirSync(findHome(home).hsms).map((id) => `home/hsms/${id}/tokens`);
+  shell(`mv ${first} first`);
+  expect((await run(home, 'status')).stdout).not.toContain('has a token');
+  shell(`mv ${second} second`);
+  expect((await run(home, 'status')).stdout).toMatch(/no HSM of cluster-\w+ has a token/i);
+  expect((await keyspan(['doctor'], { home })).code).toBe(1);
+  shell(`mv first ${first}; mv second ${second}`);
   await run(home, 'down');
   shell('mv home/secrets secrets');
   expect((await keyspan(UP, { home })).stderr).toMatch(
