@@ -43,8 +43,8 @@ export const MACHINE_SETTINGS = {
     help: "this machine's name; by default its host name",
   },
   /**
-   * How long a machine keeps serving without etcd. If a machine dies, writes wait up to this long.
-   * Choose more than the 3 s that an etcd election can take.
+   * How long a machine keeps serving without etcd. If a machine dies, writes can wait a little
+   * longer. Choose more than the 3 s that an etcd election can take.
    */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 } as const satisfies Record<string, Setting>;
