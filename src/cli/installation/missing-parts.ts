@@ -4,9 +4,12 @@ import { isMissing } from '../../core/files/file-identity.js';
 import { listTokens } from '../../core/files/token-folders.js';
 import type { Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
-import { sh } from '../../core/text/shell-words.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { warning, wrong, type Finding } from '../finding.js';
+
+const RECOVERY =
+  'Otherwise, only the keys in a backup can be recovered. Decrypt what you still can, and then ' +
+  'run `keyspan down` and `keyspan up --recover`.';
 
 function findMissingKey({ installationKey }: Home): Finding[] {
   const advice = 'Put it back before you stop the daemon, or all keys and backups are lost.';
@@ -34,14 +37,13 @@ async function findMissingTokens(home: Home, status: InstallationStatus): Promis
   // with several machines, this home has only some of the HSMs
   if (clusters.length === 0 || status.machine !== undefined) return [];
   if (isMissing(home.hsms)) {
-    const advice = "It holds the HSMs' keys. Put it back, or run: keyspan cluster check";
+    const advice = `It holds the HSMs' keys, so put it back. ${RECOVERY}`;
     return [wrong(line`${home.hsms} is missing`, advice)];
   }
   const findings: Finding[] = [];
   for (const cluster of clusters) {
     if (!(await servesWithoutTokens(home, cluster))) continue;
-    const check = sh`keyspan cluster check --cluster ${cluster.id}`;
-    const advice = `The tokens hold its keys. Put them back, or run: ${check}`;
+    const advice = `The tokens hold its keys, so put them back. ${RECOVERY}`;
     findings.push(wrong(line`no HSM of ${cluster.id} has a token in ${home.hsms}`, advice));
   }
   return findings;

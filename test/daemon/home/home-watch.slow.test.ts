@@ -255,6 +255,18 @@ test('deleted tokens are reported, and a start does not replace a missing key', 
   expect(await listAliases(home)).toEqual(['later', 'saved']);
 });
 
+test('the advice for deleted tokens recovers the keys that a backup has', async () => {
+  const { home, shell } = await startCopy();
+  await run(home, 'backup', 'create');
+  shell('rm -r home/hsms/*/tokens');
+  const { stdout } = await run(home, 'status');
+  expect(stdout).toMatch(/has a token[^]*`keyspan down[^]*`keyspan up --recover/);
+  await run(home, 'down');
+  await run(home, ...UP, '--recover');
+  await run(home, 'call', 'GenerateDataKey', '{"KeyId":"alias/later","KeySpec":"AES_256"}');
+  expect((await run(home, 'status')).stdout).not.toContain('has a token');
+});
+
 test('a home that gets its name back creates keys again', async () => {
   const { shell, createKey } = await startCopy();
   shell('mv home moved');
