@@ -1,4 +1,4 @@
 # The last release's tests that fail with today's build. Each new version begins with an empty list.
 # DESIGN.md explains the fields.
-since: 0.13.0
+since: 0.14.0
 changes: []
