@@ -3,6 +3,7 @@ import type { Recovery } from '../cluster/recovery/recovery.js';
 import type { Clusters } from '../cluster/clusters.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
+import { KeyspanError } from '../core/errors.js';
 import type { HsmKeyId } from '../core/ids.js';
 import { requireHomeInPlace } from '../core/files/home-guard.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -26,6 +27,15 @@ interface RepairParts {
 export interface UnknownFileSource {
   countUnknownFiles(): Promise<UnknownObjectFiles | undefined>;
   discardUnknownFiles(): Promise<UnknownObjectFiles | undefined>;
+  claimDirectory(): Promise<void>;
+}
+
+async function claimDirectory(files: UnknownFileSource | undefined): Promise<void> {
+  if (!files) {
+    const message = "S3's directory can be claimed only for the default cluster, once it runs.";
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  await files.claimDirectory();
 }
 
 /** The actions that compare a cluster's HSMs with its ledger, and settle the differences. */
@@ -63,8 +73,10 @@ export function repairHandlers(parts: RepairParts) {
       const busy = clusters.all.filter((cluster) => cluster.isBusy || jobs.isPending(cluster));
       return { clusters: busy.map(({ id }) => id) };
     },
-    ClusterDiscardUnknown: async ({ cluster: id, keys }) => {
+    ClusterDiscardUnknown: async ({ cluster: id, keys, claimS3Directory }) => {
       const cluster = selectCluster(clusters, id);
+      // a refused claim must leave the keys too
+      if (claimS3Directory) await claimDirectory(findFiles(cluster));
       const outcome = await cluster.unknown.discard(keys);
       for (const { hsm, key } of outcome.discarded) {
         events.keyEvent({ cluster: cluster.id, key, hsm, step: 'discarded' });

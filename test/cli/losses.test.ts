@@ -39,6 +39,7 @@ const DESTRUCTIVE: readonly Row[] = [
   ['cli/clusters/check-advice.ts', 'restore the current one', 'with all that it has encrypted'],
   ['cli/clusters/cluster-deletion.ts', 'keeps its keys', 'with every key and backup'],
   ['cli/clusters/object-file-text.ts', 'may need them', 'unknown keys for good'],
+  ['cli/clusters/object-file-text.ts', 'may still need them', 'unknown files and all unknown keys'],
   ['cli/installation/machine.ts', 'Keep its home', 'their only copies'],
   ['cli/installation/store.ts', 'stay on the HSMs', 'destroy the newer keys for good'],
   ['cluster/control-plane/backup-jobs.ts', 'Look for lost keys', 'keys are lost for good'],

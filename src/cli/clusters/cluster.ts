@@ -50,6 +50,10 @@ export function define(program: Command): void {
       '--all',
       'destroy all unknown keys, and the files of S3 objects that the database does not list',
     )
+    .option(
+      '--claim-s3-directory',
+      'with --all: first take over the s3Directory from a home that no longer exists',
+    )
     .addOption(clusterOption())
     .handle(discardUnknown);
   cluster
@@ -177,23 +181,37 @@ async function checkCluster(
   return check.clean ? EXIT.ok : EXIT.failed;
 }
 
+interface DiscardOptions extends ClusterOptions {
+  readonly key: readonly string[];
+  readonly all?: boolean;
+  readonly claimS3Directory?: boolean;
+}
+
 /** Destroys copies of keys that are not in the ledger. */
-async function discardUnknown(
-  options: ClusterOptions & { readonly key: readonly string[]; readonly all?: boolean },
-): Promise<number> {
-  const { key: keys, all = false } = options;
+async function discardUnknown(options: DiscardOptions): Promise<number> {
+  const { key: keys, all = false, claimS3Directory } = options;
   if (all === keys.length > 0) {
     throw new KeyspanError('KeyspanUsage', 'give either keys or --all');
   }
-  const params = { cluster: options.cluster, ...(!all && { keys }) };
+  if (claimS3Directory && !all) {
+    throw new KeyspanError('KeyspanUsage', '--claim-s3-directory needs --all');
+  }
+  const params = {
+    cluster: options.cluster,
+    ...(!all && { keys }),
+    ...(claimS3Directory && { claimS3Directory }),
+  };
   const home = findHome(options.home);
   const outcome = await callLongRunning(home, 'ClusterDiscardUnknown', params);
-  return printResult(options, outcome, discardedText(outcome));
+  return printResult(options, outcome, discardedText(outcome, options.cluster));
 }
 
-function discardedText({ discarded, unasked, unknownObjectFiles }: DiscardedCopies): string {
+function discardedText(
+  { discarded, unasked, unknownObjectFiles }: DiscardedCopies,
+  cluster: string | undefined,
+): string {
   const lines = discarded.map(({ hsm, key }) => line`destroyed ${key} on ${hsm}`);
   if (lines.length === 0) lines.push('No active HSM has an unknown copy.');
   lines.push(...unasked.map((hsm) => line`skipped ${hsm}, which is not active`));
-  return [...lines, ...describeDiscardedFiles(unknownObjectFiles)].join('\n');
+  return [...lines, ...describeDiscardedFiles(unknownObjectFiles, cluster)].join('\n');
 }

@@ -26,6 +26,13 @@ export const isSameFolder = (first: string, second: string): boolean =>
   (first.endsWith(':') && second.startsWith(first)) ||
   (second.endsWith(':') && first.startsWith(second));
 
+/** Whether two paths lead to one file or folder now, as a symbolic link or a bind mount does. */
+export function leadToSameFile(first: string, second: string): boolean {
+  const examine = (path: string) => tryOr(() => statSync(path, { bigint: true }), undefined);
+  const [found, other] = [examine(first), examine(second)];
+  return found !== undefined && found.dev === other?.dev && found.ino === other.ino;
+}
+
 const readMounts = (): string => tryOr(() => readFileSync('/proc/self/mountinfo', 'utf8'), '');
 
 /**

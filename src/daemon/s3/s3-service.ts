@@ -9,6 +9,7 @@ import type { Kms } from '../../aws/kms/kms.js';
 import type { S3 } from '../../aws/s3/s3.js';
 import { INTENTS_FOLDER, isEphemeral } from '../../core/home-paths.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isHomeInPlace, requireHomeInPlace } from '../../core/files/home-guard.js';
 import type { UnknownObjectFiles } from '../../protocol/keyspan/repair-actions.js';
 import { currentRevision } from '../../store/revision.js';
 import type { DaemonContext } from '../context.js';
@@ -69,11 +70,15 @@ export class S3Service implements AsyncDisposable {
   async countUnknownFiles(): Promise<UnknownObjectFiles | undefined> {
     if (!existsSync(this.#directory)) return undefined;
     const { length: count } = await (await this.load()).listUnknownFiles();
-    if (count === 0) return undefined;
+    // the original may have gone, or another home may have claimed the directory, since the start
+    await this.#settleOwnerAgain();
+    const { isShared, missingOwner } = this.#owner;
+    if (count === 0 && missingOwner === undefined) return undefined;
     return {
       count,
       directory: this.#directory,
-      ...(this.#owner.isShared && { isShared: true }),
+      ...(isShared && { isShared }),
+      ...(missingOwner !== undefined && { missingOwner }),
     };
   }
 
@@ -85,13 +90,22 @@ export class S3Service implements AsyncDisposable {
   async discardUnknownFiles(): Promise<UnknownObjectFiles | undefined> {
     const found = await this.countUnknownFiles();
     if (!found || found.isShared) return found;
-    if (this.#parts.clusters.all.some(({ isStoreBehind }) => isStoreBehind)) {
-      const message = "The store is an old copy: it cannot tell which of S3's files are unknown.";
-      throw new KeyspanError('KeyspanRefused', message);
-    }
+    this.#requireCurrentStore();
     const s3 = await this.load();
     await s3.context.files.discard(await s3.listUnknownFiles());
     return found;
+  }
+
+  /**
+   * Makes this home the owner of the directory, in place of one that is gone.
+   * @throws KeyspanError KeyspanRefused if the owner may still exist, or the store is an old copy
+   */
+  async claimDirectory(): Promise<void> {
+    if (!existsSync(this.#directory)) return;
+    requireHomeInPlace('KeyspanRefused');
+    this.#requireCurrentStore();
+    await this.#settleOwnerAgain();
+    await this.#owner.claim();
   }
 
   /** Nothing in S3 becomes due when the clock moves. */
@@ -101,10 +115,22 @@ export class S3Service implements AsyncDisposable {
     await (await this.#s3?.catch(() => undefined))?.[Symbol.asyncDispose]();
     await this.#settling;
     // the directory may have been created since the start
-    if (this.#s3) await this.#settleOwner();
+    if (this.#s3) await this.#settleOwnerAgain();
     const { ephemeral, s3Directory } = this.#context.config;
     // deleting the home does not reach a directory outside it
     if (ephemeral && s3Directory) await rm(this.#directory, { recursive: true, force: true });
+  }
+
+  #requireCurrentStore(): void {
+    if (!this.#parts.clusters.all.some(({ isStoreBehind }) => isStoreBehind)) return;
+    const message = "The store is an old copy: it cannot tell which of S3's files are unknown.";
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+
+  /** Does nothing once the home has been renamed, because its path then leads elsewhere. */
+  async #settleOwnerAgain(): Promise<void> {
+    await this.#settling;
+    if (isHomeInPlace()) await this.#settleOwner();
   }
 
   /** Never rejects, because objects must stay readable on a full disk. */

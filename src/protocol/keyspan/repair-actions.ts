@@ -100,6 +100,8 @@ export interface UnknownObjectFiles {
   readonly directory: string;
   /** set if this home is a copy whose original may still use the directory; the files then stay */
   readonly isShared?: true;
+  /** the original's path, if it is no longer there. Only then can `count` be 0 */
+  readonly missingOwner?: string;
 }
 
 export interface ClusterCheck {
@@ -152,6 +154,8 @@ export const REPAIR_ACTIONS = {
     object({
       cluster,
       keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
+      /** first makes this home the owner of an s3Directory whose owner is gone */
+      claimS3Directory: optional(flag),
     }),
     returns<DiscardedCopies>(),
   ),

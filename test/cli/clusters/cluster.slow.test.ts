@@ -58,8 +58,8 @@ describe('a healthy cluster', () => {
 
   test('has no unknown copies to discard', async () => {
     expect(await text('cluster discard-unknown --all')).toBe('No active HSM has an unknown copy.');
-    for (const line of ['cluster discard-unknown', `cluster discard-unknown ${KEY} --all`]) {
-      expect(await run(line)).toMatchObject({ code: 252 });
+    for (const rest of ['', ` ${KEY} --all`, ` ${KEY} --claim-s3-directory`]) {
+      expect(await run(`cluster discard-unknown${rest}`)).toMatchObject({ code: 252 });
     }
   });
 
