@@ -3,6 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import { findDetail } from '../core/errors/released-wording.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { readVersion } from '../core/package-file.js';
+import { reportLockWaits } from '../home/home-lock.js';
 import { reportSuspension } from '../installation/operator-client.js';
 import { Command } from './command.js';
 import { configureHelp } from './help/layout.js';
@@ -35,6 +36,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   });
   setAdvisedHome(undefined);
   if (!errorStyle.json) reportSuspension(note);
+  reportLockWaits(errorStyle.json ? undefined : note);
   const [first = 'help', ...words] = args.filter((arg) => arg !== '--all');
   if (args.length > 0 && first === 'help' && !words.some((word) => word.startsWith('-'))) {
     return (await import('./help/usage-error.js')).printHelp(program, words);

@@ -46,8 +46,8 @@ export interface Home {
   readonly daemonRecord: string;
   /** the options of the last successful start, for `keyspan restart` */
   readonly lastStart: string;
-  /** names the `keyspan restart` that is in progress */
-  readonly restartLock: string;
+  /** names the process that is starting, restarting or deleting the installation */
+  readonly lock: string;
   /** says which of an installation's machines this is; only with etcd */
   readonly machine: string;
   /** what the installations of a run's test suites have refused, for the run to print */
@@ -180,7 +180,7 @@ export function layOut(root: string, runtime: string): Home {
     ephemeralMark: join(root, 'ephemeral'),
     daemonRecord: join(root, 'daemon.json'),
     lastStart: join(root, 'last-start.json'),
-    restartLock: join(root, 'restart.lock'),
+    lock: join(root, 'restart.lock'),
     machine: join(root, 'machine.json'),
     innerRefusals: join(root, 'inner-refusals.txt'),
     cliHistory: join(root, 'cloudhsm-cli-history'),

@@ -6,6 +6,7 @@ import { pause } from '../core/deadline.js';
 import { isBackupId, isHsmId } from '../core/ids.js';
 import { readIdentity } from '../core/processes/process-identity.js';
 import { isCertificateFolder } from './certificate-folders.js';
+import { findHolder } from './lock-file.js';
 
 /**
  * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's
@@ -51,7 +52,8 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
 
 const OWN_FILES =
   /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
-const RESTART_FILES = /^(last-start\.json|restart\.lock(\.[0-9a-f]{12})*)$/;
+const LAST_START = /^last-start\.json$/;
+const LOCK_FILES = /^restart\.lock(\.[0-9a-f]{12})*$/;
 const MACHINE_FILE = /^machine\.json(\.new)?$/;
 const COMMAND_FILES = /^(inner-refusals\.txt|cloudhsm-cli-history)$/;
 
@@ -113,17 +115,20 @@ export function removeState(home: Home): void {
 }
 
 /**
- * Removes the installation, and its folder unless it holds other files.
- * @returns the names of what is left
+ * Removes the installation, and its folder unless it holds other files. A lock that is held stays,
+ * and its holder removes the folder.
+ * @returns the names of the other files
  */
 export function removeHome(home: Home): string[] {
   if (exists(home.machine)) unlinkShared(home);
   for (const [folder, names] of FOLDERS) clear(join(home.root, folder), names);
   for (const name of list(home.root)) {
-    if (isOwnFile(home, name)) rmSync(join(home.root, name), { force: true });
+    const path = join(home.root, name);
+    const isHeldLock = LOCK_FILES.test(name) && findHolder(home, path) !== undefined;
+    if (isOwnFile(home, name) && !isHeldLock) rmSync(path, { force: true });
   }
   removeEmpty(home.root);
-  return list(home.root);
+  return list(home.root).filter((name) => !LOCK_FILES.test(name));
 }
 
 /** The folders that are links into the shared directory if a home is one of several machines. */
@@ -141,11 +146,13 @@ function unlinkShared(home: Home): void {
 }
 
 const isOwnFile = (home: Home, name: string): boolean =>
-  [OWN_FILES, RESTART_FILES, MACHINE_FILE, COMMAND_FILES].some((names) => names.test(name)) &&
-  !isFolder(join(home.root, name));
+  [OWN_FILES, LAST_START, LOCK_FILES, MACHINE_FILE, COMMAND_FILES].some((names) =>
+    names.test(name),
+  ) && !isFolder(join(home.root, name));
 
+/** A folder that another process has just deleted has no other files either. */
 const hasOnly = (folder: string, names: Names): boolean =>
-  isFolder(folder) && list(folder).every((name) => names(name, folder));
+  isFolder(folder) ? list(folder).every((name) => names(name, folder)) : !exists(folder);
 
 function clear(folder: string, names: Names): void {
   for (const name of list(folder)) {

@@ -11,6 +11,7 @@ import { packageFile } from '../core/package-file.js';
 import { isErrorCode, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
 import { isPermanent } from '../home/home-contents.js';
+import type { HomeLock } from '../home/home-lock.js';
 import { MEMORY_KILL } from '../home/killed-daemon.js';
 import { hasKilledSince, readMemoryKills } from '../core/processes/memory-kills.js';
 import { LIMITS } from '../core/limits.js';
@@ -66,6 +67,8 @@ interface ProcessSettings {
   /** further arguments of the daemon, which are not settings */
   readonly args?: readonly string[];
   readonly backupFile?: ExportedBackup | undefined;
+  /** the home's lock, which the caller holds until the start has ended */
+  readonly lock?: HomeLock | undefined;
 }
 
 /**
@@ -97,6 +100,7 @@ export function startDaemon(
       cwd: home.root,
       env: { ...process.env, ...resolvePathVariables() },
     });
+    settings.lock?.shareWithDaemon(child.pid);
     child.stdin?.on('error', () => undefined).end(JSON.stringify(settings.backupFile));
     const ready = readReady(child);
     // callers that await `ready` still see the failure

@@ -8,6 +8,8 @@ import { removeRuntime } from '../core/files/runtime-folder.js';
 import { newHome, type Home } from '../core/home-paths.js';
 import { findHome } from '../home/find-home.js';
 import { isHome, removeHome } from '../home/home-contents.js';
+import { HomeLock } from '../home/home-lock.js';
+import { findHolder } from '../home/lock-file.js';
 import { LIMITS } from '../core/limits.js';
 import { readIdentity, signalUnlessGone } from '../core/processes/process-identity.js';
 import { removeWatchFolder } from '../core/pkcs11-libraries/softhsm-library.js';
@@ -71,6 +73,8 @@ export class EphemeralInstallation implements AsyncDisposable {
   #child: ChildProcess | undefined;
   #lifeline: Socket | undefined;
   #stopping: Promise<void> | undefined;
+  readonly #stopRequest = new AbortController();
+  #lock: HomeLock | undefined;
   #wrapsUtil = false;
   #wrapperFolder: string | undefined;
   /** the library of `--module` */
@@ -129,6 +133,7 @@ export class EphemeralInstallation implements AsyncDisposable {
       ...(cloudhsmClient && { cloudhsm: true }),
       ephemeral: true,
     };
+    using lock = await this.#takeLock(options);
     await inheritance?.beforeStart(this.home);
     using file = projectSettings && (await writeSettings(this.home, projectSettings));
     // a signal may have stopped it in the meantime
@@ -136,6 +141,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     const settings = {
       detached: true,
       lifeline: true,
+      lock,
       args: file ? ['--settings', file.path] : [],
     };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
@@ -157,6 +163,14 @@ export class EphemeralInstallation implements AsyncDisposable {
     child.unref();
     lifeline?.unref();
     return status;
+  }
+
+  /** A temporary home needs no lock, because no other command knows it yet. */
+  async #takeLock(options: StartOptions): Promise<HomeLock | undefined> {
+    if (this.#isTemporary) return undefined;
+    const limits = { timeoutMs: startTimeoutMs(options), signal: this.#stopRequest.signal };
+    this.#lock = await HomeLock.take(this.home, 'starting', limits);
+    return this.#lock;
   }
 
   /** whether programs that load SoftHSM2 get this installation */
@@ -193,10 +207,12 @@ export class EphemeralInstallation implements AsyncDisposable {
   }
 
   async #stop(): Promise<void> {
+    this.#stopRequest.abort(new KeyspanError('KeyspanNotRunning'));
     const child = this.#child;
     child?.ref();
     this.#lifeline?.destroy();
     if (child) await stopDaemon(child, LIMITS.ephemeral_stop_timeout_ms);
+    this.#lock?.[Symbol.dispose]();
     killHsms(this.home);
     this.#remove(child?.pid);
     for (const folder of [this.#clientPrefix, this.#wrapperFolder]) {
@@ -208,6 +224,8 @@ export class EphemeralInstallation implements AsyncDisposable {
   #remove(pid: number | undefined): void {
     const mark = readIdentity(this.home.ephemeralMark);
     if (mark ? mark.pid !== pid : isHome(this.home)) return;
+    // another command may have begun a start, of which there is no other trace yet
+    if (!mark && !this.#isTemporary && findHolder(this.home)) return;
     removeHome(this.home);
     removeWatchFolder(this.home);
     removeRuntime(this.home);

@@ -29,6 +29,7 @@ import type { JsonParams } from '../protocol/action.js';
 import type { Exact, Json } from '../protocol/schema.js';
 import { findOriginalHome } from '../home/find-home.js';
 import { findDaemon } from '../home/home-processes.js';
+import { findHolder } from '../home/lock-file.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -110,11 +111,14 @@ export async function awaitSockets(given: Home): Promise<Home> {
 
 /**
  * A script that runs `keyspan up &` inside a check may take the check's installation for its own,
- * and stop waiting too early.
+ * and stop waiting too early. The holder of the home's lock must not wait, because that `up` is
+ * waiting for it.
  */
-async function awaitReplacement({ root }: Home): Promise<void> {
+async function awaitReplacement(home: Home): Promise<void> {
   const deadline = deadlineIn(LIMITS.work_answer_timeout_ms);
-  await waitUntil(() => !isBeingStarted(root), { deadline, pollMs: POLL_MS });
+  const mayGoOn = (): boolean =>
+    !isBeingStarted(home.root) || findHolder(home)?.pid === process.pid;
+  await waitUntil(mayGoOn, { deadline, pollMs: POLL_MS });
 }
 
 /** by the root of each home that this process has used */

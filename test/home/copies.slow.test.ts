@@ -8,7 +8,7 @@ import { readAddresses } from '../../src/client/address-sources.js';
 import { findRunning, isRunning } from '../../src/core/processes/process-identity.js';
 import { findHome } from '../../src/home/find-home.js';
 import { findDaemon } from '../../src/home/home-processes.js';
-import { lockRestart } from '../../src/home/restart-lock.js';
+import { HomeLock } from '../../src/home/home-lock.js';
 import { applicationModule } from '../../src/native-files/own-module.js';
 import { keyspan } from '../support/daemon/command.js';
 import { testedFile, testedNode } from '../support/daemon/tested-copy.js';
@@ -76,7 +76,7 @@ describe.each([
     expect(processes).toHaveLength(3);
 
     await step('a copy is not running', async () => {
-      using _lock = await lockRestart(findHome(home), 1_000);
+      using _lock = await HomeLock.take(findHome(home), 'restarting', { timeoutMs: 1_000 });
       const idle = copy(home, at('idle'));
       for (const words of [['key', 'delete', 'app', '--days', '7'], ['env']]) {
         expect((await keyspan(words, { home: idle })).stderr).toContain('no daemon is running');

@@ -4,6 +4,7 @@ import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { warning, wrong, type Finding } from '../finding.js';
+import { adviseOnRenamedEphemeral } from './homeless-daemon.js';
 
 export const judgeDaemon = (status: InstallationStatus): Finding[] => [
   ...judgeHome(status),
@@ -25,6 +26,7 @@ function judgeHome(status: InstallationStatus): Finding[] {
   if (homeChange === 'renamed') {
     const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
     const what = line`${home} was renamed${name}, so the daemon cannot use its HSMs' files`;
+    if (status.ephemeral) return [warning(what, adviseOnRenamedEphemeral(status))];
     const restart = sh`keyspan restart --home ${homeRenamedTo ?? 'NEW_PATH'}`;
     return [warning(what, `Run: ${restart}`)];
   }

@@ -18,12 +18,17 @@ import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
 import { listOuterCommands } from '../../home/run-state/run-folder.js';
-import { waitForRestart } from '../../home/restart-lock.js';
+import { HomeLock, waitForRestart } from '../../home/home-lock.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { findDaemon, findStopSignal } from '../../home/home-processes.js';
 import { setAsideStaleWal } from '../../home/stale-wal.js';
-import { describeStop, isHomeless, type HomeReport } from './homeless-daemon.js';
+import {
+  describeStop,
+  isHomeless,
+  refuseRenamedEphemeral,
+  type HomeReport,
+} from './homeless-daemon.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -69,12 +74,7 @@ async function down(options: DownOptions): Promise<number> {
     }
   }
   const service = findService(home);
-  await waitForRestart(home, deadlineIn(stopTimeoutMs(options)));
-  // a restart may have moved the sockets
-  const outcome = await stop(findHome(options.home), options);
-  const stopped = outcome !== 'not running';
-  const isDeleted = options.delete === true && (outcome === 'stopped' || isHome(home));
-  const left = options.delete ? removeHome(home) : [];
+  const { stopped, isDeleted, left } = await (options.delete ? stopAndDelete : stopOnly)(options);
   if (options.json) printJson({ state: 'STOPPED', ...(isDeleted && { deleted: true }) });
   else if (isDeleted) {
     print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, with all its keys.`);
@@ -82,6 +82,35 @@ async function down(options: DownOptions): Promise<number> {
   if (service !== undefined) note(describeService(service, stopped));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;
+}
+
+interface DownResult {
+  readonly stopped: boolean;
+  readonly isDeleted: boolean;
+  /** the names of the user's files in a home that was deleted */
+  readonly left: readonly string[];
+}
+
+async function stopOnly(options: DownOptions): Promise<DownResult> {
+  await waitForRestart(findHome(options.home), deadlineIn(stopTimeoutMs(options)));
+  // a restart may have moved the sockets
+  const outcome = await stop(findHome(options.home), options);
+  return { stopped: outcome !== 'not running', isDeleted: false, left: [] };
+}
+
+/** Holds the home's lock from the stop to the end of the deletion, so no start comes between. */
+async function stopAndDelete(options: DownOptions): Promise<DownResult> {
+  const timeoutMs = stopTimeoutMs(options);
+  using lock = await HomeLock.take(findHome(options.home), 'deleting', { timeoutMs });
+  // the previous holder may have moved the sockets
+  const home = findHome(options.home);
+  const outcome = await stop(home, options);
+  const stopped = outcome !== 'not running';
+  const isDeleted = outcome === 'stopped' || isHome(home);
+  // an ephemeral daemon up to 0.14.0 deletes the lock with its home, so another may have started
+  const { left } =
+    stopped && lock.isLost ? await stopAndDelete(options) : { left: removeHome(home) };
+  return { stopped, isDeleted, left };
 }
 
 function describeService(service: string, hasStopped: boolean): string {
@@ -95,7 +124,7 @@ function describeService(service: string, hasStopped: boolean): string {
 const stopTimeoutMs = ({ timeout }: DownOptions): number =>
   timeout === undefined ? LIMITS.work_timeout_ms : timeout * 1000;
 
-/** `stopped elsewhere` if the daemon's home has been renamed, and so still has its keys. */
+/** `stopped elsewhere` if the daemon's home has been renamed, and is no longer at this path. */
 type StopOutcome = 'not running' | 'stopped' | 'stopped elsewhere';
 
 /** @param known what the caller has found out about the daemon's home */
@@ -124,7 +153,8 @@ export async function stop(
 
 /**
  * Ends a daemon that no longer serves the folder at this path, so that a new one can.
- * @throws KeyspanError KeyspanRefused if the new one would outlive the old one's owner
+ * @throws KeyspanError KeyspanRefused if the new one would outlive the old one's owner, or if the
+ * old one is ephemeral and its home was only renamed
  */
 export async function stopBeforeStart(
   home: Home,
@@ -138,6 +168,7 @@ export async function stopBeforeStart(
       'is still running. Choose another home with --home.';
     throw new KeyspanError('KeyspanRefused', message);
   }
+  refuseRenamedEphemeral(home, status);
   await stop(home, options, status);
 }
 

@@ -1,8 +1,11 @@
 // A daemon whose home was deleted, replaced or renamed still answers on the old path's sockets.
-import type { Home } from '../../core/home-paths.js';
+import { KeyspanError } from '../../core/errors.js';
+import { newHome, type Home } from '../../core/home-paths.js';
 import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
+import { sh } from '../../core/text/shell-words.js';
 import { isMissing } from '../../core/files/file-identity.js';
+import { hasDatabase } from '../../home/home-contents.js';
 import { findDaemon } from '../../home/home-processes.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 
@@ -22,9 +25,31 @@ export function noticeDeletion(home: Home, status: InstallationStatus): Installa
   return isDeleted ? { ...status, homeChange: 'deleted' } : status;
 }
 
+/** Advises on an ephemeral installation whose home was renamed, which a restart cannot help. */
+export function adviseOnRenamedEphemeral({ home, homeRenamedTo }: InstallationStatus): string {
+  const down = sh`keyspan down --home ${homeRenamedTo ?? home}`;
+  return (
+    'It is ephemeral, so its keys end with its daemon. To keep them, give the folder its old ' +
+    line`name again. To stop the daemon and lose them, run: ${down}`
+  );
+}
+
+/** @throws KeyspanError KeyspanRefused, because the old name would bring the installation back */
+export function refuseRenamedEphemeral(home: Home, status: InstallationStatus): void {
+  const { ephemeral, homeChange, homeRenamedTo } = status;
+  if (!ephemeral || homeChange !== 'renamed') return;
+  const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
+  const problem = line`${home.root} was renamed${name}, and its installation is still running.`;
+  throw new KeyspanError('KeyspanRefused', `${problem} ${adviseOnRenamedEphemeral(status)}`);
+}
+
 export function describeStop({ pid, homeChange, homeRenamedTo }: HomeReport): string {
   const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
-  const kept = homeChange === 'renamed' ? ' Its keys remain there.' : '';
+  const keys = homeRenamedTo === undefined ? '' : ` ${describeKeys(newHome(homeRenamedTo))}`;
   const reason = `whose home had been ${homeChange}${name}`;
-  return `Stopped the old daemon (process ${pid}), ${reason}.${kept}`;
+  return `Stopped the old daemon (process ${pid}), ${reason}.${keys}`;
 }
+
+/** Only a persistent installation has a database. */
+const describeKeys = (renamed: Home): string =>
+  hasDatabase(renamed) ? 'Its keys remain there.' : 'It was ephemeral, so its keys are gone.';

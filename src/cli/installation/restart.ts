@@ -29,7 +29,7 @@ import { listTrialArguments } from '../../installation/trial-arguments.js';
 import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './down.js';
-import { lockRestart } from '../../home/restart-lock.js';
+import { HomeLock } from '../../home/home-lock.js';
 import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import { isFreshCopy } from '../../home/home-processes.js';
@@ -50,12 +50,13 @@ export function define(program: Command): void {
 }
 
 async function restart(flags: UpOptions): Promise<number> {
-  const given = addSeedAndMode(flags);
-  const before = findHome(given.home);
+  const before = findHome(flags.home);
   refuseService(before);
   requireOwnHome(before);
-  using _ = isHome(before) ? await lockRestart(before, startTimeoutMs(given)) : undefined;
-  // another restart may have moved the sockets
+  const timeoutMs = startTimeoutMs(flags);
+  using heldLock = await HomeLock.take(before, 'restarting', { timeoutMs });
+  const given = { ...addSeedAndMode(flags), heldLock };
+  // the previous holder may have moved the sockets
   const home = findHome(given.home);
   const answer = await findStatus(home);
   if (!answer) return await startAgain(home, given);
@@ -162,7 +163,7 @@ async function replaceDaemon(
     printError(error);
     return getExitCode(error);
   });
-  if (code !== EXIT.ok) await startAsBefore(home, last.options, previous);
+  if (code !== EXIT.ok) await startAsBefore(home, last.options, previous, given.heldLock);
   await nameTokenAgain(findHome(given.home), tokens);
   return code;
 }
@@ -204,6 +205,7 @@ async function startAsBefore(
   home: Home,
   kept: DaemonOptions,
   { file, variables }: StartSettings,
+  lock: HomeLock | undefined,
 ): Promise<void> {
   using settings = new DaemonFile(home.config);
   writeFileSync(settings.path, JSON.stringify(file));
@@ -211,7 +213,7 @@ async function startAsBefore(
   for (const { variable = '', secret } of ALL_SETTINGS) if (!secret) delete process.env[variable];
   Object.assign(process.env, variables);
   const args = ['--settings', settings.path];
-  const { child, ready } = startDaemon(home, kept, { detached: true, args });
+  const { child, ready } = startDaemon(home, kept, { detached: true, args, lock });
   child.unref();
   await startWithin(ready, startTimeoutMs({}));
   note('The installation is running again with its previous settings.');

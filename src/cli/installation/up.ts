@@ -6,6 +6,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
+import { HomeLock } from '../../home/home-lock.js';
 import { explainKilledDaemon } from '../../home/killed-daemon.js';
 import { findOwnService } from '../../home/service.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -68,6 +69,8 @@ export interface UpOptions extends SharedOptions, StartOptions, BackupFileOption
   readonly detach?: boolean;
   /** for the entry points of containers */
   readonly stages?: Stages;
+  /** the lock of a restart, which keeps it until this start has ended */
+  readonly heldLock?: HomeLock;
 }
 
 interface Stages {
@@ -100,6 +103,7 @@ export async function up(flags: UpOptions): Promise<number> {
   const { options, ...nested } = await followOuterCommands(own);
   using backup = await openBackupIfGiven(options);
   const timeoutMs = startTimeoutMs(options);
+  using ownLock = options.heldLock ? undefined : await lockHome(findHome(options.home), timeoutMs);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
     // a running daemon records where its sockets are
@@ -135,11 +139,18 @@ export async function up(flags: UpOptions): Promise<number> {
       seed,
       backup,
       tokens,
+      ownLock,
       ...nested,
     });
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
+}
+
+async function lockHome(home: Home, timeoutMs: number): Promise<HomeLock> {
+  // the lock creates the folder, which must not happen in the wrong place or as the wrong user
+  if (!existsSync(home.root)) await checkRequirements(home);
+  return await HomeLock.take(home, 'starting', { timeoutMs });
 }
 
 async function openBackupIfGiven(options: UpOptions): Promise<OpenBackupFile | undefined> {
@@ -228,13 +239,15 @@ interface Attempt extends Omit<NestedUp<UpOptions>, 'options'> {
   readonly seed: DaemonFile | undefined;
   readonly backup: OpenBackupFile | undefined;
   readonly tokens: readonly TokenSpec[];
+  /** undefined during a restart */
+  readonly ownLock: HomeLock | undefined;
 }
 
 /** @returns the exit code, or undefined if another daemon started first and the caller may retry */
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait, seed, backup, tokens, settings, afterStart }: Attempt,
+  { timeoutMs, mayWait, seed, backup, tokens, ownLock, settings, afterStart }: Attempt,
 ): Promise<number | undefined> {
   const detached = options.detach ?? false;
   const file = settings && (await writeSettings(home, settings));
@@ -243,6 +256,7 @@ async function start(
     detached,
     args,
     backupFile: backup?.request,
+    lock: ownLock ?? options.heldLock,
   });
   void ready.catch(() => undefined).then(() => file?.[Symbol.dispose]());
   const ended = new Promise<number>((resolve) => {
@@ -263,6 +277,8 @@ async function start(
     seed?.[Symbol.dispose]();
     await installClient(started, status);
     const whole = await addTokens(tokens, started, status);
+    // a container's hooks may run commands that need the lock
+    ownLock?.[Symbol.dispose]();
     if (options.stages) await options.stages.whenReady(whole);
     else announce(home, whole, options);
     await notifySystemd();

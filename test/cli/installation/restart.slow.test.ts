@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
-import { lockRestart } from '../../../src/home/restart-lock.js';
+import { HomeLock } from '../../../src/home/home-lock.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { findHome } from '../../../src/home/find-home.js';
 import { keyspan } from '../../support/daemon/command.js';
@@ -78,7 +78,7 @@ describe('restart', () => {
 
   test('saves no secret, and keeps `down` waiting', async () => {
     expect(readFileSync(daemon.home.lastStart, 'utf8')).not.toMatch(/sesame|a:1234|b:5678/);
-    using _ = await lockRestart(daemon.home, 1_000);
+    using _ = await HomeLock.take(daemon.home, 'restarting', { timeoutMs: 1_000 });
     const { code, stderr } = await run('down --timeout 1');
     expect([code, stderr]).toEqual([1, expect.stringContaining('is still restarting')]);
     expect((await status()).state).toBe('READY');
