@@ -67,6 +67,14 @@ test('its home lasts from one start to the next, and other runs keep their own s
   expect(code, stderr).toBe(0);
 });
 
+test('several at once do not wait for each other for ever', async () => {
+  const script = `pids=
+    for _ in 1 2 3; do timeout 30 ${UP} --region eu-west-1 >&2 & pids="$pids $!"; done
+    for pid in $pids; do wait $pid; done; ${ENV}; ${ENCRYPT}`;
+  const { code, stderr } = await runScript('check', SEED, script);
+  expect(code, stderr).toBe(0);
+});
+
 test('a drill repeats it, and PKCS #11 programs reach it by the inherited socket', async () => {
   const script = `${UP} --token a:1234
     pkcs11-tool --module $KEYSPAN_PKCS11_MODULE --token-label a -p 1234 --generate-random 1 >&2`;
