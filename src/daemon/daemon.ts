@@ -15,6 +15,7 @@ import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { CallFaults } from '../operator/faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
+import { requireRecords } from './home/authorities.js';
 import { readAwsPartition } from './home/installation.js';
 import { SocketKeeper } from './home/socket-keeper.js';
 import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
@@ -27,6 +28,7 @@ import { PermissionLog } from '../verdicts/recorder/permissions/permission-log.j
 import { startJobs, startServices } from './services.js';
 import { warnOfMutualTls } from './xks/tls.js';
 import { RequiredWaits } from '../core/tasks/required-waits.js';
+import { mentionKeptLogs } from '../home/kept-logs.js';
 import { mentionChanges } from '../cluster/recovery/refusal.js';
 
 export interface Daemon {
@@ -110,6 +112,7 @@ export async function startDaemon(
   try {
     if ('error' in parts) throw parts.error;
     const { key, store, local, seed } = parts;
+    if (!store.isShared) await requireRecords(store, config.home);
     setAwsPartition(await readAwsPartition(store, config.region));
     const sealer = new Sealer(key);
     const clock = cleanup.use(await OperatorClock.open(store));
@@ -154,11 +157,11 @@ export async function startDaemon(
     cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const messages = [parts.notice, ...recoveryChanges, ...context.warnings, seedWarning];
+    const messages = [...parts.notices, ...recoveryChanges, ...context.warnings, seedWarning];
     const warnings = messages.filter((message) => message !== undefined);
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();
-    throw mentionChanges(error, recoveryChanges);
+    throw mentionKeptLogs(mentionChanges(error, recoveryChanges), config.home);
   }
 }

@@ -26,8 +26,8 @@ interface Stores {
   readonly store: Store;
   /** the home's own store, for what concerns only this machine; with SQLite it is `store` */
   readonly local: Store;
-  /** what opening the home has changed in it */
-  readonly notice: string | undefined;
+  /** what was done about a restore of the home */
+  readonly notices: readonly string[];
 }
 
 /** The result of opening a home (its parts or an error), and the functions that close it. */
@@ -104,6 +104,7 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   ]);
   if (store.status === 'fulfilled') {
     cleanup.use(store.value.local);
+    cleanup.defer(store.value.beforeClose);
     // only the owner of the store may remove the sockets
     cleanup.defer(() => removeOwnRuntime(home));
     cleanup.defer(() => whileInPlace(() => rmSync(home.daemonRecord, { force: true })));
@@ -111,9 +112,9 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   }
   if (store.status === 'rejected') throw store.reason;
   if (key.status === 'rejected') throw key.reason;
-  const { local, notice } = store.value;
+  const { local, notices } = store.value;
   const records = await openRecords(config, { local, cleanup });
-  return { key: key.value ?? (await loadKey(config)), store: records, local, notice };
+  return { key: key.value ?? (await loadKey(config)), store: records, local, notices };
 }
 
 /** A new key could decrypt nothing, and would be in the way of a restore of the old one. */

@@ -7,6 +7,7 @@ import { isBackupId, isHsmId } from '../core/ids.js';
 import { readIdentity } from '../core/processes/process-identity.js';
 import { isCertificateFolder } from './certificate-folders.js';
 import { findHolder } from './lock-file.js';
+import { isKeptFile } from './kept-logs.js';
 
 /**
  * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's
@@ -26,6 +27,7 @@ const REPLACED = /^root\.(crt|key)\.replaced-[0-9a-f]{12}$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
 /** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
 const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
+const STORE = /^store\.db(-wal|-shm|-journal)?$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
@@ -40,7 +42,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
     'public',
     (name) => [CERTIFICATE, REPLACED, ADDRESSES, CLIENT].some((names) => names.test(name)),
   ],
-  ['store', matching(/^store\.db(-wal(\.stale-[0-9a-f]{12})?|-shm|-journal)?$/)],
+  ['store', (name) => STORE.test(name) || isKeptFile(name)],
   // these are folders
   ['hsms', (name) => name === TRIAL_FOLDER || isHsmId(name.replace(/\.damaged-\d+$/, ''))],
   ['objects', matching(/^[0-9a-f]{32}$/)],
@@ -77,6 +79,11 @@ export function isHome(home: Home): boolean {
  * been unpacked over what a killed daemon had left.
  */
 export const hasDatabase = (home: Home): boolean => exists(join(home.store, 'store.db'));
+
+/** Whether the home has keys, which only its database makes usable. */
+export const hasTokensOrBackups = (home: Home): boolean =>
+  list(home.hsms).some((name) => name.startsWith('hsm-')) ||
+  list(home.backups).some((name) => name.endsWith('.backup'));
 
 /**
  * How long a starting daemon may take to replace the marker file of a killed one, in milliseconds.

@@ -1,13 +1,20 @@
-// `tar` replaces a home's database, but leaves the write-ahead log of the previous one beside it.
+// A restore may replace a home's database, and leave the previous one's write-ahead log beside it.
 // SQLite would apply that log to the new database, and damage it (src/home/DESIGN.md).
-import { randomBytes } from 'node:crypto';
-import { closeSync, openSync, readSync, renameSync, statSync } from 'node:fs';
+import { renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { DATABASE_FILE, DATABASE_START_BYTES, WAL_FILE, type Home } from '../core/home-paths.js';
-import { line } from '../core/text/printable-text.js';
 import { formatIdentity, hasCreationTime } from '../core/files/file-identity.js';
+import { DATABASE_FILE, WAL_FILE, type Home } from '../core/home-paths.js';
+import { readDatabaseLink, readLog } from '../core/store-files/commit-chain.js';
+import { openReadable, type ReadableFile } from '../core/store-files/readable-file.js';
+import { countWalRestarts, readPage, WAL_HEADER_BYTES } from '../core/store-files/sqlite-format.js';
+import { line } from '../core/text/printable-text.js';
+import { hasTokensOrBackups } from './home-contents.js';
+import { setAsideWal } from './kept-logs.js';
 import { readRecordedField } from './recorded-field.js';
+import { decideAboutWal } from './wal-rule.js';
+import type { FileHistory, WalDecision, WalEvidence } from './wal-rule.js';
 
 /** The identities of a database and its write-ahead log, which a daemon records. */
 interface StoreFiles {
@@ -17,68 +24,82 @@ interface StoreFiles {
   readonly mark?: string | undefined;
 }
 
-const MISSING = 'missing';
+const examine = (path: string) => tryOr(() => statSync(path, { bigint: true }), undefined);
 
-/** @returns undefined if the file cannot be examined */
 function identify(path: string): string | undefined {
-  return tryOr(() => {
-    const file = statSync(path, { bigint: true, throwIfNoEntry: false });
-    return file ? formatIdentity(file) : MISSING;
-  }, undefined);
+  const file = examine(path);
+  return file && formatIdentity(file);
 }
 
 /** @returns undefined if the home has no such files, or they could not be recognized later */
 export function identifyStoreFiles(home: Home, mark: string | undefined): StoreFiles | undefined {
-  const root = tryOr(() => statSync(home.root, { bigint: true }), undefined);
+  const root = examine(home.root);
   if (!root || !hasCreationTime(root)) return undefined;
-  const database = identify(join(home.store, DATABASE_FILE)) ?? MISSING;
-  const wal = identify(join(home.store, WAL_FILE)) ?? MISSING;
-  return database === MISSING || wal === MISSING ? undefined : { database, wal, mark };
-}
-
-/**
- * Identifies the write-ahead log if it is the one that the last daemon recorded, and the database
- * is not. In a copy of a home, both are other files.
- */
-export function findStaleWal(home: Home): string | undefined {
-  const recorded: Partial<StoreFiles> = readRecordedField(home.daemonRecord, 'storeFiles') ?? {};
-  if (recorded.wal === undefined) return undefined;
   const database = identify(join(home.store, DATABASE_FILE));
-  if (database === undefined || database === recorded.database) return undefined;
-  if (identify(join(home.store, WAL_FILE)) !== recorded.wal) return undefined;
-  return tryOr(() => isWalRestored(home, recorded.mark), false) ? undefined : recorded.wal;
+  const wal = identify(join(home.store, WAL_FILE));
+  return database && wal ? { database, wal, mark } : undefined;
 }
 
-/** `cp` may have restored a log together with its database, into the old log's inode. */
-function isWalRestored({ store }: Home, mark: string | undefined): boolean {
-  const path = join(store, DATABASE_FILE);
-  const wal = statSync(join(store, WAL_FILE), { bigint: true });
-  // only a copy can be older than its inode
-  if (wal.mtimeNs < wal.birthtimeNs) return true;
-  const isOfSameOpening = mark !== undefined && readStart(path).includes(mark);
-  const database = statSync(path, { bigint: true });
-  const isUntouched = wal.ctimeNs === wal.mtimeNs && wal.ctimeNs < database.ctimeNs;
-  return isOfSameOpening && !isUntouched;
+function readHistory(home: Home): FileHistory | undefined {
+  const recorded: Partial<StoreFiles> = readRecordedField(home.daemonRecord, 'storeFiles') ?? {};
+  const database = examine(join(home.store, DATABASE_FILE));
+  const wal = examine(join(home.store, WAL_FILE));
+  if (recorded.wal === undefined || !database || !wal) return undefined;
+  return {
+    isSameDatabase: formatIdentity(database) === recorded.database,
+    isSameWal: formatIdentity(wal) === recorded.wal,
+    mark: recorded.mark,
+    isWalCopied: wal.mtimeNs < wal.birthtimeNs,
+    isWalUntouched: wal.ctimeNs === wal.mtimeNs && wal.ctimeNs < database.ctimeNs,
+  };
 }
 
-function readStart(path: string): Buffer {
-  const start = Buffer.alloc(DATABASE_START_BYTES);
-  const file = openSync(path, 'r');
-  try {
-    return start.subarray(0, readSync(file, start));
-  } finally {
-    closeSync(file);
+function classifyDatabase(database: ReadableFile): WalEvidence['database'] {
+  if (database.read(0, 1).length === 0) return 'missing';
+  return readDatabaseLink(database) ?? (readPage(database, 1) ? 'torn' : 'unreadable');
+}
+
+function decide(home: Home): WalDecision {
+  using database = openReadable(join(home.store, DATABASE_FILE));
+  using wal = openReadable(join(home.store, WAL_FILE));
+  const readVersions = (): string =>
+    wal.read(0, WAL_HEADER_BYTES).toString('hex') + readDatabaseLink(database)?.id;
+  const before = readVersions();
+  const decision = decideAboutWal({
+    log: readLog(wal),
+    walRestarts: countWalRestarts(wal),
+    database: classifyDatabase(database),
+    history: readHistory(home),
+    hasTokensOrBackups: hasTokensOrBackups(home),
+  });
+  // otherwise a running daemon has just made a checkpoint, and its lock will refuse the caller
+  return readVersions() === before ? decision : 'apply';
+}
+
+function createRefusal(home: Home, decision: WalDecision): KeyspanError | undefined {
+  const database = join(home.store, DATABASE_FILE);
+  const wal = join(home.store, WAL_FILE);
+  const kept = line`The newest records are in its write-ahead log ${wal}, so keep that file.`;
+  const remedy = 'Put the database back, or a saved copy of it, and start again.';
+  if (decision === 'refuse-missing-database') {
+    const problem = line`${home.root} has tokens or backups, but its database is empty or missing.`;
+    return new KeyspanError('KeyspanConfig', `${problem} ${kept} ${remedy}`);
   }
+  if (decision === 'refuse-damaged-database') {
+    const problem = line`The database ${database} is damaged.`;
+    return new KeyspanError('StoreCorrupt', `${problem} ${kept} ${remedy}`);
+  }
+  if (decision !== 'refuse-undecided') return undefined;
+  const message =
+    line`${database} was replaced, and Keyspan cannot tell whether the write-ahead log ${wal} ` +
+    line`belongs to it. Neither was changed. Copy ${home.store} to a safe place first. If the ` +
+    line`database is an exact copy of the one that it replaced, delete ${home.daemonRecord}, and ` +
+    'the next start applies the log. If it is an older one, move the log out of the folder.';
+  return new KeyspanError('KeyspanConfig', message);
 }
 
-/**
- * Call this before you open a home's database.
- * @returns a message for the user, if a log was set aside
- * @throws the file system's error
- */
-export function setAsideStaleWal(home: Home): string | undefined {
-  const stale = findStaleWal(home);
-  const path = stale && setAsideWal(home);
+function setAside(home: Home, stale: string | undefined): string | undefined {
+  const path = setAsideWal(home);
   if (!path) return undefined;
   if (identify(path) !== stale) {
     // another process has set the stale log aside in the meantime, and begun this one
@@ -89,16 +110,25 @@ export function setAsideStaleWal(home: Home): string | undefined {
 }
 
 /**
- * @returns the log's new path, unless another process was faster
+ * Sets the log aside if it is known to belong to another database.
+ * @returns a message for the user, if it did
  * @throws the file system's error
  */
-export function setAsideWal({ store }: Home): string | undefined {
-  const path = join(store, `${WAL_FILE}.stale-${randomBytes(6).toString('hex')}`);
-  try {
-    renameSync(join(store, WAL_FILE), path);
-    return path;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
+export function setAsideStaleWal(home: Home): string | undefined {
+  const wal = identify(join(home.store, WAL_FILE));
+  return wal && decide(home) === 'set-aside' ? setAside(home, wal) : undefined;
+}
+
+/**
+ * Call this before you open a home's database. Afterwards, any log beside it may be applied.
+ * @returns a message for the user, if a log was set aside
+ * @throws KeyspanError KeyspanConfig or StoreCorrupt, or the file system's error
+ */
+export function prepareWal(home: Home): string | undefined {
+  const wal = identify(join(home.store, WAL_FILE));
+  if (!wal) return undefined;
+  const decision = decide(home);
+  const refusal = createRefusal(home, decision);
+  if (refusal) throw refusal;
+  return decision === 'set-aside' ? setAside(home, wal) : undefined;
 }

@@ -21,7 +21,7 @@ export function watchHome({ witness, directory }: Launch): void {
   });
 }
 
-/** For a home whose files the daemon has found overwritten. */
+/** For a home that the daemon has found replaced. */
 export const giveUpHome = (): void => guardHome(() => 'replaced');
 
 const TOKEN_FAILURES: readonly ErrorCode[] = ['HsmDeviceError', 'HsmKeyNotFound', 'HsmKeyUnproven'];

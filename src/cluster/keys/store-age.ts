@@ -1,5 +1,6 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { isHomeLost } from '../../core/files/home-guard.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
@@ -128,7 +129,8 @@ export class StoreAge {
 
   /** Writes the current watermark to a token. */
   async note(member: Member): Promise<void> {
-    if (this.#isBehind) return;
+    // the token may have been restored, and the restored store would then look old
+    if (this.#isBehind || isHomeLost()) return;
     const note = { store: this.#store.id, stamp: await this.now() };
     await member.ask('store-seen', { note }, deadlineIn(LIMITS.request_timeout_ms));
   }

@@ -1,13 +1,23 @@
-import { fstatSync, openSync, readSync, statSync } from 'node:fs';
+import { fstatSync, openSync, statSync, writeFileSync } from 'node:fs';
+import { readAt, type ReadableFile } from '../store-files/readable-file.js';
+import { flushPathSync } from './flush.js';
+
+const COPY_CHUNK_BYTES = 1_048_576;
 
 /** What is at a path, compared with an open file. `unknown` is no evidence of a change. */
 export type Presence = 'same' | 'other' | 'missing' | 'unknown';
+
+export interface FileSample {
+  readonly size: number;
+  readonly ctimeMs: number;
+  readonly start: Buffer;
+}
 
 /**
  * A file that stays open, so that no other file can get its inode. It is never closed, because
  * closing any descriptor of a file releases all of the process's locks on it, including SQLite's.
  */
-export class HeldFile {
+export class HeldFile implements ReadableFile {
   readonly #fd: number;
 
   private constructor(fd: number) {
@@ -35,10 +45,26 @@ export class HeldFile {
     }
   }
 
+  read(position: number, length: number): Buffer {
+    return readAt(this.#fd, position, length);
+  }
+
   /** @throws the file system's error */
-  readStart(maxBytes: number): { readonly size: number; readonly start: Buffer } {
+  readStart(maxBytes: number): FileSample {
+    const { size, ctimeMs } = fstatSync(this.#fd);
+    return { size, ctimeMs, start: this.read(0, Math.min(size, maxBytes)) };
+  }
+
+  /**
+   * Copies the file, even if it has lost its name, into a new one that only its owner can read.
+   * @throws the file system's error
+   */
+  copyTo(path: string): void {
+    writeFileSync(path, '', { flag: 'wx', mode: 0o600 });
     const { size } = fstatSync(this.#fd);
-    const start = Buffer.allocUnsafe(Math.min(size, maxBytes));
-    return { size, start: start.subarray(0, readSync(this.#fd, start, 0, start.length, 0)) };
+    for (let position = 0; position < size; position += COPY_CHUNK_BYTES) {
+      writeFileSync(path, this.read(position, COPY_CHUNK_BYTES), { flag: 'a' });
+    }
+    flushPathSync(path);
   }
 }

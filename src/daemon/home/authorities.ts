@@ -1,5 +1,5 @@
 // The installation's certificate authorities, and the files of the home that are derived from them.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { newBackupKey } from '../../cluster/backups/backup-key.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { makeAuthority } from '../../cluster/trust/certificates.js';
@@ -12,6 +12,8 @@ import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isHomeInPlace } from '../../core/files/home-guard.js';
+import { hasTokensOrBackups } from '../../home/home-contents.js';
+import { hasKeptLog } from '../../home/kept-logs.js';
 import { ensureRootCertificate, type RootCertificateOptions } from './root-certificate.js';
 
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
@@ -40,14 +42,25 @@ export async function ensureAuthorities(
   await publishCertificates(store, secrets, config.home, { account: config.account, log });
 }
 
+/**
+ * Call this before the first commit. The database may only lack its write-ahead log, which would
+ * no longer fit after a change.
+ * @throws KeyspanError KeyspanConfig if the home has lost its records
+ */
+export async function requireRecords(store: Store, home: Home): Promise<void> {
+  if (!(await store.get(KEYSPACE.authority('clients')))) requireNewHome(home);
+}
+
 /** A new installation on top of an old one would look healthy, but have none of its keys. */
 function requireNewHome(home: Home): void {
-  const hasTokens = readdirSync(home.hsms).some((name) => name.startsWith('hsm-'));
-  const hasBackups = readdirSync(home.backups).some((name) => name.endsWith('.backup'));
-  if (!hasTokens && !hasBackups) return;
-  const message =
+  if (!hasTokensOrBackups(home)) return;
+  const problem =
     `${home.root} has tokens or backups, but its database is empty or missing. Put a copy of ` +
-    `${home.store} back. To give up all its keys instead, run \`keyspan down --delete\`.`;
+    `${home.store} back.`;
+  // the keys' records may be in a log that was set aside
+  const message = hasKeptLog(home)
+    ? problem
+    : `${problem} To give up all its keys instead, run \`keyspan down --delete\`.`;
   throw new KeyspanError('KeyspanConfig', message);
 }
 

@@ -10,7 +10,8 @@ import {
   persistCopiedRecords,
   takeCopiedRecords,
 } from '../../installation/nested-runs/daemon/home-copy.js';
-import { setAsideStaleWal } from '../../home/stale-wal.js';
+import { describeSavedStores } from '../../home/kept-logs.js';
+import { prepareWal } from '../../home/stale-wal.js';
 import { watchHome } from './home-watch.js';
 
 function refuse(message: string): never {
@@ -20,7 +21,9 @@ function refuse(message: string): never {
 interface LocalStore {
   readonly local: Store;
   /** for whoever has started the daemon */
-  readonly notice?: string | undefined;
+  readonly notices: readonly string[];
+  /** must run before the store is closed */
+  readonly beforeClose: () => void;
 }
 
 /**
@@ -30,14 +33,14 @@ interface LocalStore {
 export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<LocalStore> {
   if (ephemeral) {
     const local = await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
-    watchHome(home, undefined);
-    return { local };
+    return { local, notices: [], beforeClose: watchHome(home, undefined) };
   }
-  const notice = setAsideStaleWal(home);
+  const setAside = prepareWal(home);
   await persistCopiedRecords(home);
   const local = await SqliteStore.open(home.store);
-  watchHome(home, local.watchFiles(home.store));
-  return { local, notice };
+  const beforeClose = watchHome(home, local.watchFiles(home.store));
+  const notices = [...(setAside ? [setAside] : []), ...describeSavedStores(home)];
+  return { local, notices, beforeClose };
 }
 
 /**

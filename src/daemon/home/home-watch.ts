@@ -1,19 +1,13 @@
-import { realpathSync } from 'node:fs';
+import { realpathSync, rmSync } from 'node:fs';
 import { relative } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
-import { HeldFile, type Presence } from '../../core/files/held-file.js';
+import { HeldFile } from '../../core/files/held-file.js';
 import { findHomeChange, guardHome, type HomeChange } from '../../core/files/home-guard.js';
 import { locateWitness, type Home } from '../../core/home-paths.js';
 import { tellHsmsOfLostHome } from '../../cluster/supervision/process.js';
-import { findStaleWal, setAsideWal } from '../../home/stale-wal.js';
+import { chooseKeptPaths, setAsideWal } from '../../home/kept-logs.js';
 import type { StatusDocument } from '../../protocol/keyspan/operator.js';
 import type { OverwriteWatch } from '../../store/sqlite/overwrite-watch.js';
-
-/** The latest changes are only in the write-ahead log. */
-const WAL_CHANGES: Partial<Record<Presence, HomeChange>> = {
-  missing: 'deleted',
-  other: 'replaced',
-};
 
 /** Notices when the daemon's home is deleted, replaced or renamed (src/home/DESIGN.md). */
 class HomeWatch {
@@ -21,7 +15,8 @@ class HomeWatch {
   readonly #path: string;
   readonly #witness: HeldFile | undefined;
   readonly #database: OverwriteWatch | undefined;
-  #wasOverwritten = false;
+  #hasToldHsms = false;
+  #hasSavedStore = false;
 
   constructor(home: Home, database: OverwriteWatch | undefined) {
     this.#home = home;
@@ -31,37 +26,57 @@ class HomeWatch {
   }
 
   findChange(): HomeChange | undefined {
-    if (this.#database?.isOverwritten) {
-      if (!this.#wasOverwritten) this.#handleOverwrite(this.#database);
-      return 'replaced';
-    }
+    if (this.#database?.isOverwritten) return this.#giveUpHome();
     const presence = this.#witness?.compare(this.#path);
     if (presence === 'other') return 'replaced';
-    if (presence !== 'missing') return WAL_CHANGES[this.#database?.walPresence ?? 'unknown'];
+    if (presence !== 'missing') return this.#findWalChange();
     // the daemon's working directory is its home, and follows a rename
     const moved = this.#witness?.compare(relative(this.#home.root, this.#path));
     return moved === 'same' ? 'renamed' : 'deleted';
   }
 
-  #handleOverwrite(database: OverwriteWatch): void {
-    this.#wasOverwritten = true;
-    // the HSMs only compare inodes, and these are unchanged
-    tellHsmsOfLostHome();
-    // if this daemon were killed, no later start could tell that the log is stale
-    if (database.hasLostMark && database.isWalStale) this.#setAsideWal();
+  /** The latest changes are only in the write-ahead log. */
+  #findWalChange(): HomeChange | undefined {
+    const presence = this.#database?.walPresence;
+    if (presence === 'other') return this.#giveUpHome();
+    return presence === 'missing' ? 'deleted' : undefined;
   }
 
-  #setAsideWal(): void {
-    tryOr(() => setAsideWal(this.#home), undefined);
+  /** Tells the HSMs of a replacement that they cannot see, because the database has its inode. */
+  #giveUpHome(): HomeChange {
+    if (!this.#hasToldHsms) tellHsmsOfLostHome();
+    this.#hasToldHsms = true;
+    return 'replaced';
   }
 
-  protectNewDatabase(): void {
+  /**
+   * Keeps both logs if another one has taken the place of this daemon's. Closing the store would
+   * merge this daemon's log into the database, and delete the other.
+   */
+  keepBothLogs(): void {
     const database = this.#database;
-    if (!database) return;
-    // otherwise the next start does this, and the daemon need not touch the folder
-    if (database.isWalStale && findStaleWal(this.#home) === undefined) this.#setAsideWal();
+    const other = database?.otherWal;
+    if (!database || !other || this.#hasSavedStore) return;
+    this.#hasSavedStore = other === 'restored' && this.#saveStore(database);
+    if (!this.#hasSavedStore) tryOr(() => setAsideWal(this.#home), undefined);
+  }
+
+  /** @returns false if the copies could not be written, as on a full disk */
+  #saveStore(database: OverwriteWatch): boolean {
+    const paths = chooseKeptPaths(this.#home);
+    try {
+      database.copyFilesTo(paths);
+      return true;
+    } catch {
+      for (const path of Object.values(paths)) rmSync(path, { force: true });
+      return false;
+    }
+  }
+
+  protectRestoredFiles(): void {
+    this.keepBothLogs();
     // an ordinary exit makes SQLite merge its log into a database file that has kept its inode
-    if (database.isOverwritten) process.kill(process.pid, 'SIGKILL');
+    if (this.#hasSavedStore || this.#database?.isOverwritten) process.kill(process.pid, 'SIGKILL');
   }
 }
 
@@ -73,13 +88,15 @@ export const getDatabaseMark = (): string | undefined => databaseMark;
 /**
  * Guards a home from now on. Its store must be open.
  * @param database undefined for an ephemeral home
+ * @returns a function to call before the store is closed
  */
-export function watchHome(home: Home, database: OverwriteWatch | undefined): void {
+export function watchHome(home: Home, database: OverwriteWatch | undefined): () => void {
   const watch = new HomeWatch(home, database);
   databaseMark = database?.mark;
   guardHome(() => watch.findChange());
   // this also runs after an uncaught error
-  process.once('exit', () => watch.protectNewDatabase());
+  process.once('exit', () => watch.protectRestoredFiles());
+  return () => watch.keepBothLogs();
 }
 
 /** The fields that a status gets if the home has changed. */

@@ -1,52 +1,15 @@
 import { join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
-import { HeldFile, type Presence } from '../../core/files/held-file.js';
+import type { Presence } from '../../core/files/held-file.js';
 import { DATABASE_FILE, DATABASE_START_BYTES, WAL_FILE } from '../../core/home-paths.js';
+import { continues, findLastCommit } from '../../core/store-files/commit-chain.js';
+import { readDatabaseLink, readLog } from '../../core/store-files/commit-chain.js';
+import { openReadable } from '../../core/store-files/readable-file.js';
+import { WAL_HEADER_BYTES } from '../../core/store-files/sqlite-format.js';
+import { WatchedFile } from './watched-file.js';
 
-/** The header of a write-ahead log has a random salt. */
-const WAL_SAMPLE_BYTES = 32;
-
-/** An open file, with its size and first bytes as the store last left them. */
-class WatchedFile {
-  readonly #path: string;
-  readonly #held: HeldFile | undefined;
-  readonly #sampleBytes: number;
-  #sample: ReturnType<HeldFile['readStart']> | undefined;
-  #hasChanged = false;
-
-  constructor(path: string, sampleBytes: number) {
-    this.#path = path;
-    this.#held = HeldFile.open(path);
-    this.#sampleBytes = sampleBytes;
-    this.remember();
-  }
-
-  get presence(): Presence {
-    return this.#held?.compare(this.#path) ?? 'unknown';
-  }
-
-  remember(): void {
-    this.#sample = this.read();
-  }
-
-  /** Stops comparing until the next `remember`. */
-  forget(): void {
-    this.#sample = undefined;
-  }
-
-  get hasChanged(): boolean {
-    const before = this.#sample;
-    const now = before && !this.#hasChanged ? this.read() : undefined;
-    if (before && now) {
-      this.#hasChanged = now.size !== before.size || !now.start.equals(before.start);
-    }
-    return this.#hasChanged;
-  }
-
-  read(): ReturnType<HeldFile['readStart']> | undefined {
-    return tryOr(() => this.#held?.readStart(this.#sampleBytes), undefined);
-  }
-}
+/** `restored` continues the store's database, and `foreign` does not. */
+type OtherWal = 'restored' | 'foreign';
 
 /**
  * Notices when another program writes over a store's files, as `cp` does, or removes its log. An
@@ -57,7 +20,9 @@ export class OverwriteWatch {
   readonly #wal: WatchedFile;
   /** undefined if a full disk has kept it out of the file */
   readonly mark: string | undefined;
-  #hasLostMark = false;
+  /** undefined until the store has answered a request */
+  #lastCommit: string | undefined;
+  #isOverwritten = false;
   #writes = 0;
   #hasEnded = false;
 
@@ -67,38 +32,72 @@ export class OverwriteWatch {
    */
   constructor(directory: string, mark: string) {
     this.#database = new WatchedFile(join(directory, DATABASE_FILE), DATABASE_START_BYTES);
-    this.#wal = new WatchedFile(join(directory, WAL_FILE), WAL_SAMPLE_BYTES);
-    this.mark = this.#database.read()?.start.includes(mark) ? mark : undefined;
-  }
-
-  /** Whether the database is now a copy from another opening. This holds during writes too. */
-  get hasLostMark(): boolean {
-    const { mark } = this;
-    if (mark === undefined || this.#hasEnded) return this.#hasLostMark;
-    const isMissing = (): boolean => this.#database.read()?.start.includes(mark) === false;
-    // a read may overlap the store's own write of that page
-    return (this.#hasLostMark ||= isMissing() && isMissing());
+    this.#wal = new WatchedFile(join(directory, WAL_FILE), WAL_HEADER_BYTES);
+    this.mark = this.#database.readSample()?.start.includes(mark) ? mark : undefined;
   }
 
   /** A copy from this opening has the mark, so the files are also compared between writes. */
   get isOverwritten(): boolean {
-    return this.hasLostMark || this.#database.hasChanged || this.#wal.hasChanged;
+    this.#isOverwritten ||=
+      this.#hasLostMark() || this.#database.compare() === 'changed' || this.#isWalOverwritten();
+    return this.#isOverwritten;
+  }
+
+  /** Whether the database is now a copy from another opening. This holds during writes too. */
+  #hasLostMark(): boolean {
+    const { mark } = this;
+    if (mark === undefined || this.#hasEnded) return false;
+    const isMissing = (): boolean => this.#database.readSample()?.start.includes(mark) === false;
+    // a read may overlap the store's own write of that page
+    return isMissing() && isMissing();
+  }
+
+  /** SQLite reuses the log's space, so an earlier copy can have the same size and header. */
+  #isWalOverwritten(): boolean {
+    const comparison = this.#wal.compare();
+    if (comparison !== 'touched') return comparison === 'changed';
+    const found = tryOr(() => findLastCommit(readLog(this.#wal)), undefined);
+    return found !== undefined && this.#lastCommit !== undefined && found !== this.#lastCommit;
   }
 
   get walPresence(): Presence {
     return this.#hasEnded ? 'unknown' : this.#wal.presence;
   }
 
-  /** Whether the store's own database is still at its path, whatever has happened to the log. */
-  get isDatabaseIntact(): boolean {
+  get #isDatabaseIntact(): boolean {
     return this.#database.presence === 'same' && !this.isOverwritten;
   }
 
-  /** Whether the store's own write-ahead log now lies beside another database. */
-  get isWalStale(): boolean {
-    if (this.walPresence !== 'same' || this.#wal.hasChanged) return false;
-    const { presence } = this.#database;
-    return presence === 'other' || presence === 'missing' || this.isOverwritten;
+  /** The kind of log beside the store's own database, if it has other commits than the store's. */
+  get otherWal(): OtherWal | undefined {
+    if (this.walPresence !== 'other' || !this.#isDatabaseIntact) return undefined;
+    return tryOr(() => this.#classifyOtherWal(), 'foreign');
+  }
+
+  #classifyOtherWal(): OtherWal | undefined {
+    using file = openReadable(this.#wal.path);
+    const other = readLog(file);
+    if (other.kind === 'empty') return undefined;
+    if (!continues(other, readDatabaseLink(this.#database))) return 'foreign';
+    return findLastCommit(other) === findLastCommit(readLog(this.#wal)) ? undefined : 'restored';
+  }
+
+  /** Whether closing the store would change only its own files, or an exact copy of its log. */
+  get mayMerge(): boolean {
+    return this.#isDatabaseIntact && this.otherWal === undefined;
+  }
+
+  /**
+   * Copies the store's own files, wherever they are now. The store must be idle.
+   * @throws the file system's error
+   */
+  copyFilesTo(paths: { readonly database: string; readonly wal: string }): void {
+    this.#database.copyTo(paths.database);
+    this.#wal.copyTo(paths.wal);
+  }
+
+  noteCommit(id: string): void {
+    this.#lastCommit = id;
   }
 
   beginWrite(): void {

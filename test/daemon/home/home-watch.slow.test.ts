@@ -203,9 +203,9 @@ test('a copy is noticed between any two commits, and a kill then does no harm', 
   };
   await Promise.allSettled([copying, addUntilRefused('a'), addUntilRefused('b')]);
   await expect(running.addAlias('refused')).rejects.toThrow(CHANGED);
-  expect(shell('ls home/store')).toContain('store.db-wal.stale-');
   await signal(running, 'SIGKILL');
   await run(home, ...UP);
+  expect(shell('ls home/store')).toContain('store.db-wal.stale-');
   expect(await listAliases(home)).toEqual(['saved']);
 });
 
