@@ -152,6 +152,18 @@ export async function waitForRestart(home: Home, deadline: Deadline): Promise<vo
   if (!(await waitUntil(isOver, { deadline, pollMs: POLL_MS }))) throw stillHeld(findHolder(home));
 }
 
+/** @returns false if a start is still in progress at the deadline */
+export function waitForStart(home: Home, deadline: Deadline): Promise<boolean> {
+  const reportWait = createWaitReporter('deleting');
+  const isOver = (): boolean => {
+    const holder = findHolder(home);
+    if (holder?.activity !== 'starting') return true;
+    reportWait(holder);
+    return false;
+  };
+  return waitUntil(isOver, { deadline, pollMs: POLL_MS });
+}
+
 /** Equal commands are often run at once, so they wait for each other silently. */
 function createWaitReporter(own: Activity): (holder: Holder) => void {
   let previous: string | undefined;

@@ -18,17 +18,16 @@ import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
 import { listOuterCommands } from '../../home/run-state/run-folder.js';
-import { HomeLock, waitForRestart } from '../../home/home-lock.js';
+import { HomeLock, waitForRestart, waitForStart } from '../../home/home-lock.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { findDaemon, findStopSignal } from '../../home/home-processes.js';
+import { describeSavedStores } from '../../home/kept-logs.js';
 import { setAsideStaleWal } from '../../home/stale-wal.js';
-import {
-  describeStop,
-  isHomeless,
-  refuseRenamedEphemeral,
-  type HomeReport,
-} from './homeless-daemon.js';
+import { describeStop, isHomeless, type HomeReport } from './homeless-daemon.js';
+
+/** how long a deletion lets a start go on, before it stops that start's daemon */
+const START_PATIENCE_MS = 5_000;
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -79,6 +78,7 @@ async function down(options: DownOptions): Promise<number> {
   else if (isDeleted) {
     print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, with all its keys.`);
   } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
+  if (stopped) for (const saved of describeSavedStores(home)) note(saved);
   if (service !== undefined) note(describeService(service, stopped));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;
@@ -101,6 +101,7 @@ async function stopOnly(options: DownOptions): Promise<DownResult> {
 /** Holds the home's lock from the stop to the end of the deletion, so no start comes between. */
 async function stopAndDelete(options: DownOptions): Promise<DownResult> {
   const timeoutMs = stopTimeoutMs(options);
+  await endHungStart(options);
   using lock = await HomeLock.take(findHome(options.home), 'deleting', { timeoutMs });
   // the previous holder may have moved the sockets
   const home = findHome(options.home);
@@ -111,6 +112,13 @@ async function stopAndDelete(options: DownOptions): Promise<DownResult> {
   const { left } =
     stopped && lock.isLost ? await stopAndDelete(options) : { left: removeHome(home) };
   return { stopped, isDeleted, left };
+}
+
+/** A script that cleans up after a start that hangs must not wait for that start's time limit. */
+async function endHungStart(options: DownOptions): Promise<void> {
+  const patienceMs = Math.min(START_PATIENCE_MS, stopTimeoutMs(options) / 2);
+  if (await waitForStart(findHome(options.home), deadlineIn(patienceMs))) return;
+  await stop(findHome(options.home), options);
 }
 
 function describeService(service: string, hasStopped: boolean): string {
@@ -145,7 +153,7 @@ export async function stop(
   }
   if (!wasHomeless) return 'stopped';
   note(describeStop(report));
-  // a copy of the folder could no longer tell that the log is stale
+  // in a copy of the folder, a stale log of 0.14.0 could no longer be recognized
   const setAside = setAsideStaleWal(home);
   if (setAside) note(setAside);
   return report.homeChange === 'renamed' ? 'stopped elsewhere' : 'stopped';
@@ -153,8 +161,7 @@ export async function stop(
 
 /**
  * Ends a daemon that no longer serves the folder at this path, so that a new one can.
- * @throws KeyspanError KeyspanRefused if the new one would outlive the old one's owner, or if the
- * old one is ephemeral and its home was only renamed
+ * @throws KeyspanError KeyspanRefused if the new one would outlive the old one's owner
  */
 export async function stopBeforeStart(
   home: Home,
@@ -168,7 +175,6 @@ export async function stopBeforeStart(
       'is still running. Choose another home with --home.';
     throw new KeyspanError('KeyspanRefused', message);
   }
-  refuseRenamedEphemeral(home, status);
   await stop(home, options, status);
 }
 

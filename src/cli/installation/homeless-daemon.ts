@@ -1,5 +1,4 @@
 // A daemon whose home was deleted, replaced or renamed still answers on the old path's sockets.
-import { KeyspanError } from '../../core/errors.js';
 import { newHome, type Home } from '../../core/home-paths.js';
 import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -32,15 +31,6 @@ export function adviseOnRenamedEphemeral({ home, homeRenamedTo }: InstallationSt
     'It is ephemeral, so its keys end with its daemon. To keep them, give the folder its old ' +
     line`name again. To stop the daemon and lose them, run: ${down}`
   );
-}
-
-/** @throws KeyspanError KeyspanRefused, because the old name would bring the installation back */
-export function refuseRenamedEphemeral(home: Home, status: InstallationStatus): void {
-  const { ephemeral, homeChange, homeRenamedTo } = status;
-  if (!ephemeral || homeChange !== 'renamed') return;
-  const name = homeRenamedTo === undefined ? '' : line` to ${homeRenamedTo}`;
-  const problem = line`${home.root} was renamed${name}, and its installation is still running.`;
-  throw new KeyspanError('KeyspanRefused', `${problem} ${adviseOnRenamedEphemeral(status)}`);
 }
 
 export function describeStop({ pid, homeChange, homeRenamedTo }: HomeReport): string {

@@ -149,20 +149,34 @@ test('deletions at once all succeed, and leave nothing', async () => {
   expect(existsSync(home)).toBe(false);
 });
 
-test('no start ends a renamed ephemeral installation', async () => {
+test.each([
+  { name: 'up', words: UP },
+  { name: 'restart', words: RESTART },
+  { name: 'down', words: ['down'] },
+])('$name says that the keys of a renamed ephemeral home are gone', async ({ words }) => {
   const [home, moved] = [createHomePath(), createHomePath()];
   await run(home, ...UP, '--ephemeral');
-  await run(home, 'key', 'create', '--alias', 'old');
   renameSync(home, moved);
-  for (const words of [UP, RESTART]) {
-    const { code, stderr } = await keyspan(words, { home });
-    expect([code, stderr]).toEqual([1, expect.stringContaining(`keyspan down --home ${moved}`)]);
-    expect(existsSync(home)).toBe(false);
-  }
-  expect(await run(moved, 'status')).not.toContain('keyspan restart');
+  expect(await run(moved, 'status')).toContain('give the folder its old name again');
+  const output = await run(home, ...words);
+  expect(output).toContain('It was ephemeral, so its keys are gone.');
+  expect(output).not.toContain('keys remain');
+});
 
-  renameSync(moved, home);
-  expect(await run(home, 'key', 'list')).toContain('alias/old');
-  renameSync(home, moved);
-  expect(await run(home, 'down')).toContain('It was ephemeral, so its keys are gone.');
+test('a deletion ends a start that hangs', async () => {
+  const home = createHomePath();
+  const preload = join(temporaryDirectory(), 'hang.cjs');
+  // the daemon's report that it is ready never arrives
+  const code = `const fs = require('node:fs');
+    const at = process.argv.indexOf('--ready-fd');
+    const ready = at < 0 ? undefined : Number(process.argv[at + 1]);
+    for (const name of ['writeSync', 'closeSync']) {
+      const original = fs[name];
+      fs[name] = (fd, ...rest) => (fd === ready ? 0 : original(fd, ...rest));
+    }`;
+  writeFileSync(preload, code);
+  const start = launch(home, UP, { ...process.env, NODE_OPTIONS: `--require "${preload}"` });
+  await vi.waitUntil(() => findDaemon(findHome(home)), WAIT);
+  await run(home, ...DELETE);
+  expect([(await start.ended).code, existsSync(home)]).toEqual([1, false]);
 });
