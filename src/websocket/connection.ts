@@ -288,7 +288,13 @@ export class Connection {
     const { kms, socket } = this.#options;
     // an injected delay does not count toward the request's deadline
     const leftMs = remainingMs(call.deadline);
-    const arrived = { name: `kms:${action}`, requestId: call.requestId, socket, isShared: true };
+    const arrived = {
+      name: `kms:${action}`,
+      kms: { params, region: this.#options.region },
+      requestId: call.requestId,
+      socket,
+      isShared: true,
+    };
     const perform = (given: unknown): Promise<Result> =>
       this.#performKms(
         { ...request, params: given as typeof params },

@@ -1,7 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AccessKeys } from '../../auth/callers/credentials.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
-import type { InjectedError, ListRequest } from '../../core/faults/application-faults.js';
+import type {
+  InjectedError,
+  KmsArguments,
+  ListRequest,
+} from '../../core/faults/application-faults.js';
 import type { RequestHead } from './request-head.js';
 import type { AwsAnswer, Failure } from './response.js';
 
@@ -37,6 +41,8 @@ export interface Codec<Verified extends object = object, Failed extends Failure 
   auditFault(request: Verified, error: InjectedError): Promise<void> | void;
   /** What a refused request asked for, or undefined if it names no known service. */
   readAction(received: Received): { service: string; action: string } | undefined;
+  /** Lets a drill find the key of a request. Only the protocols of KMS have it. */
+  readArguments?(request: Verified): KmsArguments;
   /** Returns the error that the caller sees. An internal error becomes its cause. */
   toPublicError(error: unknown): Failed;
   /** The code that the caller gets for an error, if the protocol renames it. */

@@ -13,7 +13,8 @@ export async function performWithFaults(
 ): Promise<AwsAnswer> {
   const { service, action } = codec.readAction(exchange) ?? {};
   const { requestId, request } = exchange;
-  const call = { name: `${service}:${action}`, requestId, socket: request.socket };
+  const kms = codec.readArguments?.(verified);
+  const call = { name: `${service}:${action}`, kms, requestId, socket: request.socket };
   const { lists } = faults;
   const intercept: Intercept | undefined = lists && ((asked) => lists.answer(call, asked));
   let answer: AwsAnswer | undefined;

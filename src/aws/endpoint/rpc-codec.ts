@@ -70,6 +70,7 @@ export function rpcCodec(
       const service = findService(target);
       return service && { service: service.signingName, action };
     },
+    readArguments: ({ params, caller }) => ({ params, region: caller.region }),
     toPublicError: publicError,
     encodeError(error, received) {
       // for Keyspan's own clients it is a typing error, but AWS may have added the action

@@ -15,10 +15,13 @@ import {
 } from './running-command.js';
 
 type Options = RunOptions &
-  Omit<DrillPlan, 'programs' | 'calls' | 'also'> & {
+  Omit<DrillPlan, 'programs' | 'calls' | 'places' | 'also'> & {
+    readonly place?: readonly string[];
     readonly program?: readonly string[];
     readonly call?: readonly string[];
   };
+
+const collect = (name: string, earlier: readonly string[] = []): string[] => [...earlier, name];
 
 /** `keyspan drill` */
 export function define(program: Command): void {
@@ -26,7 +29,15 @@ export function define(program: Command): void {
   const call = new Option(
     '--call <name>',
     'inject failures only into this call, such as C_Decrypt or kms:Decrypt; repeatable',
-  ).argParser((name, earlier?: string[]) => [...(earlier ?? []), name]);
+  ).argParser(collect);
+  const exhaustive = new Option(
+    '--exhaustive',
+    'inject each failure at every place: each call, with each key, in each process',
+  );
+  const place = new Option(
+    '--place <name>',
+    'inject failures only at this place, as a row of --exhaustive names it; repeatable',
+  ).argParser(collect);
   const command = addRunningCommand(program, 'drill', description)
     .option(
       '--only <failures>',
@@ -42,6 +53,8 @@ export function define(program: Command): void {
     .addOption(programOption("inject failures only into this program's calls"))
     .option('--each-call', 'inject failures into each kind of call, not only the most frequent one')
     .addOption(call.conflicts('eachCall'))
+    .addOption(exhaustive.conflicts('eachCall'))
+    .addOption(place.conflicts(['eachCall', 'call', 'exhaustive']))
     .option(
       '--strict',
       'also fail if a run\'s result is "UNFINISHED", "inconclusive" or "not reached"',
@@ -72,7 +85,7 @@ export function define(program: Command): void {
     .option('--baseline <file>', 'do not fail for runs that an earlier --report lists as failed')
     .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
-  const rare = ['duration', 'call', 'must-recover', 'junit', 'baseline', 'timeout'];
+  const rare = ['duration', 'call', 'place', 'must-recover', 'junit', 'baseline', 'timeout'];
   rare.push('probes', 'recover-within', 'probe-timeout', 'expect-errors', 'all');
   handleRun(withWatchingOptions(command, rare), drill);
 }
@@ -85,6 +98,8 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
     timeout,
     eachCall,
     call: calls,
+    exhaustive,
+    place: places,
     strict,
     baseline,
     ...others
@@ -92,7 +107,7 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const { mustRecover, severe, duration, all, program: programs, ...more } = others;
   const { probe, probes, recoverWithin, probeTimeout, expectErrors, ...rest } = more;
   const probing = { probe, probes, recoverWithin, probeTimeout };
-  const rows = { only, eachCall, calls, severe, duration, programs, timeout };
+  const rows = { only, eachCall, calls, exhaustive, places, severe, duration, programs, timeout };
   const output = { all, report, junit };
   const plan = { ...rows, ...probing, ...output, strict, mustRecover, baseline, expectErrors };
   const { runDrill } = await import('../../verdicts/drill/drill.js');

@@ -34,11 +34,25 @@ export interface ClientSocket {
   readonly readable?: boolean;
 }
 
+/** A request to KMS, before it has been validated. */
+export interface KmsArguments {
+  readonly params: unknown;
+  readonly region: string;
+}
+
+export interface KmsKeyNames {
+  /** Finds the key that a request is about, without authorizing the request. */
+  nameKey(request: KmsArguments): { readonly id: string; readonly alias?: string } | undefined;
+}
+
 /** A call that has arrived at an endpoint. */
 export interface ApplicationCall {
   /** `C_Sign` or `kms:Decrypt` */
   readonly name: string;
   readonly requestId?: string;
+  /** of a PKCS #11 call, unless the program's own library answers it */
+  readonly args?: readonly unknown[];
+  readonly kms?: KmsArguments | undefined;
   /** identifies its PKCS #11 session among those of all applications */
   readonly session?: string | undefined;
   /** the process id of its program or, if that is unknown, a name for its connection */
@@ -119,7 +133,7 @@ export interface ApplicationFaults {
    * Runs a call that S3 makes to KMS. Only a drill can fail it.
    * @throws KeyspanError
    */
-  performForS3<T>(action: string, work: () => Promise<T>): Promise<T>;
+  performForS3<T>(action: string, kms: KmsArguments, work: () => Promise<T>): Promise<T>;
   /** @throws KeyspanError KeyspanUsage, LimitExceededException */
   add(rule: ApplicationRule): Promise<number>;
   list(): ApplicationFault[];

@@ -139,6 +139,14 @@ export const HSM_LIMITS = {
   /** one fewer than the attempts that AWS's SDKs make by default */
   drill_throttled_calls: 2,
   drill_call_names_max: 1_024,
+  /** how many combinations of a call, a key and a process one run tells apart */
+  drill_sites_max: 5_000,
+  /** more keys or processes with similar names than this count as a few places */
+  drill_similar_sites_max: 10,
+  /** the same for those of one call, whatever their names */
+  drill_call_sites_max: 40,
+  /** of a key or a process in a place */
+  drill_name_chars_max: 256,
   drill_new_resources_max: 10_000,
   /** the markers of `short-pages` that a program may have yet to follow */
   drill_open_markers_max: 10_000,

@@ -168,7 +168,9 @@ export class S3Service implements AsyncDisposable {
       sealer,
       kms: (action, params, caller, call) => {
         const work = () => kms.perform(action, params, 'cbor', caller, call, 's3');
-        return faults ? faults.performForS3(action, work) : work();
+        return faults
+          ? faults.performForS3(action, { params, region: caller.region }, work)
+          : work();
       },
       explainKms: (question, caller) => kms.explain(question, caller),
       identities: callers.directory,

@@ -9,6 +9,8 @@ import {
   type ApplicationFaults,
   type ApplicationRule,
   type KeyConditions,
+  type KmsArguments,
+  type KmsKeyNames,
   type ListConditions,
 } from '../../core/faults/application-faults.js';
 import { pause } from '../../core/deadline.js';
@@ -47,6 +49,8 @@ export interface Drill extends CountingDrill<ApplicationCall>, ListConditions {
 export class CallFaults implements ApplicationFaults {
   readonly onArmed: (() => void)[] = [];
   readonly isForTests: boolean;
+  /** set once KMS has started */
+  kmsKeys: KmsKeyNames | undefined;
   #drill: Drill | undefined;
   readonly #options: CallFaultsOptions;
   readonly #rules = new FaultRules<ApplicationAction>();
@@ -126,11 +130,11 @@ export class CallFaults implements ApplicationFaults {
     return step ? step.observe(run) : run();
   }
 
-  async performForS3<T>(action: string, work: () => Promise<T>): Promise<T> {
+  async performForS3<T>(action: string, kms: KmsArguments, work: () => Promise<T>): Promise<T> {
     const { drill } = this;
     const s3Request = drill?.findS3Request();
     if (!drill || !s3Request) return await work();
-    const call = { name: `kms:${action}`, socket: s3Request.socket, s3Request };
+    const call = { name: `kms:${action}`, kms, socket: s3Request.socket, s3Request };
     const step = drill.begin(call);
     const { injection } = step;
     try {

@@ -60,6 +60,7 @@ export class InjectedFaults {
     const handle = findHandle(request);
     const call: ApplicationCall = {
       name: (request.call as P11CallName).replace(/2$/, ''),
+      args: request.args,
       session: handle === undefined ? undefined : `${this.#application.id}/${handle}`,
       program: this.#application.program?.pid ?? `#${this.#application.id}`,
       programName: this.#application.program?.program,

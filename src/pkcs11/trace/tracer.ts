@@ -85,9 +85,11 @@ export class Tracer implements CallObserver, AsyncDisposable {
   readonly #directoryProblems = new BoundedMap<string>(LIMITS.p11_last_refusals_max);
   readonly #softHsm = new SoftHsmExplainer();
   readonly #listeners = new Set<(call: FinishedCall) => void>();
+  readonly #overhearers = new Set<(call: FinishedCall) => void>();
 
   constructor(options: TracerOptions) {
     this.#options = options;
+    if (options.overhear) this.overhear(options.overhear);
   }
 
   /**
@@ -164,6 +166,12 @@ export class Tracer implements CallObserver, AsyncDisposable {
     return () => void this.#listeners.delete(listener);
   }
 
+  /** Like `listen`, but only for the calls that reach the daemon anyway. */
+  overhear(listener: (call: FinishedCall) => void): () => void {
+    this.#overhearers.add(listener);
+    return () => void this.#overhearers.delete(listener);
+  }
+
   /** Oldest first. The searches that found nothing are among them, with CKR_OK. */
   async lastRefusals(): Promise<TracedCall[]> {
     await this.settle();
@@ -214,7 +222,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
       else this.#keepRefusal(call);
     } else if (isError) this.#errors.add(call);
     for (const listener of this.#listeners) listener({ application, request, result, rv });
-    this.#options.overhear?.({ application, request, result, rv });
+    for (const listener of this.#overhearers) listener({ application, request, result, rv });
     const code = isKept ? ckrName(rv) : undefined;
     if (code && request.call === 'C_Login') this.#auditTokenLogin(application, request, code);
     this.#options.events.watcher?.({

@@ -23,8 +23,14 @@ export const PKCS11_WORK: readonly Kind[] = [
   /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
   /^C_FindObjectsInit$/,
 ];
+/** Only a drill that aims at places hits this call too. */
+export const ATTRIBUTE_READ = 'C_GetAttributeValue';
 export const KMS_WORK: readonly Kind[] = [ofKms(isCryptographic), /^kms:/];
 export const KMS_CHANGES: readonly Kind[] = [/^kms:CreateKey$/, /^kms:Create/, ofKms(isMutating)];
+
+/** Whether any failure can be injected at one such call. */
+export const canFail = (name: string): boolean =>
+  name === ATTRIBUTE_READ || [...KMS_WORK, ...PKCS11_WORK].some((kind) => kind.test(name));
 
 export const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSessionInfo)/;
 

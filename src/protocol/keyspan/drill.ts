@@ -1,5 +1,6 @@
 // What `keyspan drill` and the daemon tell each other about one run of the command.
-import { int, object, oneOf, optional, text, type Infer } from '../schema.js';
+import { flag, int, object, oneOf, optional, text, type Infer } from '../schema.js';
+import { siteTarget, type CountedSite, type Site } from './drill-sites.js';
 
 export const FAILURE_NAMES = [
   'hsm-dies',
@@ -27,11 +28,17 @@ const plannedFailure = object({
   nth: optional(int({ min: 1 })),
   /** how long it lasts, unless it hits only single calls */
   ms: optional(int({ min: 1 })),
+  /** limits it to one key and process */
+  site: optional(siteTarget),
 });
 export type PlannedFailure = Infer<typeof plannedFailure>;
 
-/** The normal run has no failure. */
-export const drillRequest = object({ failure: optional(plannedFailure) });
+export const drillRequest = object({
+  /** absent for the normal run */
+  failure: optional(plannedFailure),
+  /** makes programs that load their own library report every call, with its key */
+  needsEverySite: optional(flag),
+});
 
 /** The calls after a failure that have the same name, result and session. */
 export interface LaterCalls {
@@ -119,6 +126,12 @@ export interface DrillObservation {
   readonly programs: readonly string[];
   /** the names of the calls that the JCE provider made */
   readonly jceCalls: readonly string[];
+  /** in the normal run: the sites of the calls that can fail, as far as they were seen */
+  readonly sites?: readonly CountedSite[] | undefined;
+  /** in the normal run: where each new key, alias, replica or grant was first used */
+  readonly firstUses?: readonly CountedSite[] | undefined;
+  /** in another run: where the failure was injected */
+  readonly hitSites?: readonly Site[] | undefined;
   /** the first action that used a key in a custom key store */
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */

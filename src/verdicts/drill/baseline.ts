@@ -22,7 +22,8 @@ const reportRow = open({
   result: name,
   required: optional(flag),
   reason: optional(anything),
-  injected: optional(open({ call: name })),
+  place: optional(text({ max: 4_096 })),
+  injected: optional(open({ call: name, nth: optional(anything) })),
   recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
 });
@@ -32,7 +33,7 @@ const reportFile = open({
   version: oneOf(1),
   // absent in a report of 0.6.0 or earlier
   gaps: optional(anything),
-  rows: list(reportRow, { max: 16 * LIMITS.drill_call_names_max }),
+  rows: list(reportRow, { max: 16 * LIMITS.drill_sites_max }),
 });
 
 /** 0.6.0 injected no failure into these calls, so its reports say nothing about them. */
@@ -64,7 +65,19 @@ export function readDrillBaseline(
 }
 
 const isSameSite = (saved: SavedRow, row: DrillRow): boolean =>
-  saved.failure === row.failure && saved.injected?.call === row.injected?.call;
+  saved.failure === row.failure &&
+  saved.injected?.call === row.injected?.call &&
+  isSamePlace(saved, row);
+
+function isSamePlace(saved: SavedRow, { place, hitPlace }: DrillRow): boolean {
+  if (!hitPlace) return true;
+  // a plain drill may not have seen the key and process, and then names only the call
+  if (saved.place !== undefined) return saved.place === hitPlace.name || hitPlace.isWholeCall;
+  // a row of a plain drill has only the number of its call
+  const nth = saved.injected?.nth;
+  if (place === undefined || typeof nth !== 'number' || hitPlace.isWholeCall) return true;
+  return nth >= hitPlace.first && nth <= hitPlace.last;
+}
 
 const hasStoppedRecovering = (saved: SavedRow, row: DrillRow): boolean =>
   Boolean(saved.recovery?.recovered) && hasNotRecovered(row.recovery);

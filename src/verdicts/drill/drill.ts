@@ -12,8 +12,9 @@ import { readDrillBaseline } from './baseline.js';
 import type { ObservedRun } from './observed-run.js';
 import { findObstacle } from './obstacles.js';
 import { judgeDrill } from './outcome.js';
+import { Coverage, type CoverageReport } from './places/coverage.js';
 import { validateDrillPlan, type DrillPlan } from './plan.js';
-import { clearProgress, showNormalRun } from './progress.js';
+import { announceRuns, clearProgress, showNormalRun } from './progress.js';
 import { formatJunit, formatReport } from './report-text.js';
 import { RowCollector } from './row-collector.js';
 import { summarizeRun, toSavedReport, type DrillReport } from './rows.js';
@@ -52,12 +53,15 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   if (runner.installation) await reportOnRole(normal, runner.installation);
   if (normal.code !== 0 || normal.loss) await runner.keepLogs('normal');
 
-  const report = startReport(runner.plan.command, normal);
   const schedule = scheduleRuns(drill, normal);
+  const places = schedule.failures.map((failure) => failure.places);
+  const coverage = new Coverage(places, normal);
+  const report = { ...startReport(drill, normal), ...coverage.report };
   const obstacle = findObstacle(drill, normal, schedule.runs);
   if (obstacle) return { ...report, stopped: obstacle };
 
-  const collector = new RowCollector(drill, normal, schedule);
+  if (drill.exhaustive) announceRuns(schedule.runs.length, normal.ms);
+  const collector = new RowCollector(drill, normal, schedule, coverage);
   await collector.collect();
   const { stopped } = collector;
   const interrupted = runner.signal.aborted;
@@ -70,6 +74,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   return {
     ...report,
     ...schedule.untested,
+    ...coverage.report,
     gaps: [...report.gaps, ...collector.gaps],
     passed,
     stopped,
@@ -78,12 +83,13 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   };
 }
 
-function startReport(command: readonly string[], normal: ObservedRun): DrillReport {
+function startReport(drill: Drill, normal: ObservedRun): Omit<DrillReport, keyof CoverageReport> {
   const { selection, denials = [], gaps = [] } = normal.record ?? {};
   return {
     version: 1,
-    command,
+    command: drill.runner.plan.command,
     passed: false,
+    ...(drill.exhaustive && { exhaustive: true }),
     normal: { ...summarizeRun(normal), calls: normal.calls },
     selection,
     denials,

@@ -7,6 +7,7 @@ import type {
 } from '../../protocol/keyspan/drill.js';
 import { nameForJava } from '../runner/java-names.js';
 import {
+  ATTRIBUTE_READ,
   KMS_CHANGES,
   KMS_WORK,
   PKCS11_CHANGES,
@@ -16,8 +17,8 @@ import {
 import type { ObservedRun } from './observed-run.js';
 import { takesDuration, type DrillPlan } from './plan.js';
 
-type Normal = DrillObservation & Pick<ObservedRun, 'probes'>;
-type Site = Omit<PlannedFailure, 'name'>;
+export type Normal = DrillObservation & Pick<ObservedRun, 'probes'>;
+type Target = Pick<PlannedFailure, 'call' | 'nth'>;
 
 interface Failure {
   readonly description: string;
@@ -29,15 +30,22 @@ interface Failure {
   readonly jceAdvice?: string;
   /** how long it lasts, if that is a fixed time */
   readonly ms?: number;
-  /** Lists the calls of the normal run that it can hit: for each interface, the best first. */
-  readonly findSites: (normal: Normal) => readonly (readonly Site[])[];
+  /**
+   * Lists the calls of the normal run that it can hit: for each interface, the best first.
+   * @param work the PKCS #11 calls that count as a program's work
+   */
+  readonly findTargets: (normal: Normal, work: readonly Kind[]) => readonly (readonly Target[])[];
 }
 
-/**
- * Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in, which for a
- * server that is probed is counted from its first answer.
- */
-function listSites({ calls, peakCalls = calls, probes }: Normal, kinds: readonly Kind[]): Site[] {
+/** A call is hit a quarter of the way in. For a server, that is counted from its first answer. */
+export const chooseNth = (calls: number, startUpCalls: number): number =>
+  startUpCalls + Math.ceil(Math.max(1, calls - startUpCalls) / 4);
+
+/** Orders the calls by kind, and then by frequency. */
+function listTargets(
+  { calls, peakCalls = calls, probes }: Normal,
+  kinds: readonly Kind[],
+): Target[] {
   const countEarly = (call: string): number => probes?.startUpCalls[call] ?? 0;
   const made = Object.entries(calls)
     .map(([call, count]) => [call, count - countEarly(call)] as const)
@@ -46,12 +54,12 @@ function listSites({ calls, peakCalls = calls, probes }: Normal, kinds: readonly
   const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
   return [...matching].map(([call]) => ({
     call,
-    nth: countEarly(call) + Math.ceil(Math.max(1, (peakCalls[call] ?? 1) - countEarly(call)) / 4),
+    nth: chooseNth(peakCalls[call] ?? 1, countEarly(call)),
   }));
 }
 
-const atPkcs11 = (normal: Normal) => [listSites(normal, PKCS11_WORK)];
-const atKms = (normal: Normal) => [listSites(normal, KMS_WORK)];
+const atPkcs11 = (normal: Normal, work: readonly Kind[]) => [listTargets(normal, work)];
+const atKms = (normal: Normal) => [listTargets(normal, KMS_WORK)];
 const atFirst = (call: string | undefined) => (call === undefined ? [] : [[{ call }]]);
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
@@ -67,7 +75,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Session keys die with their HSM. Create them again and repeat the operation, or use ' +
       'token keys, which every HSM has.',
-    findSites: atPkcs11,
+    findTargets: atPkcs11,
   },
   'hsm-hangs': {
     description: 'an HSM hangs',
@@ -75,7 +83,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Allow a call a few seconds. If it fails, create its session keys again and repeat the ' +
       'operation.',
-    findSites: atPkcs11,
+    findTargets: atPkcs11,
   },
   'hsms-away': {
     description: `all HSMs are away for ${OUTAGE}`,
@@ -87,7 +95,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     jceAdvice:
       "After AWS's ProviderException, keep repeating the operation for several seconds, with " +
       'growing pauses. The provider reconnects by itself, but session keys must be created again.',
-    findSites: atPkcs11,
+    findTargets: atPkcs11,
   },
   'session-lost': {
     description: 'the session is lost',
@@ -96,15 +104,15 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'Discard the session. Open a new one, log in if necessary, find the key again, and ' +
       'repeat the operation from its Init call.',
     jceAdvice: JCE_SESSION_KEYS,
-    findSites: atPkcs11,
+    findTargets: atPkcs11,
   },
   'login-lost': {
     description: 'the login is lost',
     cause: 'A login can end whenever the client loses its connection to the HSMs.',
     advice: 'Call C_Login again, find the key again, and repeat the operation from its Init call.',
     jceAdvice: JCE_SESSION_KEYS,
-    findSites: (normal) =>
-      normal.calls.C_Login || normal.calls.C_LoginUser ? atPkcs11(normal) : [],
+    findTargets: (normal, work) =>
+      normal.calls.C_Login || normal.calls.C_LoginUser ? atPkcs11(normal, work) : [],
   },
   'cloudhsm-throttles': {
     description: 'CloudHSM throttles',
@@ -114,7 +122,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     jceAdvice:
       'After an InternalException that says "could not queue the request", repeat the operation ' +
       'from its init method, with growing pauses.',
-    findSites: atPkcs11,
+    findTargets: atPkcs11,
   },
   'kms-throttles': {
     description: 'KMS throttles',
@@ -122,13 +130,13 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       "All programs in an account and region share KMS's request quotas, so any of them can " +
       'be throttled.',
     advice: "Leave the SDK's retries on, with at least three attempts, or retry with backoff.",
-    findSites: atKms,
+    findTargets: atKms,
   },
   'kms-internal-error': {
     description: 'KMS has an internal error',
     cause: 'KMS can fail any request with status 500, and expects its clients to retry.',
     advice: "Leave the SDK's retries on, or repeat a request that fails with status 500.",
-    findSites: atKms,
+    findTargets: atKms,
   },
   'response-lost': {
     description: 'a response is lost',
@@ -136,7 +144,10 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'The change may have been made. Before repeating the call, look for its result, such ' +
       'as the new key. If the change is already there, go on as if the call had succeeded.',
-    findSites: (normal) => [listSites(normal, PKCS11_CHANGES), listSites(normal, KMS_CHANGES)],
+    findTargets: (normal) => [
+      listTargets(normal, PKCS11_CHANGES),
+      listTargets(normal, KMS_CHANGES),
+    ],
   },
   'key-store-unavailable': {
     description: `a key store is away for ${OUTAGE}`,
@@ -145,7 +156,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'The SDKs do not retry KMSInvalidStateException. For a key in a custom key store, retry ' +
       'it for several seconds, with growing pauses.',
-    findSites: ({ keyStoreUse }) => atFirst(keyStoreUse),
+    findTargets: ({ keyStoreUse }) => atFirst(keyStoreUse),
   },
   'not-yet-visible': {
     description: 'a new resource is not visible yet',
@@ -154,7 +165,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'After CreateKey or CreateAlias, retry NotFoundException for several seconds. After ' +
       'ReplicateKey, wait until the replica is Enabled. After CreateGrant, pass its token in ' +
       'GrantTokens.',
-    findSites: ({ newResourceUse }) => atFirst(newResourceUse),
+    findTargets: ({ newResourceUse }) => atFirst(newResourceUse),
   },
   'kms-hangs': {
     description: 'KMS never answers a request',
@@ -163,7 +174,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Give every request a time limit, and repeat one that reaches it. ' +
       "Go's SDK has no limit unless you pass a context with a deadline.",
-    findSites: atKms,
+    findTargets: atKms,
   },
   'kms-away': {
     description: 'KMS is away for a long time',
@@ -172,7 +183,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       "When the SDK's retries are used up, fail only the current request. Keep running, do not " +
       'cache the error, and call KMS again for the next request.',
-    findSites: atKms,
+    findTargets: atKms,
   },
   'library-stuck': {
     description: 'the library is stuck',
@@ -183,8 +194,10 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'If a new session fails too, call C_Finalize and C_Initialize. Then open a session, ' +
       'log in, find the key again, and repeat the operation.',
     // the JCE provider is CloudHSM's, which does not fail in this way
-    findSites: (normal) =>
-      atPkcs11(normal).map((sites) => sites.filter(({ call }) => !normal.jceCalls.includes(call))),
+    findTargets: (normal, work) =>
+      atPkcs11(normal, work).map((targets) =>
+        targets.filter(({ call }) => !normal.jceCalls.includes(call)),
+      ),
   },
   'short-pages': {
     description: 'a list has short pages',
@@ -193,27 +206,42 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'tests do. Only the marker says whether a list has ended.',
     advice: "Read every page with the SDK's paginator.",
     // each list has code of its own, so each gets a run
-    findSites: ({ lists = [] }) => lists.map((call) => [{ call }]),
+    findTargets: ({ lists = [] }) => lists.map((call) => [{ call }]),
   },
 };
 
-/** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
-export function planFailure(
-  name: FailureName,
-  normal: Normal,
-  { eachCall, calls: wanted, duration }: DrillPlan,
-): PlannedFailure[] {
-  const isWanted = ({ call }: Site): boolean =>
-    [call, call.replace(/^\w+:/, ''), nameForJava(call)].some(
-      (spelling) => spelling !== undefined && wanted?.includes(spelling),
-    );
-  const select = (sites: readonly Site[]): readonly Site[] => {
-    if (wanted !== undefined) return sites.filter(isWanted);
-    return eachCall ? sites : sites.slice(0, 1);
+/** Whether a value of `--call` names this call. */
+export const isWantedCall = (call: string, wanted: readonly string[]): boolean =>
+  [call, call.replace(/^\w+:/, ''), nameForJava(call)].some(
+    (spelling) => spelling !== undefined && wanted.includes(spelling),
+  );
+
+export const chooseDuration = (name: FailureName, { duration }: DrillPlan): number | undefined =>
+  duration && takesDuration(name) ? duration * 1_000 : FAILURES[name].ms;
+
+/**
+ * Lists the runs that a failure gets if the drill does not aim at places; none if it does not
+ * apply to the command's calls.
+ */
+export function planFailure(name: FailureName, normal: Normal, plan: DrillPlan): PlannedFailure[] {
+  const { eachCall, calls: wanted } = plan;
+  const select = (targets: readonly Target[]): readonly Target[] => {
+    if (wanted !== undefined) return targets.filter(({ call }) => isWantedCall(call, wanted));
+    return eachCall ? targets : targets.slice(0, 1);
   };
-  const { findSites, ms: usual } = FAILURES[name];
-  const ms = duration && takesDuration(name) ? duration * 1_000 : usual;
-  return findSites(normal)
+  const ms = chooseDuration(name, plan);
+  return FAILURES[name]
+    .findTargets(normal, PKCS11_WORK)
     .flatMap(select)
-    .map((site) => ({ name, ...site, ms }));
+    .map((target) => ({ name, ...target, ms }));
+}
+
+/** Lists the calls at which a failure has places, including those of a server's start. */
+export function listCalls(name: FailureName, normal: Normal): string[] {
+  // the JCE provider reads attributes by itself, where its users cannot expect an error
+  const isRead = (call: string): boolean =>
+    call === ATTRIBUTE_READ && !normal.jceCalls.includes(call);
+  const work = [...PKCS11_WORK, { test: isRead }];
+  const targets = FAILURES[name].findTargets({ ...normal, probes: undefined }, work);
+  return targets.flat().map(({ call }) => call);
 }

@@ -4,7 +4,8 @@ import { table } from '../../terminal/output.js';
 import { indent } from '../finding-text.js';
 import { nameForJava } from '../runner/java-names.js';
 import { formatCall } from './row-text.js';
-import { nameCall, type DrillRow } from './rows.js';
+import { nameCall } from './call-names.js';
+import type { DrillRow } from './rows.js';
 
 const ROWS_SHOWN_MAX = 8;
 

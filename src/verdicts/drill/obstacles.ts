@@ -39,6 +39,8 @@ export function findObstacle(
     explainSilence(drill, normal);
   if (obstacle) return obstacle;
   const missed = drill.calls?.filter((call) => !canHit(drill, call, normal)) ?? [];
+  const unknown = explainUnknownPlaces(drill, normal);
+  if (unknown) return unknown;
   if (planned.length === 0 || missed.length > 0) return explainNothingApplies(missed, normal);
   return explainUnseenProgram(drill, normal);
 }
@@ -78,6 +80,17 @@ function explainSilence({ runner }: Drill, { calls, record }: ObservedRun): stri
 
 const canHit = (drill: Drill, call: string, normal: ObservedRun): boolean =>
   scheduleRuns({ ...drill, calls: [call] }, normal).runs.length > 0;
+
+function explainUnknownPlaces(drill: Drill, normal: ObservedRun): string | undefined {
+  const hasRun = (place: string): boolean =>
+    scheduleRuns({ ...drill, places: [place] }, normal).runs.length > 0;
+  const unknown = drill.places?.find((place) => !hasRun(place));
+  if (unknown === undefined) return undefined;
+  return (
+    `None of the failures applies at "${printable(unknown)}" in this run. ` +
+    "The rows of keyspan drill --exhaustive --all name the command's places."
+  );
+}
 
 /** @param missed the values of `--call` that no failure hits */
 function explainNothingApplies(

@@ -16,6 +16,10 @@ export interface DrillPlan {
   readonly timeout?: number | undefined;
   /** injects each failure into every kind of call, and not only into the most frequent one */
   readonly eachCall?: boolean | undefined;
+  /** injects each failure at every place */
+  readonly exhaustive?: boolean | undefined;
+  /** injects the failures only at the places with these names */
+  readonly places?: readonly string[] | undefined;
   /** injects the failures only into these calls */
   readonly calls?: readonly string[] | undefined;
   /** fails a row whose command exited with 0 without completing the operation */
@@ -40,6 +44,10 @@ export interface DrillPlan {
   readonly baseline?: string | undefined;
   readonly expectErrors?: boolean | undefined;
 }
+
+/** Whether each run is for one key and process, and not only for one kind of call. */
+export const aimsAtPlaces = ({ exhaustive, places }: DrillPlan): boolean =>
+  exhaustive === true || places !== undefined;
 
 /** Whether `--duration` sets how long a failure lasts. */
 export const takesDuration = (name: FailureName): boolean =>
@@ -87,14 +95,27 @@ function validateLastingFailures({ only, duration, severe }: DrillPlan): void {
   }
 }
 
+/** What a row has injected, and where, as far as the drill's options leave a choice. */
+export interface RowChoice {
+  readonly name: FailureName;
+  readonly call?: string | undefined;
+  readonly place?: string | undefined;
+}
+
+function formatChoice({ call, place }: RowChoice): string[] {
+  if (place !== undefined) return ['--place', place];
+  return call === undefined ? [] : ['--call', call];
+}
+
 /**
  * Formats the command line that repeats one row.
  * @param argv the arguments of this process, which end with the command
  */
 export function formatRepetition(
-  { name, call }: { readonly name: FailureName; readonly call?: string | undefined },
+  choice: RowChoice,
   { argv, command }: { readonly argv: readonly string[]; readonly command: readonly string[] },
 ): string {
+  const { name } = choice;
   const start = argv.findIndex(
     (word, at) => /^(?:run|drill)$/.test(word) && argv[at - 1] !== '--home',
   );
@@ -103,7 +124,7 @@ export function formatRepetition(
   const selection =
     argv[start] === 'run'
       ? ['run', `--drill=${name}`]
-      : ['drill', '--only', name, ...(call === undefined ? [] : ['--call', call])];
+      : ['drill', '--only', name, ...formatChoice(choice)];
   return ['keyspan', ...selection, ...kept, '--', ...command].map(quoteWord).join(' ');
 }
 
@@ -114,7 +135,7 @@ interface Argument {
 
 /** Whether one of the drill's own arguments still applies when only this failure is repeated. */
 function isKept({ word, previous }: Argument, name: FailureName): boolean {
-  if (['--', '--severe', '--all'].includes(word)) return false;
+  if (['--', '--severe', '--all', '--exhaustive'].includes(word)) return false;
   if (REPLACED.test(word) || isValueOfReplaced({ word, previous })) return false;
   if (word.startsWith('--duration') || previous === '--duration') return takesDuration(name);
   return true;
@@ -129,4 +150,5 @@ function isValueOfReplaced({ word, previous }: Argument): boolean {
 }
 
 /** The options that select rows or name reports. */
-const REPLACED = /^--(?:drill|each-call|(?:drill-)?(?:report|junit)|only|call|baseline)(?:=|$)/;
+const REPLACED =
+  /^--(?:drill|each-call|(?:drill-)?(?:report|junit)|only|call|place|baseline)(?:=|$)/;

@@ -3,10 +3,12 @@ import { count, describeIgnored, formatRemark, listRemarks } from '../analysis/r
 import { EXIT, table } from '../../terminal/output.js';
 import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
+import { formatCoverage } from './places/coverage-text.js';
 import { formatDetails, formatOutput } from './row-finding.js';
 import { formatCall, formatPlace, formatResult } from './row-text.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
-import { nameCall, type DrillReport, type DrillRow } from './rows.js';
+import { nameCall } from './call-names.js';
+import type { DrillReport, DrillRow } from './rows.js';
 import { hasNotRecovered } from './verdict.js';
 
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
@@ -46,7 +48,7 @@ const needsDetails = (row: DrillRow): boolean =>
 
 function listUntested(report: DrillReport): string[] {
   const { notApplicable, notHit, leftOut = [], untestedLists, selection, rows } = report;
-  const lines: string[] = [];
+  const lines = formatCoverage(report, report);
   if (notApplicable.length > 0) {
     lines.push(`Not applicable to the command's calls: ${notApplicable.join(', ')}.`);
   }
@@ -140,7 +142,8 @@ export function formatReport(report: DrillReport, { listsPasses = true } = {}): 
 function toTestCase(row: DrillRow): TestCase {
   const { failure, injected, run, warning, accepted } = row;
   const message = formatResult(row);
-  const name = injected ? `${failure} at ${formatCall(row)}` : failure;
+  const site = row.place ?? (injected && formatCall(row));
+  const name = site ? `${failure} at ${site}` : failure;
   const common = { name, ms: run?.ms, output: warning };
   if (isNewFailure(row)) return { ...common, failure: { message, text: formatDetails(row) } };
   return showsNothing(row) || accepted ? { ...common, skipped: message } : common;

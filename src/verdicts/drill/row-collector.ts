@@ -3,13 +3,16 @@ import type { Gap } from '../../protocol/keyspan/record.js';
 import { isFatal } from '../analysis/record-text.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
+import { nameOwnCall } from './call-names.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';
-import { formatRepetition } from './plan.js';
+import type { Coverage } from './places/coverage.js';
+import type { Places } from './places/places.js';
+import { aimsAtPlaces, formatRepetition, type RowChoice } from './plan.js';
 import { showRun } from './progress.js';
-import { hasFailed, needsAttention } from './outcome.js';
+import { hasFailed, needsAttention, showsNothing } from './outcome.js';
 import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
-import { nameOwnCall, type Schedule } from './schedule.js';
+import type { Schedule, ScheduledRun } from './schedule.js';
 
 /** Runs the command once for each failure. The finished rows remain if the drill ends early. */
 export class RowCollector {
@@ -21,8 +24,10 @@ export class RowCollector {
   readonly #drill: Drill;
   readonly #normal: ObservedRun;
   readonly #schedule: Schedule;
+  readonly #coverage: Coverage;
 
-  constructor(drill: Drill, normal: ObservedRun, schedule: Schedule) {
+  constructor(drill: Drill, normal: ObservedRun, schedule: Schedule, coverage: Coverage) {
+    this.#coverage = coverage;
     this.#drill = drill;
     this.#normal = normal;
     this.#schedule = schedule;
@@ -37,15 +42,17 @@ export class RowCollector {
   }
 
   async #runAll(): Promise<void> {
-    for (const { name, runs } of this.#schedule.failures) {
+    for (const { places, runs } of this.#schedule.failures) {
+      const name = places.failure;
       if (this.#drill.only && runs.length === 0) {
-        this.rows.push(describeFailure(name, this.#formatRepetition(name)));
+        this.rows.push(describeFailure(name, this.#formatRepetition({ name })));
       }
-      for (const failure of runs) {
+      for (const scheduled of runs) {
+        const { failure } = scheduled;
         showRun(failure, this.#schedule.runs);
         const run = await runWithFailure(this.#drill, failure, this.#normal);
         if (run.loss) return await this.#stopAfter(name, run);
-        const row = this.#judge(failure, run);
+        const row = this.#judge(places, scheduled, run);
         const logName = runs.length > 1 ? this.#nameLogs(failure) : name;
         this.rows.push(await this.#keepOutput(row, { failure, run, logName }));
       }
@@ -58,10 +65,14 @@ export class RowCollector {
     await this.#drill.runner.keepLogs(name);
   }
 
-  #judge(failure: PlannedFailure, run: ObservedRun): DrillRow {
+  #judge(places: Places, { failure, site }: ScheduledRun, run: ObservedRun): DrillRow {
     const { strict, mustRecover } = this.#drill;
-    const repeat = this.#formatRepetition(failure.name, this.#nameChosenCall(failure));
-    return judgeRun(failure, { run, normal: this.#normal, repeat, strict, mustRecover });
+    const row = judgeRun(failure, { run, normal: this.#normal, repeat: '', strict, mustRecover });
+    const isConclusive = !showsNothing(row);
+    const hitPlace = this.#coverage.noteRun(places, site, { ...run, isConclusive });
+    const place = site && hitPlace?.name;
+    const choice = { name: failure.name, call: this.#nameChosenCall(failure), place };
+    return { ...row, place, hitPlace, repeat: this.#formatRepetition(choice) };
   }
 
   /** Keeps the output of a row that needs attention, and the logs of one that has failed. */
@@ -73,7 +84,7 @@ export class RowCollector {
     const folder = hasFailed(row) ? await this.#drill.runner.keepLogs(logName) : undefined;
     const { log, firedAtMs = Infinity, fired } = run;
     const { excerpt, isWhole } = log.select(firedAtMs, fired?.error);
-    const file = `${failure.name}-at-${toFileName(failure.call)}.txt`;
+    const file = `${failure.name}-at-${toFileName(failure.call)}${this.#numberRun(failure)}.txt`;
     const outputFile = isWhole && !folder ? undefined : keepFile(file, log.whole, folder);
     return { ...row, run: { ...row.run, excerpt: fired && excerpt, outputFile } };
   }
@@ -87,12 +98,18 @@ export class RowCollector {
 
   #nameLogs(failure: PlannedFailure): string {
     const call = this.#nameChosenCall(failure);
-    return call ? `${failure.name}-${toFileName(call)}` : failure.name;
+    const name = call ? `${failure.name}-${toFileName(call)}` : failure.name;
+    return name + this.#numberRun(failure);
   }
 
-  #formatRepetition(name: FailureName, call?: string): string {
+  /** Tells apart the files of the runs that differ only in their key or process. */
+  #numberRun(failure: PlannedFailure): string {
+    return aimsAtPlaces(this.#drill) ? `-${this.#schedule.runs.indexOf(failure) + 1}` : '';
+  }
+
+  #formatRepetition(choice: RowChoice): string {
     const { command } = this.#drill.runner.plan;
-    return formatRepetition({ name, call }, { argv: process.argv.slice(2), command });
+    return formatRepetition(choice, { argv: process.argv.slice(2), command });
   }
 }
 

@@ -8,7 +8,8 @@ import { FAILURES } from './failures.js';
 import { formatLaterCalls } from './later-calls.js';
 import { formatCall, formatResult } from './row-text.js';
 import { hasFailed } from './outcome.js';
-import { describeLastingError, nameCall, type DrillRow } from './rows.js';
+import { nameCall } from './call-names.js';
+import { describeLastingError, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
 import { describeUnreadPages, hasIgnoredList } from './unread-pages.js';
 import { hasNotRecovered } from './verdict.js';
@@ -34,6 +35,7 @@ export function formatDetails(row: DrillRow): string {
     id: row.failure,
     title,
     seen: [
+      ...(row.place === undefined ? [] : [`The place is ${row.place}.`]),
       ...seen,
       `Result: ${formatResult(row)}.`,
       ...(row.probes ? formatLastProbe(row.probes) : []),

@@ -1,6 +1,7 @@
 // The cells of a row in a drill's table. Scripts search for their words.
 import { needsAttention } from './outcome.js';
-import { nameCall, type DrillRow } from './rows.js';
+import { nameCall } from './call-names.js';
+import type { DrillRow } from './rows.js';
 import { hasIgnoredList } from './unread-pages.js';
 
 export const formatCall = ({ injected, java }: DrillRow): string =>
@@ -11,6 +12,7 @@ export const formatExit = ({ code, signal }: { code: number; signal?: string | n
   signal ? `killed by ${signal}` : `exit code ${code}`;
 
 export function formatPlace(row: DrillRow): string {
+  if (row.place !== undefined) return row.place;
   if (!row.injected) return '-';
   const { nth, of } = row.injected;
   // S3 calls KMS on the application's behalf

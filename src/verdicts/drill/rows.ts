@@ -7,12 +7,13 @@ import type {
   UnreadPages,
 } from '../../protocol/keyspan/drill.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
-import { nameForJava } from '../runner/java-names.js';
+import { nameCall } from './call-names.js';
 import type { DrillPlan } from './plan.js';
 import { advise, judgeRepetition, warnOfSecondKey, type PossibleRetry } from './advice.js';
 import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
+import type { CoverageReport, RowPlace } from './places/coverage.js';
 import type { Probes } from './probes/probing.js';
 import { warnOfUnreadPages } from './unread-pages.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
@@ -32,6 +33,10 @@ export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSumm
 export interface DrillRow extends Verdict {
   readonly failure: FailureName;
   readonly description: string;
+  /** the call, key and process, if the drill aims at places */
+  readonly place?: string | undefined;
+  /** the same in any drill, if it is known. Only a baseline's comparison uses it */
+  readonly hitPlace?: RowPlace | undefined;
   /** the failed call; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
   /** absent if the failure does not apply to the command's calls, so that there was no run */
@@ -63,10 +68,12 @@ export interface DrillRow extends Verdict {
 }
 
 /** Its denials and gaps are those of the normal run, and a gap that has stopped a later one. */
-export interface DrillReport extends Pick<RunRecord, 'selection' | 'denials' | 'gaps'> {
+export interface DrillReport
+  extends Pick<RunRecord, 'selection' | 'denials' | 'gaps'>, CoverageReport {
   readonly version: 1;
   readonly command: readonly string[];
   readonly passed: boolean;
+  readonly exhaustive?: true | undefined;
   /** why the drill has ended early, unless a signal did that */
   readonly stopped?: string | undefined;
   /** set if a signal ended the drill, so that rows are missing */
@@ -83,9 +90,9 @@ export interface DrillReport extends Pick<RunRecord, 'selection' | 'denials' | '
   readonly untestedLists?: readonly string[];
 }
 
-/** The report in its released format, whose rows have no `symptom` or `possibleRetry`. */
+/** The report in its released format, whose rows lack the fields for Keyspan's own use. */
 export function toSavedReport(report: DrillReport): DrillReport {
-  const unsaved = { symptom: undefined, possibleRetry: undefined };
+  const unsaved = { symptom: undefined, possibleRetry: undefined, hitPlace: undefined };
   return { ...report, rows: report.rows.map((row) => ({ ...row, ...unsaved })) };
 }
 
@@ -93,12 +100,6 @@ export function toSavedReport(report: DrillReport): DrillReport {
 export function describeFailure(failure: FailureName, repeat: string): DrillRow {
   const { description, advice } = FAILURES[failure];
   return { failure, description, result: 'not reached', later: [], advice, repeat };
-}
-
-/** Names a call as the application's author knows it. */
-export function nameCall(call: string, { isJava = false } = {}): string {
-  const javaName = isJava ? nameForJava(call) : undefined;
-  return javaName ?? call.replace(/^kms:/, '');
 }
 
 interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {

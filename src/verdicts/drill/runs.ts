@@ -2,7 +2,7 @@
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { Runner } from '../runner/runner.js';
 import { observe, type ObservedRun } from './observed-run.js';
-import type { DrillPlan } from './plan.js';
+import { aimsAtPlaces, type DrillPlan } from './plan.js';
 import { Prober } from './probes/probing.js';
 import { chooseLimit, watchProgress } from './time-limit.js';
 
@@ -29,7 +29,10 @@ async function runOnce(
   defaultLimit: RunOptions,
 ): Promise<ObservedRun> {
   const { runner, programs, timeout } = drill;
-  const request = { programs, drill: { failure } };
+  const request = {
+    programs,
+    drill: { failure, ...(aimsAtPlaces(drill) && { needsEverySite: true }) },
+  };
   if (drill.probe) {
     const prober = new Prober(drill, failure);
     const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });

@@ -4,14 +4,22 @@ import {
   type FailureName,
   type PlannedFailure,
 } from '../../protocol/keyspan/drill.js';
-import { planFailure } from './failures.js';
-import type { ObservedRun } from './observed-run.js';
-import { isSevere, runsOnlyByName, type DrillPlan } from './plan.js';
-import { nameCall, type DrillReport } from './rows.js';
+import { nameOwnCall } from './call-names.js';
+import { isWantedCall, planFailure, type Normal } from './failures.js';
+import { Places } from './places/places.js';
+import type { KnownSite } from './places/sites.js';
+import { aimsAtPlaces, isSevere, runsOnlyByName, type DrillPlan } from './plan.js';
+import type { DrillReport } from './rows.js';
+
+export interface ScheduledRun {
+  readonly failure: PlannedFailure;
+  /** absent if the run hits a call by its number, whatever its key and process */
+  readonly site?: KnownSite;
+}
 
 export interface Schedule {
   /** a failure has no runs if it does not apply to the command's calls */
-  readonly failures: readonly { name: FailureName; runs: readonly PlannedFailure[] }[];
+  readonly failures: readonly { places: Places; runs: readonly ScheduledRun[] }[];
   /** the runs of all failures, in order */
   readonly runs: readonly PlannedFailure[];
   readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut' | 'notHit' | 'untestedLists'>;
@@ -22,13 +30,29 @@ function runsWithoutOnly(name: FailureName, { also, severe }: DrillPlan): boolea
   return isSevere(name) ? severe === true : !runsOnlyByName(name);
 }
 
-export function scheduleRuns(plan: DrillPlan, normal: ObservedRun): Schedule {
+function planRuns(places: Places, normal: Normal, plan: DrillPlan): ScheduledRun[] {
+  if (!aimsAtPlaces(plan)) {
+    return planFailure(places.failure, normal, plan).map((failure) => ({ failure }));
+  }
+  const named = plan.places?.flatMap((name) => places.findByName(name));
+  return [...new Set(named ?? places.sites)]
+    .filter(({ call }) => plan.calls === undefined || isWantedCall(call, plan.calls))
+    .flatMap((site) => {
+      const failure = places.planRun(site, plan);
+      return failure ? { failure, site } : [];
+    });
+}
+
+export function scheduleRuns(plan: DrillPlan, normal: Normal): Schedule {
   const names = plan.only ?? FAILURE_NAMES.filter((name) => runsWithoutOnly(name, plan));
   const skipped = plan.only ? [] : FAILURE_NAMES.filter((name) => !names.includes(name));
-  const failures = names.map((name) => ({ name, runs: planFailure(name, normal, plan) }));
-  const runs = failures.flatMap((failure) => failure.runs);
+  const failures = names
+    .map((name) => new Places(name, normal))
+    .map((places) => ({ places, runs: planRuns(places, normal, plan) }));
+  const runs = failures.flatMap((each) => each.runs.map(({ failure }) => failure));
 
-  const applies = (name: FailureName): boolean => planFailure(name, normal, plan).length > 0;
+  const applies = (name: FailureName): boolean =>
+    planRuns(new Places(name, normal), normal, plan).length > 0;
   const hitCalls = new Set(runs.map(({ call }) => call));
   const otherCalls = names
     .flatMap((name) => planFailure(name, normal, { eachCall: true }))
@@ -44,6 +68,3 @@ export function scheduleRuns(plan: DrillPlan, normal: ObservedRun): Schedule {
   };
   return { failures, runs, untested };
 }
-
-export const nameOwnCall = (call: string, { jceCalls }: ObservedRun): string =>
-  nameCall(call, { isJava: jceCalls.includes(call) });

@@ -175,7 +175,7 @@ export class Recording {
   }
 
   #startDrill(code: OptionalCode): DrillRun | undefined {
-    const { events, injection, isShared, tests } = this.#parts;
+    const { events, injection, isShared, tests, tracer } = this.#parts;
     const { drill: request, folder } = this.#plan;
     if (!request || isShared || !injection || injection.faults.drill) return undefined;
     const { faults, hsms } = injection;
@@ -183,13 +183,19 @@ export class Recording {
     const claim = (): boolean =>
       folder === undefined ||
       tryOr(() => createExclusively(join(folder, 'struck'), '', { flush: false }), false);
+    const seesEveryCall = request.needsEverySite === true;
     const drill = new code.DrillRun(request.failure, {
       hsms,
       events,
       claim,
       tests,
       programs: this.#programs,
+      folder,
+      findKmsKeys: () => faults.kmsKeys,
+      seesEveryCall,
     });
+    const noteCall = (call: FinishedCall): void => drill.sites.finish(call);
+    this.#stops.push(seesEveryCall ? tracer.listen(noteCall) : tracer.overhear(noteCall));
     faults.drill = drill;
     this.#stops.push(() => {
       faults.drill = undefined;

@@ -2,6 +2,7 @@
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DrillObservation, UnreadPages } from '../../protocol/keyspan/drill.js';
+import { toSiteId } from '../../protocol/keyspan/drill-sites.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
@@ -181,6 +182,14 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     processes: sum(all.map((one) => one.processes)),
     programs: unite(all.map((one) => one.programs)),
     jceCalls: unite(all.map((one) => one.jceCalls)),
+    sites: mergeEntries(
+      all.flatMap(({ sites = [] }) => sites),
+      toSiteId,
+    ),
+    firstUses: mergeEntries(
+      all.flatMap(({ firstUses = [] }) => firstUses),
+      toSiteId,
+    ),
     keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
     newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,
     lists: unite(all.map(({ lists = [] }) => lists)),

@@ -1,3 +1,4 @@
+import type { KmsArguments, KmsKeyNames } from '../../../core/faults/application-faults.js';
 import { isAccount, lastPart, parseArn, rootArn } from '../../../core/arn.js';
 import type { KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
@@ -20,6 +21,7 @@ import { describeConstraints } from '../grants/grant-constraints.js';
 import { simulatedMs, type StoredKey } from '../records/records.js';
 import { findKey } from './key-lookup.js';
 import { isHeld, type HeldMaterial } from './materials.js';
+import { nameRequestKey } from './named-keys.js';
 
 interface Place {
   readonly account: string;
@@ -93,6 +95,10 @@ export class KeyInventory {
   listAliases(arn: string): string[] {
     const key = this.findByArn(arn);
     return key ? this.#records.findAliases(key).map(({ name }) => name) : [];
+  }
+
+  nameKey(request: KmsArguments): ReturnType<KmsKeyNames['nameKey']> {
+    return nameRequestKey(this.#records, request);
   }
 
   findByArn(arn: string): StoredKey | undefined {

@@ -7,6 +7,7 @@ import type {
   PlannedFailure,
   UnreadPages,
 } from '../../../protocol/keyspan/drill.js';
+import type { CountedSite } from '../../../protocol/keyspan/drill-sites.js';
 import type { RunningServer as Server } from '../../runner/runner.js';
 import type { DrillPlan } from '../plan.js';
 import { runProbe } from './probe-command.js';
@@ -28,6 +29,7 @@ export interface Probes {
     | 'server exited';
   /** the calls until the first probe had passed */
   startUpCalls: Counts;
+  startUpSites?: readonly CountedSite[];
 }
 
 /** A probe that fails at once must not keep the server from starting or recovering. */
@@ -65,8 +67,10 @@ export class Prober {
   async #probeThrough(server: Server): Promise<Probes['ending']> {
     const isReady = await this.#awaitStart(server);
     if (!isReady) return 'never ready';
-    const startUpCalls = sumCounts((await observe(server)).map(({ calls }) => calls));
-    Object.assign(this.result, { sent: 0, failed: 0, lastFailure: undefined, startUpCalls });
+    const startUp = await observe(server);
+    this.result.startUpCalls = sumCounts(startUp.map(({ calls }) => calls));
+    this.result.startUpSites = startUp.flatMap(({ sites = [] }) => sites);
+    Object.assign(this.result, { sent: 0, failed: 0, lastFailure: undefined });
     if (!this.#failure) return await this.#awaitStreak(server, 0);
 
     const wasReached = await this.#awaitEndOfFailure(server, this.#failure);

@@ -31,7 +31,9 @@ import type { ProgramFilter } from '../program-filter.js';
 import type { RunningTests } from '../running-tests.js';
 import { findSocketOwner } from '../socket-owner.js';
 import { ORIGIN, Injector } from './injector.js';
+import type { Caller } from './process-order.js';
 import { isPagedList, ShortPages } from './short-pages.js';
+import { Sites, type SitesParts } from './sites.js';
 import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
@@ -46,8 +48,6 @@ function add(counts: Map<string, number>, name: string, times: number): void {
   counts.set(name, (counts.get(name) ?? 0) + times);
 }
 
-type Caller = Pick<ApplicationCall, 'program' | 'programName' | 'otherNames'>;
-
 /** Processes with different titles have different jobs, even if one interpreter runs them both. */
 const isSameProgram = (first: Caller, second: Caller): boolean =>
   getCurrentName(first) === getCurrentName(second);
@@ -59,7 +59,7 @@ const getCurrentName = ({ programName, otherNames }: Caller): string | undefined
 const findCaller = (call: ApplicationCall): Caller =>
   (call.socket && findSocketOwner(call.socket)) ?? call;
 
-interface DrillParts {
+interface DrillParts extends SitesParts {
   readonly hsms: HsmTrouble;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
@@ -94,6 +94,8 @@ const IGNORED: Position = { nth: 0, relation: undefined };
 export class DrillRun implements Drill, Disposable {
   counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
+  readonly sites: Sites;
+  readonly #seesEveryCall: boolean;
   readonly #injector: Injector | undefined;
   readonly #pages: ShortPages;
   readonly #tests: DrillParts['tests'];
@@ -124,7 +126,10 @@ export class DrillRun implements Drill, Disposable {
       if (owner === 'unknown') owner = claim() ? 'this installation' : 'another';
       return owner === 'this installation';
     };
-    this.#injector = failure && new Injector(failure, { hsms, mayInject });
+    const sites = new Sites(failure, parts);
+    this.sites = sites;
+    this.#seesEveryCall = parts.seesEveryCall;
+    this.#injector = failure && new Injector(failure, { hsms, mayInject, sites });
     this.#losesLogin = failure?.name === 'login-lost';
     this.#programs = programs;
     this.#tests = tests;
@@ -137,15 +142,16 @@ export class DrillRun implements Drill, Disposable {
         this.#noteInjection(call, { call: name, nth: this.#counts.get(name) ?? 0 });
       },
     });
-    this.keys = new DrilledKeys(failure?.name, (action) => {
+    this.keys = new DrilledKeys(failure, sites, (action) => {
       const call = this.#findRequest(action);
       if (!call || !this.#isDrilled(call)) return undefined;
-      return (effect) => {
+      const inject = (effect: string): boolean => {
         if (!mayInject()) return false;
         events.faultEvent({ action, origin: ORIGIN, effect });
         this.#noteInjection(call, { call: action, nth: this.#counts.get(action) ?? 0 });
         return true;
       };
+      return { call, inject };
     });
   }
 
@@ -163,6 +169,7 @@ export class DrillRun implements Drill, Disposable {
       processes: this.#processes.size,
       programs: [...this.#programNames],
       jceCalls: [...this.#jceCalls],
+      ...this.sites.observation,
       keyStoreUse,
       newResourceUse,
       lists: [...this.#pages.listed],
@@ -198,7 +205,9 @@ export class DrillRun implements Drill, Disposable {
       return { injection: undefined, observe: (run) => this.#observe(call, IGNORED, run) };
     }
     const nth = this.#count(call);
-    this.#noteProcess(call);
+    const caller = findCaller(call);
+    this.#noteProcess(caller);
+    this.sites.begin(call, caller, nth);
     const position = { nth, relation: this.#relate(call) };
     const injection = this.#injector?.decide(call, nth);
     if (injection) this.#noteInjection(call, { call: call.name, nth });
@@ -216,6 +225,8 @@ export class DrillRun implements Drill, Disposable {
 
   findCounting(call: ApplicationCall): Counting | undefined {
     if (!this.#isDrilled(call)) return {};
+    // a program that counts its own calls does not tell their keys
+    if (!this.#failed && this.#seesEveryCall) return undefined;
     if (!this.#failed) return { tally: TALLY.BEFORE_FAILURE };
     if (this.#injector?.isLasting(call)) return undefined;
     const { caller, recovery, call: failed } = this.#failed;
@@ -276,8 +287,7 @@ export class DrillRun implements Drill, Disposable {
     else if (relation) this.#noteLater(call, relation, error);
   }
 
-  #noteProcess(call: ApplicationCall): void {
-    const { program } = findCaller(call);
+  #noteProcess({ program }: Caller): void {
     if (program && this.#processes.size < PROCESSES_MAX) this.#processes.add(program);
   }
 
@@ -321,6 +331,7 @@ export class DrillRun implements Drill, Disposable {
   #noteInjection(call: ApplicationCall, site: FiredFailure): void {
     this.counter?.recall();
     this.#injected.add(call);
+    this.sites.noteInjection(call);
     if (this.#failed) {
       const relation = this.#relate(call);
       const hitsSameProgram = relation === 'same process' || relation === 'new process';

@@ -7,6 +7,7 @@ import { deadlineIn, hasPassed, pause, type Deadline } from '../../../core/deadl
 import { LIMITS } from '../../../core/limits.js';
 import type { PlannedFailure, DrillObservation } from '../../../protocol/keyspan/drill.js';
 import type { HsmTrouble } from './hsm-trouble.js';
+import type { Sites } from './sites.js';
 import type { Injection } from '../../../operator/faults/injection.js';
 
 export const ORIGIN = 'the drill';
@@ -34,6 +35,7 @@ const disturb = (what: string, run: () => Promise<void>): Injection => ({
 interface InjectorParts {
   readonly hsms: HsmTrouble;
   readonly mayInject: () => boolean;
+  readonly sites: Pick<Sites, 'admits'>;
 }
 
 /**
@@ -45,13 +47,15 @@ export class Injector implements Disposable {
   readonly #failure: PlannedFailure;
   readonly #hsms: HsmTrouble;
   readonly #mayInject: () => boolean;
+  readonly #sites: InjectorParts['sites'];
   readonly #ended = new AbortController();
   /** how many more times the planned call fails */
   #left: number;
   #first: ApplicationCall | undefined;
   #outageEnd: Deadline = 0;
 
-  constructor(failure: PlannedFailure, { hsms, mayInject }: InjectorParts) {
+  constructor(failure: PlannedFailure, { hsms, mayInject, sites }: InjectorParts) {
+    this.#sites = sites;
     this.#mayInject = mayInject;
     this.#failure = failure;
     this.#hsms = hsms;
@@ -98,10 +102,10 @@ export class Injector implements Disposable {
     this.#ended.abort();
   }
 
-  #isDue({ name }: ApplicationCall, count: number): boolean {
+  #isDue(call: ApplicationCall, count: number): boolean {
     if (this.#left === 0) return false;
     const { call: planned, nth = Infinity } = this.#failure;
-    return name === planned && count >= nth;
+    return call.name === planned && count >= nth && this.#sites.admits(call);
   }
 
   get #isClosed(): boolean {

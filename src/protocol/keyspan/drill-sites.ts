@@ -1,0 +1,69 @@
+// A site is a call, the key that it uses, and the process that makes it. A drill's place is a
+// failure at a site (src/verdicts/DESIGN.md, "Places").
+import { LIMITS } from '../../core/limits.js';
+import { int, list, object, optional, text, type Infer } from '../schema.js';
+
+const subjectId = text({ max: 16 });
+
+/** A key or a process, as one run has seen it. */
+const subject = object({
+  /** equal in another run, unless it comes from something random, such as a new key's id */
+  id: subjectId,
+  /** a key's alias or label, or a process's program and script */
+  name: optional(text({ max: LIMITS.drill_name_chars_max })),
+  /** a key's number among those of its call and process; a process's among those of its name */
+  order: int({ min: 1 }),
+});
+export type Subject = Infer<typeof subject>;
+
+export interface Site {
+  readonly call: string;
+  /** absent if the call uses none */
+  readonly key?: Subject | undefined;
+  /** absent if it cannot be found out */
+  readonly process?: Subject | undefined;
+}
+
+export interface CountedSite extends Site {
+  count: number;
+  /** the numbers of its first and last call, among all calls with that name */
+  readonly first: number;
+  last: number;
+  /** the number of its first call, among its process's calls with that name */
+  readonly firstInProcess: number;
+  usesKeyStore?: true | undefined;
+}
+
+/** The site of the normal run at which a failure is to be injected. */
+export const siteTarget = object({
+  key: optional(subject),
+  process: optional(subject),
+  /** the ids of the normal run's other processes, and of its other keys at this call */
+  otherIds: list(subjectId, { max: 2 * LIMITS.drill_sites_max }),
+  /** the number of the call among those at the site */
+  nth: int({ min: 1 }),
+  /** the same among the process's calls, for a key that shows only once the call has ended */
+  nthInProcess: int({ min: 1 }),
+});
+export type SiteTarget = Infer<typeof siteTarget>;
+
+type IsOtherId = (id: string) => boolean;
+
+/** A key with an id that the normal run did not have takes the place of the one with its number. */
+export function isSameKey(
+  found: Subject | undefined,
+  wanted: Subject | undefined,
+  isOtherId: IsOtherId,
+): boolean {
+  if (!found || !wanted) return found === wanted;
+  return found.id === wanted.id || (found.order === wanted.order && !isOtherId(found.id));
+}
+
+export const isSameProcess = (
+  found: Subject | undefined,
+  wanted: Subject | undefined,
+  isOtherId: IsOtherId,
+): boolean => found?.name === wanted?.name && isSameKey(found, wanted, isOtherId);
+
+export const toSiteId = ({ call, key, process }: Site): string =>
+  `${call} ${key?.id ?? ''} ${process?.id ?? ''}`;

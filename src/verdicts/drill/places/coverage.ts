@@ -1,0 +1,160 @@
+// Which places a drill has tried, and why it has not tried the others. Pure.
+import { FAILURE_NAMES, type FailureName } from '../../../protocol/keyspan/drill.js';
+import { nameOwnCall } from '../call-names.js';
+import { listCalls, type Normal } from '../failures.js';
+import type { ObservedRun } from '../observed-run.js';
+import type { SiteGroup } from './grouping.js';
+import type { Places } from './places.js';
+import { nameByOrder, nameKey, nameProcess, nameSite } from './site-names.js';
+import type { KnownSite } from './sites.js';
+
+/** docs/reference/verdicts.md says what each means. */
+export type UntriedReason =
+  | 'no-run'
+  | 'not-reached'
+  | 'inconclusive'
+  | 'start-up'
+  | 'unseen'
+  | 'no-failure';
+
+export interface UntriedPlace {
+  /** absent if no failure can hit the call */
+  readonly failure?: FailureName | undefined;
+  readonly call: string;
+  readonly key?: string | undefined;
+  readonly process?: string | undefined;
+  /** set if the JCE provider made the call */
+  readonly java?: true | undefined;
+  readonly reason: UntriedReason;
+}
+
+export interface CoverageReport {
+  readonly places: {
+    readonly tried: number;
+    readonly total: number;
+    readonly grouped: readonly SiteGroup[];
+    /** set if the calls of different processes may have counted as one place */
+    readonly hasUnknownProcesses?: true | undefined;
+  };
+  readonly untried: readonly UntriedPlace[];
+}
+
+/** Where a row's failure was, or was to be, injected. */
+export interface RowPlace {
+  readonly name: string;
+  /** the numbers of the site's first and last call in the normal run */
+  readonly first: number;
+  readonly last: number;
+  /** whether it stands for any key and process of its call */
+  readonly isWholeCall: boolean;
+}
+
+/** The lists that `short-pages` leaves alone. */
+const OTHER_LISTS =
+  /^(?:(?:s3|iam):List|ec2:Describe|logs:(?:Describe|(?:Filter|Get)LogEvents)|cloudtrail:Lookup)/;
+
+type Hits = Pick<ObservedRun, 'fired' | 'hitSites'>;
+
+export class Coverage {
+  readonly #places: readonly Places[];
+  readonly #normal: Normal;
+  /** by failure; a site without an entry has had no run */
+  readonly #results = new Map<Places, Map<KnownSite, 'tried' | UntriedReason>>();
+
+  /** @param places those of the chosen failures */
+  constructor(places: readonly Places[], normal: Normal) {
+    this.#places = places;
+    this.#normal = normal;
+    for (const each of places) this.#results.set(each, new Map());
+  }
+
+  /**
+   * Counts the places that a run has really hit, which may not be the planned one.
+   * @returns the row's place, if it is known
+   */
+  noteRun(
+    places: Places,
+    planned: KnownSite | undefined,
+    run: Hits & { readonly isConclusive: boolean },
+  ): RowPlace | undefined {
+    const hits = locateHits(places, run);
+    if (planned) this.#note(places, planned, 'not-reached');
+    for (const { site } of hits) {
+      this.#note(places, site, run.isConclusive ? 'tried' : 'inconclusive');
+    }
+    const { site = planned, isRenamed = false } = hits[0] ?? {};
+    if (!site) return undefined;
+    const name = nameSite(isRenamed ? nameByOrder(site) : site, this.#normal);
+    const isWholeCall = site === places.locateCall(site.call);
+    return { name, first: site.first, last: site.last, isWholeCall };
+  }
+
+  #note(places: Places, site: KnownSite, result: 'tried' | UntriedReason): void {
+    const results = this.#results.get(places);
+    const counted = places.findRepresentative(site);
+    if (results?.get(counted) !== 'tried') results?.set(counted, result);
+  }
+
+  get report(): CoverageReport {
+    const results = this.#places.flatMap((places) =>
+      places.sites.map((site) => ({ places, site, result: this.#judge(places, site) })),
+    );
+    const missed = results.flatMap(({ places, site, result }) =>
+      result === 'tried' ? [] : this.#describe(places.failure, site, result),
+    );
+    const untried = [...missed, ...this.#listUnhittable()];
+    const tried = results.length - missed.length;
+    const groups = this.#places.flatMap((places) => places.groups);
+    const grouped = [...new Map(groups.map((group) => [JSON.stringify(group), group])).values()];
+    const hasUnknownProcesses = this.#normal.sites?.some(({ process }) => !process) || undefined;
+    return {
+      places: { tried, total: tried + untried.length, grouped, hasUnknownProcesses },
+      untried,
+    };
+  }
+
+  #judge(places: Places, site: KnownSite): 'tried' | UntriedReason {
+    const result = this.#results.get(places)?.get(site);
+    if (result) return result;
+    if (places.isOnlyInStartUp(site)) return 'start-up';
+    return site.unseen === 'others' ? 'unseen' : 'no-run';
+  }
+
+  #describe(failure: FailureName, site: KnownSite, reason: UntriedReason): UntriedPlace {
+    const { call, key, process } = site;
+    return {
+      failure,
+      ...this.#describeCall(call),
+      ...(key && { key: nameKey(key) }),
+      ...(process && { process: nameProcess(process) }),
+      reason,
+    };
+  }
+
+  #describeCall(call: string): Pick<UntriedPlace, 'call' | 'java'> {
+    const hasJavaName = nameOwnCall(call, this.#normal) !== nameOwnCall(call, { jceCalls: [] });
+    return { call, ...(hasJavaName && { java: true }) };
+  }
+
+  #listUnhittable(): UntriedPlace[] {
+    const hittable = new Set(FAILURE_NAMES.flatMap((name) => listCalls(name, this.#normal)));
+    return Object.keys(this.#normal.calls)
+      .filter((call) => !hittable.has(call))
+      .map((call) => ({
+        ...(OTHER_LISTS.test(call) && { failure: 'short-pages' }),
+        ...this.#describeCall(call),
+        reason: 'no-failure',
+      }));
+  }
+}
+
+/** A key is renamed if its alias or label was another one in the normal run. */
+function locateHits(places: Places, run: Hits): { site: KnownSite; isRenamed: boolean }[] {
+  if (!run.fired) return [];
+  const whole = places.locateCall(run.fired.call);
+  if (whole) return [{ site: whole, isRenamed: false }];
+  return (run.hitSites ?? []).flatMap((hit) => {
+    const site = places.locate(hit);
+    return site ? { site, isRenamed: site.key?.name !== hit.key?.name } : [];
+  });
+}

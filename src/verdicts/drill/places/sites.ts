@@ -1,0 +1,50 @@
+// The sites of a normal run at which each failure can be injected. Pure.
+import { sum } from '../../../core/counts.js';
+import type { FailureName } from '../../../protocol/keyspan/drill.js';
+import { toSiteId, type CountedSite } from '../../../protocol/keyspan/drill-sites.js';
+import { listCalls, type Normal } from '../failures.js';
+
+/** A site of the normal run, or a stand-in for the calls whose sites Keyspan has not seen. */
+export interface KnownSite extends CountedSite {
+  /** `one` stands for the site that a run hits, and `others` for any that it does not */
+  readonly unseen?: 'one' | 'others';
+}
+
+const createSite = (call: string, count: number): CountedSite => ({
+  call,
+  count,
+  first: 1,
+  last: count,
+  firstInProcess: 1,
+});
+
+function listSitesOfCall(call: string, normal: Normal): KnownSite[] {
+  const seen = (normal.sites ?? []).filter((site) => site.call === call);
+  const unseenCalls = (normal.calls[call] ?? 0) - sum(seen.map(({ count }) => count));
+  if (unseenCalls <= 0) return seen;
+  const others = { ...createSite(call, unseenCalls), unseen: 'others' } as const;
+  if (seen.length > 0) return [...seen, others];
+  const one = { ...others, unseen: 'one' } as const;
+  return unseenCalls > 1 ? [one, others] : [one];
+}
+
+export function listSites(failure: FailureName, normal: Normal): readonly KnownSite[] {
+  switch (failure) {
+    case 'not-yet-visible':
+      return normal.firstUses ?? [];
+    case 'key-store-unavailable':
+      return (normal.sites ?? []).filter(({ usesKeyStore }) => usesKeyStore);
+    case 'short-pages':
+      // one run changes an action's lists for all keys and processes
+      return listCalls(failure, normal).map((call) => createSite(call, 1));
+    default:
+      return listCalls(failure, normal).flatMap((call) => listSitesOfCall(call, normal));
+  }
+}
+
+/** How many of a site's calls a server had made before it answered its first probe. */
+export function countStartUpCalls(site: KnownSite, { probes }: Normal): number {
+  if (site.unseen) return probes?.startUpCalls[site.call] ?? 0;
+  const id = toSiteId(site);
+  return probes?.startUpSites?.find((early) => toSiteId(early) === id)?.count ?? 0;
+}
