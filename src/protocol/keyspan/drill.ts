@@ -103,6 +103,8 @@ export interface UnreadPages {
   readonly first: number;
   /** those of the other first pages */
   readonly firstOfOne: number;
+  /** those of second pages, which are empty too */
+  readonly second: number;
   readonly later: number;
 }
 

@@ -14,9 +14,11 @@ import {
 import { readReport } from '../runner/report-file.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
+import { warnOfMoreUnreadPages } from './unread-pages.js';
 import { hasNotRecovered, SERVER_EXITED } from './verdict.js';
 
 const name = text({ max: 128 });
+const pages = optional(int({ min: 0 }));
 const reportRow = open({
   failure: name,
   result: name,
@@ -26,6 +28,7 @@ const reportRow = open({
   injected: optional(open({ call: name, nth: optional(anything) })),
   recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
+  unreadPages: optional(open({ first: pages, firstOfOne: pages, second: pages, later: pages })),
 });
 type SavedRow = Infer<typeof reportRow>;
 
@@ -39,21 +42,29 @@ const reportFile = open({
 /** 0.6.0 injected no failure into these calls, so its reports say nothing about them. */
 const NEWER_SITES = /(?:En|De)capsulate|^kms:(?:GenerateDataKey|Decrypt)$/;
 
+export interface DrillBaseline {
+  /**
+   * Whether the same failure at the same call had failed in the same way, or could not be drilled
+   * by the release that wrote the baseline.
+   */
+  readonly accepts: (row: DrillRow) => boolean;
+  /** Adds a warning to an accepted row that has become worse. */
+  readonly addWarning: (row: DrillRow) => DrillRow;
+}
+
 /**
  * Reads an earlier report.
- * @returns a test of whether the same failure at the same call had failed in it in the same way,
- * or could not be drilled by the release that wrote it
  * @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read
  */
 export function readDrillBaseline(
   path: string | undefined,
   { mustRecover, probe }: DrillPlan = {},
-): (row: DrillRow) => boolean {
-  if (path === undefined) return () => false;
+): DrillBaseline {
+  if (path === undefined) return { accepts: () => false, addWarning: (row) => row };
   const { rows, gaps } = readReport(path, reportFile, 'drill');
   const lacksNewerSites = gaps === undefined;
   const demandsRecovery = Boolean(mustRecover ?? probe);
-  return (row) => {
+  const accepts = (row: DrillRow): boolean => {
     const savedRows = rows.filter((saved) => isSameSite(saved, row));
     if (savedRows.length === 0)
       return lacksNewerSites && NEWER_SITES.test(row.injected?.call ?? '');
@@ -62,6 +73,17 @@ export function readDrillBaseline(
       return hasFailedAlike(saved, row);
     });
   };
+  return { accepts, addWarning: (row) => compareUnreadPages(row, rows) };
+}
+
+function compareUnreadPages(row: DrillRow, savedRows: readonly SavedRow[]): DrillRow {
+  const { injected, unreadPages: unread } = row;
+  const saved = savedRows.find((candidate) => isSameSite(candidate, row))?.unreadPages;
+  if (!row.accepted || !injected || !unread || !saved) return row;
+  const { first = 0, firstOfOne = 0, second = 0, later = 0 } = saved;
+  const accepted = { first, firstOfOne, second, later };
+  const warning = warnOfMoreUnreadPages(injected.call, { unread, accepted });
+  return warning === undefined ? row : { ...row, warning };
 }
 
 const isSameSite = (saved: SavedRow, row: DrillRow): boolean =>

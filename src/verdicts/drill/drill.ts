@@ -47,7 +47,7 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
 
 async function collectReport(drill: Drill): Promise<DrillReport> {
   const { runner } = drill;
-  const isAccepted = readDrillBaseline(drill.baseline, drill);
+  const { accepts: isAccepted, addWarning } = readDrillBaseline(drill.baseline, drill);
   showNormalRun();
   const normal = await runNormally(drill);
   if (runner.installation) await reportOnRole(normal, runner.installation);
@@ -79,7 +79,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     passed,
     stopped,
     ...(interrupted && { interrupted }),
-    rows,
+    rows: rows.map(addWarning),
   };
 }
 

@@ -79,9 +79,10 @@ function explainRow(row: DrillRow): Explanation {
 function explainShortPages(row: DrillRow, fired: FiredFailure, unread: UnreadPages): Explanation {
   const { call, program } = fired;
   const place = program === undefined ? '' : ` in ${program}`;
+  const pages = unread.first > 0 ? 'first page' : 'first two pages';
   return {
     title: hasIgnoredList(unread)
-      ? `The program reads only the first page of ${formatCall(row)}`
+      ? `The program reads only the ${pages} of ${formatCall(row)}`
       : describeSymptom(row),
     seen: [
       `${formatCall(row)} got an empty first page${place}, with a marker.`,

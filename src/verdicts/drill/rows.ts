@@ -167,7 +167,9 @@ function findWarning(failure: PlannedFailure, verdict: Verdict, runs: Runs): str
   const { unreadPages, hasStruckJce: isJava = false } = runs.run;
   if (!unreadPages)
     return warnOfSecondKey(failure, runs) ?? warnOfLastingError(verdict, { isJava });
-  return verdict.result === 'passed' ? warnOfUnreadPages(failure.call, unreadPages) : undefined;
+  return verdict.result === 'passed'
+    ? warnOfUnreadPages(failure.call, unreadPages, runs.run)
+    : undefined;
 }
 
 /** Says what went on failing, whether or not the program has recovered in spite of it. */

@@ -5,7 +5,7 @@ import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probes/probing.js';
 import { judgeRecovery, type Recovery } from './recovery.js';
-import { hasIgnoredList } from './unread-pages.js';
+import { hasIgnoredList, hasOnlyOnePage } from './unread-pages.js';
 
 export interface Verdict {
   readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
@@ -47,6 +47,7 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
     const reason = `It was still waiting after ${ms / 1_000} s, so Keyspan closed the connection.`;
     return { result: 'hung', reason };
   }
+  if (name === 'short-pages' && hasOnlyOnePage(failure.call)) return { result: 'passed' };
   if (hasIgnoredList(run.unreadPages) && !run.isHung) return { result: 'failed' };
   if (run.probes) return judgeProbes(run, run.probes, demands);
   if (name === 'kms-away') return judgeOutage(failure, run, demands);

@@ -18,7 +18,7 @@ test("0.6.0's baseline accepts only the failures at calls which that release did
       path,
       JSON.stringify({ version: 1, rows: [row('kms:Decrypt', 'passed')], ...fields }),
     );
-    return calls.filter((call) => readDrillBaseline(path)(row(call, 'failed')));
+    return calls.filter((call) => readDrillBaseline(path).accepts(row(call, 'failed')));
   };
   expect(listAccepted({})).toEqual(['kms:GenerateDataKey', 'kms:Encapsulate']);
   expect(listAccepted({ gaps: [] })).toEqual([]);
@@ -29,7 +29,7 @@ test('a baseline does not accept a server that now exits', () => {
   const failed = row('kms:Sign', 'failed');
   writeFileSync(path, JSON.stringify({ version: 1, rows: [failed], gaps: [] }));
   const rows = [failed, { ...failed, symptom: 'server exits' }];
-  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }).accepts)).toEqual([true, false]);
 });
 
 test("a released version's baseline accepts only a server that still exits", () => {
@@ -38,5 +38,23 @@ test("a released version's baseline accepts only a server that still exits", () 
   const saved = { ...failed, reason: 'The server exited.' };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
   const rows = [failed, { ...failed, symptom: 'server exits' }];
-  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([false, true]);
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }).accepts)).toEqual([false, true]);
+});
+
+test.each([
+  [{ first: 1, later: 1 }, undefined],
+  [{ first: 0, second: 1 }, undefined],
+  [{ first: 2 }, 'at an empty page of ListKeys 2 times, but the baseline has only 1'],
+  [{ first: 1, second: 1 }, 'at an empty page of ListKeys 2 times, but the baseline has only 1'],
+  [{ first: 1, later: 2 }, 'before the last page of ListKeys 3 times, but the baseline has only 2'],
+])("0.14.0's baseline accepts the unread pages %j, and warns if they are more", (counts, text) => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const failed = { ...row('kms:ListKeys', 'failed'), failure: 'short-pages' };
+  const saved = { ...failed, unreadPages: { first: 1, firstOfOne: 0, later: 1 } };
+  writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
+  const unreadPages = { firstOfOne: 0, second: 0, later: 0, ...counts };
+  const { accepts, addWarning } = readDrillBaseline(path);
+  expect(accepts({ ...failed, unreadPages })).toBe(true);
+  const { warning } = addWarning({ ...failed, unreadPages, accepted: true });
+  expect(warning ?? '').toMatch(text ?? /^$/);
 });

@@ -37,7 +37,7 @@ test('a baseline accepts only a row that fails in the same way', async () => {
   const options = `--only session-lost --baseline ${before.file}`;
   const crashed = await drill(options, `${RANDOM} || kill -KILL $$`);
   expect(crashed).toMatchObject({ code: 1, report: { rows: [{ run: { signal: 'SIGKILL' } }] } });
-  const accepts = readDrillBaseline(before.file);
+  const accepts = readDrillBaseline(before.file).accepts;
   const rows = before.report.rows.flatMap((row) => [row, { ...row, result: 'hung' as const }]);
   expect(rows.map(accepts)).toEqual([true, false]);
 }, 120_000);
@@ -48,7 +48,7 @@ test('--strict fails the rows that were not reached', async () => {
   const { code, stdout, file } = await drill('--only session-lost,login-lost --strict', script);
   expect(code).toBe(1);
   expect(stdout).toContain('not reached, which --strict fails');
-  expect(readReport(file).rows.map(readDrillBaseline(file))).toEqual([false, true]);
+  expect(readReport(file).rows.map(readDrillBaseline(file).accepts)).toEqual([false, true]);
 });
 
 test.each([

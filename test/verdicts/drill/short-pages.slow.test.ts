@@ -63,7 +63,7 @@ test.each([
   ['JSON', 'kms'],
   ['CBOR', `new sdk.KMS({ protocol: loadCbor() })`],
   ['the WebSocket', '(client = await loadClient().KeyspanClient.connect()).kms'],
-])('over %s, the first page is empty and later ones have one item', async (_, connect) => {
+])('over %s, two pages are empty and later ones have one item', async (_, connect) => {
   const body = `${TWO_KEYS}
     let client, Marker;
     const lister = ${connect};
@@ -79,7 +79,7 @@ test.each([
     console.log(sizes.join());`;
   const { report } = await drill(ONLY, body);
   expect(report.normal.output).toBe('2\n');
-  expect(report.rows).toMatchObject([{ result: 'passed', run: { output: '0,1,1\n' } }]);
+  expect(report.rows).toMatchObject([{ result: 'passed', run: { output: '0,0,1,1\n' } }]);
 });
 
 test('each list whose marker was ignored fails, even with exit code 0', async () => {
@@ -98,6 +98,24 @@ test('each list whose marker was ignored fails, even with exit code 0', async ()
   const text = stdout.replaceAll(/ -- .*/g, ' -- COMMAND');
   const [, details] = /(Failed \[short-pages\][^\n]*ListAliases[^]*?To repeat.*)/.exec(text) ?? [];
   await expect(`${details}\n`).toMatchFileSnapshot('../snapshots/drill-short-pages.txt');
+});
+
+test('a program that reads at most two pages fails, even if the list has one item', async () => {
+  const body = `await kms.createKey({});
+    const { NextMarker: Marker } = await kms.listKeys({});
+    if (Marker) await kms.listKeys({ Marker });`;
+  const { stdout, report } = await drill(ONLY, body);
+  expect(report.rows).toMatchObject([{ result: 'failed', unreadPages: { first: 0, second: 1 } }]);
+  expect(stdout).toContain('The program reads only the first two pages of ListKeys');
+});
+
+test('one page of ListKeyPolicies only gets a warning, whatever the exit code', async () => {
+  const body = `const { KeyId } = (await kms.createKey({})).KeyMetadata;
+    assert.deepEqual((await kms.listKeyPolicies({ KeyId })).PolicyNames, ['default']);`;
+  const { code, report } = await drill([...ONLY, '--strict'], body);
+  expect(report.rows).toMatchObject([{ result: 'passed', run: { code: 1 } }]);
+  expect(report.rows[0]?.warning).toContain('ListKeyPolicies never has a second page');
+  expect(code).toBe(0);
 });
 
 test('a search that ends early and a request for one item pass, with a warning', async () => {

@@ -1,4 +1,4 @@
-// The failure `short-pages`: a list begins with an empty page, and goes on with one item a page.
+// The failure `short-pages`: a list begins with two empty pages, and goes on with one item a page.
 import { deadlineIn, hasPassed, type Deadline } from '../../../core/deadline.js';
 import type { ApplicationCall, ListRequest } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
@@ -73,8 +73,11 @@ const LISTS = new Map<string, List>(
 
 export const isPagedList = (call: string): boolean => LISTS.has(call);
 
-/** A serial number, by which each page is known, and the service's own marker if there is one. */
-const MARKER = /^page-(\d+)-(.*)$/;
+/**
+ * Whether the next page is empty, a serial number by which each page is known, and the service's
+ * own marker if there is one.
+ */
+const MARKER = /^(empty|page)-(\d+)-(.*)$/;
 
 interface OpenMarker {
   readonly kind: keyof UnreadPages;
@@ -91,7 +94,7 @@ interface ShortPagesParts {
 export class ShortPages {
   /** the actions with which the run has listed something */
   readonly listed = new Set<string>();
-  readonly #unread = { first: 0, firstOfOne: 0, later: 0 };
+  readonly #unread = { first: 0, firstOfOne: 0, second: 0, later: 0 };
   /** the markers that have not been followed, by their serial numbers */
   readonly #open = new BoundedMap<OpenMarker>(LIMITS.drill_open_markers_max);
   readonly #parts: ShortPagesParts;
@@ -120,7 +123,7 @@ export class ShortPages {
     const isObject = typeof params === 'object' && params !== null;
     if (!list || !isObject || list.isLookup?.(params as Fields)) return await perform(params);
     const { [list.marker]: marker, ...others } = params as Fields;
-    const [, serial, ownMarker] = (typeof marker === 'string' && MARKER.exec(marker)) || [];
+    const [, prefix, serial, ownMarker] = (typeof marker === 'string' && MARKER.exec(marker)) || [];
     if (serial !== undefined) {
       const oneItem = {
         ...others,
@@ -129,6 +132,7 @@ export class ShortPages {
       };
       const page = (await perform(oneItem)) as Fields;
       this.#noteFollowed(serial);
+      if (prefix === 'empty') return this.#createEmptyPage(list, 'second');
       const next = page[list.next];
       return typeof next === 'string' ? { ...page, ...this.#announce(list, 'later', next) } : page;
     }
@@ -137,7 +141,10 @@ export class ShortPages {
     const isFirst = marker === undefined || marker === null;
     if (call.name !== this.#parts.action || !isFirst) return page;
     this.#parts.noteInjection(call);
-    const kind = others[list.limit] === 1 ? 'firstOfOne' : 'first';
+    return this.#createEmptyPage(list, others[list.limit] === 1 ? 'firstOfOne' : 'first');
+  }
+
+  #createEmptyPage(list: List, kind: keyof UnreadPages): Fields {
     return { [list.items]: [], ...this.#announce(list, kind, '') };
   }
 
@@ -145,7 +152,8 @@ export class ShortPages {
     this.#serial += 1;
     this.#open.set(String(this.#serial), { kind, due: deadlineIn(LIMITS.drill_marker_grace_ms) });
     this.#unread[kind] += 1;
-    return announce(`page-${this.#serial}-${ownMarker}`);
+    const isFirst = kind === 'first' || kind === 'firstOfOne';
+    return announce(`${isFirst ? 'empty' : 'page'}-${this.#serial}-${ownMarker}`);
   }
 
   #noteFollowed(serial: string): void {
