@@ -108,6 +108,9 @@ export interface UnreadPages {
   readonly later: number;
 }
 
+/** The changes of KMS that can add another resource each time they are repeated. */
+export type AddingChange = 'kms:CreateKey' | 'kms:CreateGrant' | 'kms:RotateKeyOnDemand';
+
 export interface DrillObservation {
   /** in milliseconds since 1970 */
   readonly beganAtMs: number;
@@ -120,6 +123,8 @@ export interface DrillObservation {
   readonly completed: Readonly<Record<string, number>>;
   /** the same for installations that started after the last call to the one with the failure */
   readonly completedLater?: Readonly<Record<string, number>>;
+  /** how many keys, grants and rotations the run has added, even if a response was lost */
+  readonly added?: Readonly<Partial<Record<AddingChange, number>>> | undefined;
   /** how many operations had succeeded at various times; absent for several installations */
   readonly timeline?: readonly (readonly [atMs: number, operations: number])[] | undefined;
   /** how many processes made calls, as far as they are known */

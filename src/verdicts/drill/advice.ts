@@ -1,6 +1,6 @@
 // What a row of a drill tells the reader to do, and what it warns of.
 import { PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
-import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { AddingChange, FailureName, PlannedFailure } from '../../protocol/keyspan/drill.js';
 import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
@@ -65,19 +65,41 @@ function hasReconnected({ recovery, result }: Verdict, run: ObservedRun): boolea
   return recovery.recovered && !recovery.restarted;
 }
 
-export function warnOfSecondKey(
-  { name, call }: PlannedFailure,
-  { run, normal }: Runs,
-): string | undefined {
-  if (name !== 'response-lost' || !createsObject(call)) return undefined;
-  const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
-  if (!isRepeated) return undefined;
-  const javaName = run.hasStruckJce ? nameForJava(call) : undefined;
-  return `The command repeated ${javaName ?? call}, which may have left a second key.`;
+const SECOND_KEY = 'left a second key';
+const SECOND_EFFECTS: Readonly<Record<AddingChange, string>> = {
+  'kms:CreateKey': SECOND_KEY,
+  'kms:CreateGrant': 'left a second grant',
+  'kms:RotateKeyOnDemand': 'rotated a key twice',
+};
+
+const describeRepetition = (call: string, effect: string): string =>
+  `The command repeated ${call}, which may have ${effect}.`;
+
+/** Names each change that took effect more often than in the normal run. */
+export function warnOfRepeatedChanges(failure: PlannedFailure, runs: Runs): string[] {
+  return [...warnOfSecondObject(failure, runs), ...warnOfAddedResources(failure, runs)];
 }
 
-const createsObject = (call: string): boolean =>
-  call === 'kms:CreateKey' || PKCS11_CREATIONS.test(call);
+function warnOfSecondObject({ name, call }: PlannedFailure, { run, normal }: Runs): string[] {
+  if (name !== 'response-lost' || !PKCS11_CREATIONS.test(call)) return [];
+  const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
+  if (!isRepeated) return [];
+  const javaName = run.hasStruckJce ? nameForJava(call) : undefined;
+  return [describeRepetition(javaName ?? call, SECOND_KEY)];
+}
+
+/** A program that starts its job again also repeats the changes before the failed call. */
+function warnOfAddedResources(failure: PlannedFailure, { run, normal }: Runs): string[] {
+  if (!run.fired) return [];
+  return (Object.keys(SECOND_EFFECTS) as AddingChange[]).flatMap((call) => {
+    const isLost = failure.name === 'response-lost' && failure.call === call;
+    // a server gets more probes after a failure, and may rightly add something for each
+    if (run.probes && !isLost) return [];
+    const usual = normal.added?.[call] ?? 0;
+    const isRepeated = usual > 0 && (run.added?.[call] ?? 0) > usual;
+    return isRepeated ? [describeRepetition(call, SECOND_EFFECTS[call])] : [];
+  });
+}
 
 /** Without a kit, Keyspan does not know where one test ends and the next begins. */
 export type PossibleRetry = 'in its test' | 'in any test';

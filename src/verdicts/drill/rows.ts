@@ -9,7 +9,7 @@ import type {
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { nameCall } from './call-names.js';
 import type { DrillPlan } from './plan.js';
-import { advise, judgeRepetition, warnOfSecondKey, type PossibleRetry } from './advice.js';
+import { advise, judgeRepetition, warnOfRepeatedChanges, type PossibleRetry } from './advice.js';
 import { countSuccesses } from './comparison.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
@@ -165,8 +165,10 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
 
 function findWarning(failure: PlannedFailure, verdict: Verdict, runs: Runs): string | undefined {
   const { unreadPages, hasStruckJce: isJava = false } = runs.run;
-  if (!unreadPages)
-    return warnOfSecondKey(failure, runs) ?? warnOfLastingError(verdict, { isJava });
+  if (!unreadPages) {
+    const lasting = warnOfLastingError(verdict, { isJava }) ?? [];
+    return warnOfRepeatedChanges(failure, runs).concat(lasting).join(' ') || undefined;
+  }
   return verdict.result === 'passed'
     ? warnOfUnreadPages(failure.call, unreadPages, runs.run)
     : undefined;

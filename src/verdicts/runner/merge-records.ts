@@ -178,6 +178,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       Math.max,
     ),
     completed: sumCounts(all.map((one) => one.completed)),
+    added: sumCounts(all.map((one) => ({ ...one.added }))),
     timeline: used.length === 1 ? used[0]?.timeline : undefined,
     processes: sum(all.map((one) => one.processes)),
     programs: unite(all.map((one) => one.programs)),

@@ -25,6 +25,7 @@ import { CLEANS_UP, isOperation } from '../../../protocol/keyspan/call-kinds.js'
 import { OTHERS } from '../../../protocol/keyspan/record.js';
 import { RecoveryLog, type Relation } from './recovery-log.js';
 import { findPlace } from '../caller-counts.js';
+import { AddedResources, isAddingChange } from './added-resources.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from '../program-filter.js';
@@ -98,6 +99,7 @@ export class DrillRun implements Drill, Disposable {
   readonly #seesEveryCall: boolean;
   readonly #injector: Injector | undefined;
   readonly #pages: ShortPages;
+  readonly #added = new AddedResources();
   readonly #tests: DrillParts['tests'];
   readonly #losesLogin: boolean;
   readonly #programs: ProgramFilter | undefined;
@@ -165,6 +167,7 @@ export class DrillRun implements Drill, Disposable {
       lastCallAtMs: this.#lastCallAtMs,
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
+      added: this.#added.counts,
       timeline: [...this.#timeline.samples, [Date.now(), this.#countOperations()]],
       processes: this.#processes.size,
       programs: [...this.#programNames],
@@ -215,6 +218,8 @@ export class DrillRun implements Drill, Disposable {
   }
 
   answer(call: ApplicationCall, request: ListRequest): Promise<object> {
+    if (isAddingChange(call.name) && this.#isDrilled(call))
+      return this.#added.perform(call.name, request);
     const isAffected = isPagedList(call.name) && this.#isDrilled(call);
     return isAffected ? this.#pages.answer(call, request) : request.perform(request.params);
   }

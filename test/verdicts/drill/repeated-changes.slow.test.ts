@@ -1,0 +1,55 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { readReport } from '../../support/faults/drill-command.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { writeProgram } from '../../support/verdicts/kms-program.js';
+
+const PRELUDE = `const retry = (work) => work().catch(work);
+  const { KeyId, AWSAccountId } = (await kms.createKey({})).KeyMetadata;
+  const GranteePrincipal = 'arn:aws:iam::' + AWSAccountId + ':root';
+  const Operations = ['Decrypt'];
+  const grant = (Name) => kms.createGrant({ KeyId, GranteePrincipal, Operations, Name });
+  const rotate = () => kms.rotateKeyOnDemand({ KeyId });`;
+
+const warning = (call: string, effect: string): string =>
+  `The command repeated kms:${call}, which may have ${effect}.`;
+const SECOND_GRANT = warning('CreateGrant', 'left a second grant');
+
+test.each([
+  ['a grant without a name', 'CreateGrant', 'await retry(() => grant());', SECOND_GRANT],
+  ['a grant with a name', 'CreateGrant', `await retry(() => grant('job'));`, undefined],
+  [
+    'a grant with a new name',
+    'CreateGrant',
+    `let attempt = 0; await retry(() => grant('job-' + attempt++));`,
+    SECOND_GRANT,
+  ],
+  [
+    'a rotation',
+    'RotateKeyOnDemand',
+    'await retry(rotate);',
+    warning('RotateKeyOnDemand', 'rotated a key twice'),
+  ],
+  [
+    'a rotation with an idempotency token',
+    'RotateKeyOnDemand',
+    `const client = await loadClient().KeyspanClient.connect();
+    await client.kms.rotateKeyOnDemand({ KeyId });
+    await client.close();`,
+    undefined,
+  ],
+  [
+    'the steps before the failed one',
+    'EnableKey',
+    'await retry(async () => { await kms.createKey({}); await kms.enableKey({ KeyId }); });',
+    warning('CreateKey', 'left a second key'),
+  ],
+])('repeating %s passes, with a warning if it took effect twice', async (_, call, body, text) => {
+  using directory = new RunDirectory('drill');
+  const file = join(temporaryDirectory(), 'report.json');
+  const options = `--hsms 1 --strict --only response-lost --call ${call} --report`.split(' ');
+  const { code } = await directory.run([...options, file, '--', ...writeProgram(PRELUDE + body)]);
+  expect(readReport(file).rows.map((row) => [row.result, row.warning])).toEqual([['passed', text]]);
+  expect(code).toBe(0);
+});
