@@ -8,6 +8,7 @@ import {
   type SecureContext,
   type TLSSocket,
 } from 'node:tls';
+import { monotonic } from '../../core/clock.js';
 import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
@@ -83,6 +84,8 @@ export class HttpsConnection implements Disposable {
   readonly #url: URL;
   readonly #agent: Agent;
   readonly #addresses: AllowedAddresses;
+  /** when each connection last delivered a response, in monotonic time */
+  readonly #answeredAtMs = new WeakMap<Socket, number>();
   #established = 0;
 
   /**
@@ -112,11 +115,24 @@ export class HttpsConnection implements Disposable {
     this.#addresses.requireHost(this.#hostname);
     const first = await this.#attempt(request, deadline);
     if (first !== 'stale') return first;
+    this.#closeIdleConnections();
     const second = await this.#attempt(request, deadline);
     if (second !== 'stale') return second;
     throw new XksFailure('Unreachable', `${this.host} closed two connections without responding`, {
       detail: { kind: 'connection', problem: 'hang-up' },
     });
+  }
+
+  /**
+   * Makes the next request use a new connection. A load balancer that has forgotten one idle
+   * connection has probably forgotten the others too.
+   * @param sinceMs spares the connections that have delivered a response since this time
+   */
+  #closeIdleConnections(sinceMs = Infinity): void {
+    const idle = Object.values(this.#agent.freeSockets).flatMap((sockets) => sockets ?? []);
+    for (const socket of idle) {
+      if ((this.#answeredAtMs.get(socket) ?? 0) < sinceMs) socket.destroy();
+    }
   }
 
   get #hostname(): string {
@@ -130,6 +146,7 @@ export class HttpsConnection implements Disposable {
   ): Promise<HttpResponse | 'stale'> {
     return new Promise((resolve, reject) => {
       const progress = new Progress();
+      const beganMs = monotonic();
       const request = httpsRequest({
         agent: this.#agent,
         host: this.#hostname,
@@ -139,6 +156,7 @@ export class HttpsConnection implements Disposable {
         headers: { ...headers, host: this.host, 'content-length': body.length },
       });
       const expire = (): void => {
+        if (request.reusedSocket && !progress.hasResponse) this.#closeIdleConnections(beganMs);
         const isReached = this.#established > 0;
         const message = `${this.host} ${progress.explainDelay(isReached)}`;
         const detail = isReached ? undefined : NEVER_CONNECTED;
@@ -158,6 +176,7 @@ export class HttpsConnection implements Disposable {
       request.on('error', fail);
       request.on('response', (response) => {
         progress.hasResponse = true;
+        this.#answeredAtMs.set(response.socket, monotonic());
         readResponse(response).then((answer) => {
           clearTimeout(timer);
           resolve(answer);

@@ -1,5 +1,6 @@
+import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { AllowedAddresses } from '../../../src/protocol/xks/allowed-addresses.js';
@@ -155,6 +156,32 @@ describe('a proxy that', () => {
     proxy.dropConnections();
     expect(await catchFault(client.health({ requestMetadata }))).toBeUndefined();
   });
+});
+
+test.each<[string, Fault]>([
+  ['closed', (response) => response.destroy()],
+  ['silent', () => undefined],
+])('if all idle connections are %s, only one of them is tried', async (_, forget) => {
+  using pooled = new ProxyClient(proxy.access, settings({ answerMs: 2_000 }));
+  const forgotten = new Set<Socket>();
+  // each request is held until all have arrived, so that each has a connection of its own
+  const held: ServerResponse[] = [];
+  const refuse = reply(500, '{"errorName":"InternalException"}');
+  proxy.fault = (response) => {
+    if (held.push(response) >= 4) for (const waiting of held.splice(0)) refuse(waiting);
+    forgotten.add(response.req.socket);
+  };
+  const ask = () => catchFault(pooled.health({ requestMetadata }));
+  await Promise.all(Array.from({ length: 4 }, ask));
+
+  let tried = 0;
+  proxy.fault = (response) => {
+    if (!forgotten.has(response.req.socket)) return refuse(response);
+    tried += 1;
+    return forget(response);
+  };
+  expect([await ask(), await ask()]).toEqual(['InternalException', 'InternalException']);
+  expect(tried).toBe(1);
 });
 
 describe('a connection', () => {
