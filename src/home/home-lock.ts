@@ -80,6 +80,8 @@ export class HomeLock implements Disposable {
       } catch (error) {
         const failure = toFileError(error, home.lock, 'written');
         if (!failure) throw error;
+        // a restart must not stop a daemon that it could not start again
+        if (failure.code !== 'ENOENT' && this.#activity === 'restarting') throw failure;
         if (failure.code !== 'ENOENT') break;
       }
     }
@@ -102,6 +104,11 @@ export class HomeLock implements Disposable {
     // the daemon reports a full disk
     tryOr(() => addDaemonToLockFile(this.#home, this.#activity, pid), undefined);
     this.#file = identifyLockFile(this.#home.lock);
+  }
+
+  /** For an ephemeral home, whose folder goes with its daemon. */
+  removeFolderIfEmpty(): void {
+    this.#createdFolder ??= this.#home.root;
   }
 
   [Symbol.dispose](): void {

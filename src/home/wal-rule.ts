@@ -1,5 +1,5 @@
 // Decides what a start does with the write-ahead log that it finds (src/home/DESIGN.md).
-import { continues, type Link, type LogContent } from '../core/store-files/commit-chain.js';
+import { findMergedPart, type Link, type LogContent } from '../core/store-files/commit-chain.js';
 
 /** How the files compare with those that the last daemon recorded in `daemon.json`. */
 export interface FileHistory {
@@ -41,14 +41,19 @@ export function decideAboutWal(evidence: WalEvidence): WalDecision {
   if (log.kind === 'unlinked') return decideWithoutIds(evidence);
   // a power failure can tear a page during a checkpoint, and the log then repairs it
   if (database === 'torn') return history?.isSameDatabase ? 'apply' : 'refuse-damaged-database';
-  return continues(log, database) ? 'apply' : 'set-aside';
+  const merged = findMergedPart(log, database);
+  // a checkpoint that has failed leaves this too, but usually it is a saved copy that was opened
+  if (merged === 'some' && isOnlyDatabaseReplaced(history)) return 'set-aside';
+  return merged ? 'apply' : 'set-aside';
 }
+
+/** In a copy of a home, both files are new. */
+const isOnlyDatabaseReplaced = (history: FileHistory | undefined): history is FileHistory =>
+  history?.isSameWal === true && !history.isSameDatabase;
 
 /** A log of 0.14.0 or earlier does not say where it starts. */
 function decideWithoutIds({ database, history, walRestarts }: WalEvidence): WalDecision {
-  // in a copy of a home, both files are new
-  const isOnlyDatabaseReplaced = history?.isSameWal === true && !history.isSameDatabase;
-  if (!isOnlyDatabaseReplaced || history.isWalCopied) return 'apply';
+  if (!isOnlyDatabaseReplaced(history) || history.isWalCopied) return 'apply';
   if (history.mark === undefined || typeof database === 'string') return 'refuse-undecided';
   if (database.mark !== history.mark) return 'set-aside';
   // The log restarts once when the mark is merged. Until its next restart, it has every change

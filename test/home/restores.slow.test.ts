@@ -76,12 +76,12 @@ class TestHome {
     await callOperator(paths, 'AuditHead');
   }
 
-  async enter(state: State): Promise<void> {
+  async enter(state: State | 'terminated'): Promise<void> {
     if (state === 'running') return;
     const { pids } = this.#running!;
     this.#running = undefined;
     if (state === 'stopped') await this.keyspan('down');
-    else process.kill(pids[0]!, 'SIGKILL');
+    else process.kill(pids[0]!, state === 'killed' ? 'SIGKILL' : 'SIGTERM');
     for (const pid of pids) expect(await waitForExit(pid, EXIT_MS)).toBe(true);
   }
 
@@ -186,6 +186,14 @@ test('a daemon whose log rsync has replaced saves its own, and names it', MANY_S
     rm -r home; mv newest home`);
   await home.up();
   expect(await home.tryKeys()).toEqual(['later', 'saved']);
+});
+
+test('a daemon whose database was overwritten leaves no log for an older release', async () => {
+  const home = await saveAndGoOn('stopped', 'running');
+  home.shell(RESTORES.cp);
+  await home.enter('terminated');
+  expect(home.listKeptFiles()).toHaveLength(1);
+  home.shell(`test ! -e ${LOG}`);
 });
 
 const named = (path: string) => expect.stringContaining(path);

@@ -153,6 +153,37 @@ test('a commit that is torn in the log does not tie the log to a later database'
   expect(start(createHome({ database: stop(killed).database, wal }))).toBe('abcd');
 });
 
+test.each([
+  ['with its log', (killed: Files) => killed, 'ab'],
+  ['without it', ({ database }: Files) => ({ database }), ''],
+])('a database that was rebuilt %s does not get the log', (_, choose, keys) => {
+  const killed = writeAndKill('ab');
+  const home = createHome(choose(killed));
+  const rebuilt = join(home.root, 'rebuilt');
+  const database = openDatabase(databasePath(home));
+  database.exec(`VACUUM INTO '${rebuilt}'`);
+  database.close();
+  const restored = createHome({ database: readFileSync(rebuilt), wal: killed.wal });
+  expect(prepareWal(restored)).toContain('.stale-');
+  expect(start(restored)).toBe(keys);
+});
+
+test('a database with a part of the log gets the rest, unless it has replaced another', () => {
+  const running = createHome();
+  const database = new SqliteDatabase(running.store);
+  put(database, 'a');
+  const saved = createHome(readFiles(running));
+  put(database, 'b');
+  const { wal } = readFiles(running);
+  database.close();
+  start(saved);
+  const files = { database: readFiles(saved).database!, wal };
+  const [kept, restored] = [createHome(files), createHome(files)];
+  for (const home of [kept, restored]) recordFiles(home, undefined);
+  replaceDatabase(restored, files.database);
+  expect([start(kept), start(restored)]).toEqual(['ab', 'a']);
+});
+
 test('a log still fits after starts that lacked it, and changed nothing', () => {
   const killed = writeAndKill('ab');
   const home = createHome({ database: killed.database });

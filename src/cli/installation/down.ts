@@ -101,6 +101,12 @@ async function stopOnly(options: DownOptions): Promise<DownResult> {
 /** Holds the home's lock from the stop to the end of the deletion, so no start comes between. */
 async function stopAndDelete(options: DownOptions): Promise<DownResult> {
   const timeoutMs = stopTimeoutMs(options);
+  // the lock would create the folder, and its parents
+  if (!existsSync(findHome(options.home).root)) {
+    const outcome = await stop(findHome(options.home), options);
+    const result = { stopped: outcome !== 'not running', isDeleted: outcome === 'stopped' };
+    if (!existsSync(findHome(options.home).root)) return { ...result, left: [] };
+  }
   await endHungStart(options);
   using lock = await HomeLock.take(findHome(options.home), 'deleting', { timeoutMs });
   // the previous holder may have moved the sockets

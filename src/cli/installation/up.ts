@@ -116,6 +116,8 @@ export async function up(flags: UpOptions): Promise<number> {
       continue;
     }
     if (running) {
+      // nothing is starting, so a long seed must not keep other commands waiting
+      ownLock?.[Symbol.dispose]();
       refuseSecondDaemon(home, running.pid);
       requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);
@@ -131,6 +133,7 @@ export async function up(flags: UpOptions): Promise<number> {
     }
     if (options.ephemeral) await checkEphemeral(home);
     await checkRequirements(home);
+    if (options.ephemeral) ownLock?.removeFolderIfEmpty();
     if (tries === 1) warnOfService(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
     const code = await start(home, options, {

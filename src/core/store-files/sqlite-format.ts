@@ -28,6 +28,12 @@ export function readPage(database: ReadableFile, pageNumber: number): Buffer | u
   return page.length === pageSize ? page : undefined;
 }
 
+/** The two versions of a database's schema: SQLite's own, which VACUUM raises too, and ours. */
+export function readSchemaVersions(database: ReadableFile): number[] {
+  const header = readPage(database, 1);
+  return header ? [header.readUInt32BE(40), header.readUInt32BE(60)] : [];
+}
+
 /**
  * The rows of a small table without rowids, each as its bytes in Latin-1. The values of a row
  * follow each other without a separator. A row must be shorter than 128 bytes.

@@ -1,9 +1,9 @@
-import { realpathSync, rmSync } from 'node:fs';
-import { relative } from 'node:path';
+import { realpathSync, renameSync, rmSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { HeldFile } from '../../core/files/held-file.js';
 import { findHomeChange, guardHome, type HomeChange } from '../../core/files/home-guard.js';
-import { locateWitness, type Home } from '../../core/home-paths.js';
+import { DATABASE_FILE, locateWitness, type Home } from '../../core/home-paths.js';
 import { tellHsmsOfLostHome } from '../../cluster/supervision/process.js';
 import { chooseKeptPaths, setAsideWal } from '../../home/kept-logs.js';
 import type { StatusDocument } from '../../protocol/keyspan/operator.js';
@@ -16,7 +16,6 @@ class HomeWatch {
   readonly #witness: HeldFile | undefined;
   readonly #database: OverwriteWatch | undefined;
   #hasToldHsms = false;
-  #hasSavedStore = false;
 
   constructor(home: Home, database: OverwriteWatch | undefined) {
     this.#home = home;
@@ -56,27 +55,36 @@ class HomeWatch {
   keepBothLogs(): void {
     const database = this.#database;
     const other = database?.otherWal;
-    if (!database || !other || this.#hasSavedStore) return;
-    this.#hasSavedStore = other === 'restored' && this.#saveStore(database);
-    if (!this.#hasSavedStore) tryOr(() => setAsideWal(this.#home), undefined);
+    if (!database || !other) return;
+    const isSaved = other === 'restored' && this.#saveStore(database);
+    if (!isSaved) tryOr(() => setAsideWal(this.#home), undefined);
   }
 
   /** @returns false if the copies could not be written, as on a full disk */
   #saveStore(database: OverwriteWatch): boolean {
-    const paths = chooseKeptPaths(this.#home);
+    const saved = chooseKeptPaths(this.#home);
+    const draft = chooseKeptPaths(this.#home).database;
     try {
-      database.copyFilesTo(paths);
+      database.copyTo('wal', saved.wal);
+      database.copyTo('database', saved.database);
+      // SQLite merges nothing into a database that has lost its name, not even at the exit
+      database.copyTo('database', draft);
+      renameSync(draft, join(this.#home.store, DATABASE_FILE));
       return true;
     } catch {
-      for (const path of Object.values(paths)) rmSync(path, { force: true });
+      for (const path of [saved.wal, saved.database, draft]) rmSync(path, { force: true });
       return false;
     }
   }
 
   protectRestoredFiles(): void {
     this.keepBothLogs();
+    const database = this.#database;
+    if (!database?.isOverwritten) return;
+    // the restored home may be for 0.14.0, whose start cannot tell that the log is stale
+    tryOr(() => database.isWalStale && setAsideWal(this.#home), undefined);
     // an ordinary exit makes SQLite merge its log into a database file that has kept its inode
-    if (this.#hasSavedStore || this.#database?.isOverwritten) process.kill(process.pid, 'SIGKILL');
+    process.kill(process.pid, 'SIGKILL');
   }
 }
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import type { Presence } from '../../core/files/held-file.js';
 import { DATABASE_FILE, DATABASE_START_BYTES, WAL_FILE } from '../../core/home-paths.js';
-import { continues, findLastCommit } from '../../core/store-files/commit-chain.js';
+import { findLastCommit, findMergedPart } from '../../core/store-files/commit-chain.js';
 import { readDatabaseLink, readLog } from '../../core/store-files/commit-chain.js';
 import { openReadable } from '../../core/store-files/readable-file.js';
 import { WAL_HEADER_BYTES } from '../../core/store-files/sqlite-format.js';
@@ -78,8 +78,20 @@ export class OverwriteWatch {
     using file = openReadable(this.#wal.path);
     const other = readLog(file);
     if (other.kind === 'empty') return undefined;
-    if (!continues(other, readDatabaseLink(this.#database))) return 'foreign';
+    if (!findMergedPart(other, readDatabaseLink(this.#database))) return 'foreign';
     return findLastCommit(other) === findLastCommit(readLog(this.#wal)) ? undefined : 'restored';
+  }
+
+  /** Whether another database was written over the store's own, and its log is still beside that. */
+  get isWalStale(): boolean {
+    if (this.walPresence !== 'same' || this.#database.presence !== 'same') return false;
+    if (!this.isOverwritten) return false;
+    const log = readLog(this.#wal);
+    const database = readDatabaseLink(this.#database);
+    if (!database || findLastCommit(log) !== (this.#lastCommit ?? findLastCommit(log)))
+      return false;
+    const merged = findMergedPart(log, database);
+    return log.kind === 'linked' && (merged === undefined || merged === 'some');
   }
 
   /** Whether closing the store would change only its own files, or an exact copy of its log. */
@@ -88,12 +100,11 @@ export class OverwriteWatch {
   }
 
   /**
-   * Copies the store's own files, wherever they are now. The store must be idle.
+   * Copies one of the store's own files, wherever it is now. The store must be idle.
    * @throws the file system's error
    */
-  copyFilesTo(paths: { readonly database: string; readonly wal: string }): void {
-    this.#database.copyTo(paths.database);
-    this.#wal.copyTo(paths.wal);
+  copyTo(file: 'database' | 'wal', path: string): void {
+    (file === 'wal' ? this.#wal : this.#database).copyTo(path);
   }
 
   noteCommit(id: string): void {

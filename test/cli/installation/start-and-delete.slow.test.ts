@@ -142,6 +142,12 @@ test('a deletion waits for the daemon of a killed start, and then stops it', asy
   expect([await waitForExit(daemon, 0), existsSync(home)]).toEqual([true, false]);
 });
 
+test('deletions of homes that do not exist create no folder', async () => {
+  const parent = join(temporaryDirectory(), 'homes');
+  await Promise.all(['a', 'a', 'b'].map((name) => run(join(parent, name), ...DELETE)));
+  expect(existsSync(parent)).toBe(false);
+});
+
 test('deletions at once all succeed, and leave nothing', async () => {
   const home = createHomePath();
   await run(home, ...UP);
