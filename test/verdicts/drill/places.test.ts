@@ -1,0 +1,153 @@
+// Simulated programs make their calls to the daemon's part of a drill, and the schedule is judged by
+// what really happened to them.
+import { randomUUID } from 'node:crypto';
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import type { ApplicationCall } from '../../../src/core/faults/application-faults.js';
+import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';
+import { formatCoverage } from '../../../src/verdicts/drill/places/coverage-text.js';
+import { Coverage } from '../../../src/verdicts/drill/places/coverage.js';
+import type { DrillPlan } from '../../../src/verdicts/drill/plan.js';
+import { scheduleRuns } from '../../../src/verdicts/drill/schedule.js';
+import { DrillRun } from '../../../src/verdicts/recorder/drills/drill-run.js';
+import { sampleSize } from '../../support/sample.js';
+import { generatePrograms, isSameSite } from '../../support/verdicts/placed-programs.js';
+import type { PlacedProgram, ProgramStep } from '../../support/verdicts/placed-programs.js';
+
+const SEED = Number(process.env['FUZZ_SEED'] ?? 1);
+
+type Program = Pick<PlacedProgram, 'steps' | 'naming'>;
+type KeyName = { id: string; alias?: string };
+
+const PARTS = {
+  hsms: undefined!,
+  events: { faultEvent: () => undefined },
+  programs: undefined,
+  tests: { findName: () => undefined, hasSeenAny: false },
+  claim: () => true,
+  folder: undefined,
+  findKmsKeys: () => ({ nameKey: ({ params }) => params as KeyName }),
+  seesEveryCall: false,
+} satisfies ConstructorParameters<typeof DrillRun>[1];
+
+/** Runs a program that repeats each failed call, and lists the steps that got the failure. */
+function simulate({ steps, naming }: Program, failure?: PlannedFailure) {
+  using run = new DrillRun(failure, PARTS);
+  const random = randomUUID();
+  const hit: ProgramStep[] = [];
+  for (const step of steps) {
+    const alias = { alias: step.key, 'random alias': `${step.key}-${random}`, id: undefined }[
+      naming
+    ];
+    const call: ApplicationCall = {
+      name: `kms:${step.action}`,
+      kms: { params: { id: step.key + random, alias }, region: '' },
+      program: `${step.process} ${random}`,
+      programName: 'job',
+    };
+    for (let done = 0; done < step.times;) {
+      if (run.begin({ ...call }).injection) hit.push(step);
+      else done += 1;
+    }
+  }
+  return { ...run.observation, hit };
+}
+
+function drill(program: Program, plan: DrillPlan) {
+  const normal = simulate(program);
+  const { failures } = scheduleRuns(plan, normal);
+  const coverage = new Coverage(
+    failures.map(({ places }) => places),
+    normal,
+  );
+  const rows = failures.flatMap(({ places, runs }) =>
+    runs.map(({ failure, site }) => {
+      const run = simulate(program, failure);
+      const place = coverage.noteRun(places, site, { ...run, isConclusive: true })?.name;
+      return { failure: failure.name, place, hit: run.hit };
+    }),
+  );
+  return { rows, ...coverage.report };
+}
+
+/** Works out from the program alone how a drill must name a step's key and process. */
+function describeStep({ steps, naming }: Program, { process, action, key }: ProgramStep) {
+  const processOrder = [...new Set(steps.map((step) => step.process))].indexOf(process) + 1;
+  const ofCall = steps.filter((step) => step.process === process && step.action === action);
+  const keyOrder = [...new Set(ofCall.map((step) => step.key))].indexOf(key) + 1;
+  return {
+    call: `kms:${action}`,
+    key: naming === 'id' ? `key ${keyOrder}` : expect.stringMatching(`^${key}`),
+    process: processOrder === 1 ? 'job' : `job #${processOrder}`,
+  };
+}
+
+function check(assertion: (program: PlacedProgram) => void): void {
+  const options = { seed: SEED, numRuns: sampleSize(60, 2_000) };
+  fc.assert(fc.property(generatePrograms(10), assertion), options);
+}
+
+describe('a program that lacks the handling of one failure at one place', () => {
+  const findFailedRows = (program: PlacedProgram, rows: ReturnType<typeof drill>['rows']) =>
+    rows.filter(
+      ({ failure, hit }) =>
+        failure === program.failure && hit.some((step) => isSameSite(step, program.broken)),
+    );
+
+  test.each([{}, { eachCall: true }])('fails a drill with %j, or has that place named', (plan) => {
+    check((program) => {
+      const { rows, untried } = drill(program, plan);
+      const place = { failure: program.failure, ...describeStep(program, program.broken) };
+      const isTried = findFailedRows(program, rows).length > 0;
+      const matcher = expect.arrayContaining([{ ...place, reason: 'no-run' }]);
+      expect(matcher.asymmetricMatch(untried)).toBe(!isTried);
+    });
+  });
+
+  test('fails exactly one row of --exhaustive, which --place repeats', () => {
+    check((program) => {
+      const { rows, untried, places } = drill(program, { exhaustive: true });
+      expect([untried, places.tried]).toEqual([[], rows.length]);
+      const failed = findFailedRows(program, rows);
+      expect(failed).toHaveLength(1);
+      const repetition = drill(program, { only: [program.failure], places: [failed[0]!.place!] });
+      expect(repetition.rows).toEqual(failed);
+    });
+  });
+});
+
+describe('many of one kind', () => {
+  const step = (key: string, process = 0) =>
+    ({ process, action: 'Encrypt', key, times: 1 }) as ProgramStep;
+  const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+  const drillAll = (steps: ProgramStep[]) =>
+    drill({ steps, naming: 'alias' }, { exhaustive: true, only: ['kms-throttles'] });
+
+  test('500 similar keys count as four places, and a different one among them as a fifth', () => {
+    const tenants = range(500).map((at) => step(`tenant-${at}`));
+    const report = drillAll(tenants.toSpliced(100, 0, step('master')));
+    expect(report.rows.map(({ hit }) => hit[0]!.key)).toEqual([
+      'tenant-0',
+      'tenant-1',
+      'master',
+      'tenant-250',
+      'tenant-499',
+    ]);
+    expect(formatCoverage(report, { exhaustive: true })).toEqual([
+      expect.stringMatching(/^Tried 5 of 5 places/),
+      '  500 similar keys at Encrypt count as 4.',
+    ]);
+  });
+
+  test.each([
+    [10, 10],
+    [11, 4],
+  ])('%d processes count as %d places', (processes, places) => {
+    expect(drillAll(range(processes).map((at) => step('orders', at))).rows).toHaveLength(places);
+  });
+
+  test('calls beyond the limit of sites stay untried', () => {
+    const { untried } = drillAll(range(5_001).map((at) => step(`tenant-${at}`)));
+    expect(untried).toEqual([{ failure: 'kms-throttles', call: 'kms:Encrypt', reason: 'unseen' }]);
+  });
+});
