@@ -85,7 +85,16 @@ export function define(program: Command): void {
     .option('--baseline <file>', 'do not fail for runs that an earlier --report lists as failed')
     .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
-  const rare = ['duration', 'call', 'place', 'must-recover', 'junit', 'baseline', 'timeout'];
+  const rare = [
+    'duration',
+    'each-call',
+    'call',
+    'place',
+    'must-recover',
+    'junit',
+    'baseline',
+    'timeout',
+  ];
   rare.push('probes', 'recover-within', 'probe-timeout', 'expect-errors', 'all');
   handleRun(withWatchingOptions(command, rare), drill);
 }

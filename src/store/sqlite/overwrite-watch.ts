@@ -82,7 +82,7 @@ export class OverwriteWatch {
     return findLastCommit(other) === findLastCommit(readLog(this.#wal)) ? undefined : 'restored';
   }
 
-  /** Whether another database was written over the store's own, and its log is still beside that. */
+  /** Whether the store's log now lies beside another database, which was written over its own. */
   get isWalStale(): boolean {
     if (this.walPresence !== 'same' || this.#database.presence !== 'same') return false;
     if (!this.isOverwritten) return false;

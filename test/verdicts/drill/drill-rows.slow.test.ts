@@ -132,6 +132,8 @@ test("a row of the JCE provider is in Java's terms", () => {
     notHit: [],
     denials: [],
     gaps: [],
+    places: { tried: 1, total: 1, grouped: [] },
+    untried: [],
   } as unknown as DrillReport;
   expect(formatReport(report)).toContain('The application then repeated key agreement.');
   expect(formatReport(report)).not.toMatch(/\bC_/);

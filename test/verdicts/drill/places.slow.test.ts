@@ -170,7 +170,8 @@ const PKCS11_PROGRAM = `
     const [found] = hsm.C_FindObjects(session, 1);
     hsm.C_FindObjectsFinal(session);
     const template = [set('LABEL', label), set('SIGN', true), set('VALUE_LEN', 32)];
-    return found ?? hsm.C_GenerateKey(session, { mechanism: p.CKM_GENERIC_SECRET_KEY_GEN }, template);
+    const mechanism = { mechanism: p.CKM_GENERIC_SECRET_KEY_GEN };
+    return found ?? hsm.C_GenerateKey(session, mechanism, template);
   }
   const STEPS = {
     sign(key) {

@@ -1,5 +1,5 @@
-// Simulated programs make their calls to the daemon's part of a drill, and the schedule is judged by
-// what really happened to them.
+// Simulated programs make their calls to the daemon's part of a drill, and the schedule is judged
+// by what really happened to them.
 import { randomUUID } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';

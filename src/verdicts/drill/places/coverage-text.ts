@@ -8,6 +8,7 @@ import type { SiteGroup } from './grouping.js';
 /** how many keys and processes are named for each call */
 const DETAILS_SHOWN = 3;
 
+const DEFINITION = 'a failure, a call, its key and its process';
 const TRY_ALL = 'keyspan drill --exhaustive tries each.';
 const UNKNOWN_PROCESSES =
   'Keyspan could not find the process behind some calls, so those count as one process.';
@@ -72,10 +73,11 @@ export function formatCoverage(
   const { tried, total, grouped, hasUnknownProcesses } = places;
   if (total === 0) return [];
   const canTryMore = untried.some(({ reason }) => reason === 'no-run' || reason === 'unseen');
-  const hint = canTryMore && !exhaustive ? ` ${TRY_ALL}` : '';
+  // if nothing was tried, the hint would be mistaken for the fix
+  const hint = canTryMore && !exhaustive && tried > 0 ? ` ${TRY_ALL}` : '';
   const groups = [...new Set(grouped.map(formatGroup))];
   return [
-    `Tried ${tried} of ${count(total, 'place')} (a failure, a call, its key and its process).${hint}`,
+    `Tried ${tried} of ${count(total, 'place')} (${DEFINITION}).${hint}`,
     ...(Object.keys(HEADINGS) as UntriedReason[]).flatMap((reason) =>
       formatReason(reason, untried),
     ),

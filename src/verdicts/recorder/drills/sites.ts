@@ -152,7 +152,7 @@ export class Sites {
     return isSameKey(key, target.key, (id) => this.#otherIds.has(id));
   }
 
-  /** A failure that hits twice must not move on to another place. A new attempt may be a new key. */
+  /** A failure that hits twice must stay at its place, but a retry may create or find a new key. */
   #repeats(call: ApplicationCall, failed: ApplicationCall): boolean {
     const id = this.#sites.get(call)?.key?.id;
     if (id === this.#sites.get(failed)?.key?.id) return true;
