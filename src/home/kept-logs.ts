@@ -39,6 +39,14 @@ function listSuffixes({ store }: Home, file: string): string[] {
     .map((name) => name.slice(file.length));
 }
 
+/** The paths of the logs that were set aside without a copy of their database. */
+export function listLoneLogs(home: Home): string[] {
+  const databases = listSuffixes(home, DATABASE_FILE);
+  return listSuffixes(home, WAL_FILE)
+    .filter((suffix) => !databases.includes(suffix))
+    .map((suffix) => join(home.store, WAL_FILE + suffix));
+}
+
 export const hasKeptLog = (home: Home): boolean => listSuffixes(home, WAL_FILE).length > 0;
 
 /** Adds the home's kept logs to the error of a start. */
@@ -46,7 +54,7 @@ export function mentionKeptLogs(error: unknown, home: Home): unknown {
   const paths = listSuffixes(home, WAL_FILE).map((suffix) => join(home.store, WAL_FILE + suffix));
   if (paths.length === 0) return error;
   const mention =
-    line`Keyspan has set aside the write-ahead log of a replaced database: ${paths.join(', ')}. ` +
+    line`Keyspan has set aside a write-ahead log that it could not apply: ${paths.join(', ')}. ` +
     'Keep it, because it may have the only records of your newest keys.';
   return rewordError(error, (message) => `${message}\n${mention}`);
 }

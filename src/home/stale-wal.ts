@@ -1,17 +1,29 @@
 // A restore may replace a home's database, and leave the previous one's write-ahead log beside it.
 // SQLite would apply that log to the new database, and damage it (src/home/DESIGN.md).
-import { renameSync, statSync } from 'node:fs';
+import { existsSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { formatIdentity, hasCreationTime } from '../core/files/file-identity.js';
 import { DATABASE_FILE, WAL_FILE, type Home } from '../core/home-paths.js';
-import { readDatabaseLink, readLog } from '../core/store-files/commit-chain.js';
+import {
+  findMergedPart,
+  formatSchema,
+  readDatabaseLink,
+  readLog,
+} from '../core/store-files/commit-chain.js';
 import { openReadable, type ReadableFile } from '../core/store-files/readable-file.js';
-import { countWalRestarts, readPage, WAL_HEADER_BYTES } from '../core/store-files/sqlite-format.js';
+import {
+  countWalRestarts,
+  hasDamagedHeader,
+  isCutOff,
+  readPage,
+  readSchemaVersions,
+  WAL_HEADER_BYTES,
+} from '../core/store-files/sqlite-format.js';
 import { line } from '../core/text/printable-text.js';
 import { hasTokensOrBackups } from './home-contents.js';
-import { setAsideWal } from './kept-logs.js';
+import { listLoneLogs, setAsideWal } from './kept-logs.js';
 import { readRecordedField } from './recorded-field.js';
 import { decideAboutWal } from './wal-rule.js';
 import type { FileHistory, WalDecision, WalEvidence } from './wal-rule.js';
@@ -68,6 +80,9 @@ function decide(home: Home): WalDecision {
   const decision = decideAboutWal({
     log: readLog(wal),
     walRestarts: countWalRestarts(wal),
+    isWalDamaged: hasDamagedHeader(wal),
+    isCutOff: isCutOff(database, wal),
+    schema: formatSchema(readSchemaVersions(database)),
     database: classifyDatabase(database),
     history: readHistory(home),
     hasTokensOrBackups: hasTokensOrBackups(home),
@@ -98,7 +113,11 @@ function createRefusal(home: Home, decision: WalDecision): KeyspanError | undefi
   return new KeyspanError('KeyspanConfig', message);
 }
 
-function setAside(home: Home, stale: string | undefined): string | undefined {
+function setAside(
+  home: Home,
+  stale: string,
+  what = 'of the replaced database',
+): string | undefined {
   const path = setAsideWal(home);
   if (!path) return undefined;
   if (identify(path) !== stale) {
@@ -106,7 +125,7 @@ function setAside(home: Home, stale: string | undefined): string | undefined {
     renameSync(path, join(home.store, WAL_FILE));
     return undefined;
   }
-  return line`The write-ahead log of the replaced database was not applied. It is kept as ${path}.`;
+  return line`The write-ahead log ${what} was not applied. It is kept as ${path}.`;
 }
 
 /**
@@ -119,16 +138,38 @@ export function setAsideStaleWal(home: Home): string | undefined {
   return wal && decide(home) === 'set-aside' ? setAside(home, wal) : undefined;
 }
 
-/**
- * Call this before you open a home's database. Afterwards, any log beside it may be applied.
- * @returns a message for the user, if a log was set aside
- * @throws KeyspanError KeyspanConfig or StoreCorrupt, or the file system's error
- */
-export function prepareWal(home: Home): string | undefined {
+/** A log that was set aside gets its place back when its own database does. */
+function bringBackKeptLog(home: Home): string | undefined {
+  const path = join(home.store, WAL_FILE);
+  if (existsSync(path)) return undefined;
+  const fitsDatabase = (kept: string): boolean => {
+    using database = openReadable(join(home.store, DATABASE_FILE));
+    using wal = openReadable(kept);
+    const merged = findMergedPart(readLog(wal), readDatabaseLink(database));
+    return merged === 'none' && !isCutOff(database, wal);
+  };
+  const [kept, ...others] = listLoneLogs(home).filter(fitsDatabase);
+  if (kept === undefined || others.length > 0) return undefined;
+  renameSync(kept, path);
+  return line`The write-ahead log ${kept} continues this database, and was applied to it.`;
+}
+
+function judgeWal(home: Home): string | undefined {
   const wal = identify(join(home.store, WAL_FILE));
   if (!wal) return undefined;
   const decision = decide(home);
   const refusal = createRefusal(home, decision);
   if (refusal) throw refusal;
+  if (decision === 'set-aside-damaged') return setAside(home, wal, 'is damaged, and');
   return decision === 'set-aside' ? setAside(home, wal) : undefined;
+}
+
+/**
+ * Call this before you open a home's database. Afterwards, any log beside it may be applied.
+ * @returns a message for the user, if a log was set aside or brought back
+ * @throws KeyspanError KeyspanConfig or StoreCorrupt, or the file system's error
+ */
+export function prepareWal(home: Home): string | undefined {
+  const messages = [judgeWal(home), bringBackKeptLog(home)];
+  return messages.filter((message) => message !== undefined).join(' ') || undefined;
 }

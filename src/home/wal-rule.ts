@@ -16,6 +16,11 @@ export interface FileHistory {
 export interface WalEvidence {
   readonly log: LogContent;
   readonly walRestarts: number;
+  readonly isWalDamaged: boolean;
+  /** the database lacks pages at its end */
+  readonly isCutOff: boolean;
+  /** the versions in the database's header */
+  readonly schema: string;
   /** `torn` has a database's first page, but no readable id */
   readonly database: Link | 'missing' | 'torn' | 'unreadable';
   /** undefined if no daemon has left a record */
@@ -26,21 +31,25 @@ export interface WalEvidence {
 export type WalDecision =
   | 'apply'
   | 'set-aside'
+  | 'set-aside-damaged'
   | 'refuse-missing-database'
   | 'refuse-damaged-database'
   | 'refuse-undecided';
 
 export function decideAboutWal(evidence: WalEvidence): WalDecision {
   const { log, database, history } = evidence;
-  if (log.kind === 'empty') return 'apply';
+  if (log.kind === 'empty') return evidence.isWalDamaged ? 'set-aside-damaged' : 'apply';
   // SQLite would delete the log, and its database may still come back
   if (database === 'missing') {
     return evidence.hasTokensOrBackups ? 'refuse-missing-database' : 'set-aside';
   }
-  if (database === 'unreadable') return 'refuse-damaged-database';
+  if (database === 'unreadable' || evidence.isCutOff) return 'refuse-damaged-database';
   if (log.kind === 'unlinked') return decideWithoutIds(evidence);
-  // a power failure can tear a page during a checkpoint, and the log then repairs it
-  if (database === 'torn') return history?.isSameDatabase ? 'apply' : 'refuse-damaged-database';
+  if (database === 'torn') {
+    // a power failure can tear a page during a checkpoint, and the log then repairs it
+    const isOwn = history?.isSameDatabase && log.links[0]?.schema === evidence.schema;
+    return isOwn ? 'apply' : 'refuse-damaged-database';
+  }
   const merged = findMergedPart(log, database);
   // a checkpoint that has failed leaves this too, but usually it is a saved copy that was opened
   if (merged === 'some' && isOnlyDatabaseReplaced(history)) return 'set-aside';

@@ -227,7 +227,7 @@ test('a refused start names the log that was set aside, each time', MANY_STEPS, 
     expect([code, stderr], attempt).toEqual([1, named(home.listKeptFiles()[0]!)]);
     expect(stderr, attempt).not.toContain('--delete');
   }
-  home.shell(`mv own.db home/store/store.db; mv ${LOG}.stale-* ${LOG}`);
+  home.shell('mv own.db home/store/store.db');
   await home.up();
   expect(await home.tryKeys()).toEqual(['first', 'second']);
 });

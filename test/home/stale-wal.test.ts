@@ -184,6 +184,32 @@ test('a database with a part of the log gets the rest, unless it has replaced an
   expect([start(kept), start(restored)]).toEqual(['ab', 'a']);
 });
 
+test('a log that was set aside is applied when its database is put back', () => {
+  const killed = writeAndKill('ab');
+  const home = createHome({ database: stop(writeAndKill('x')).database, wal: killed.wal });
+  expect(start(home)).toBe('x');
+  writeFileSync(databasePath(home), killed.database!);
+  expect(start(home)).toBe('ab');
+  expect(readdirSync(home.store)).toEqual([DATABASE_FILE]);
+});
+
+test('a log with a damaged header is kept', () => {
+  const killed = writeAndKill('ab');
+  const home = createHome({ ...killed, wal: Buffer.from(killed.wal!).fill(0, 0, 4) });
+  expect(prepareWal(home)).toMatch(/is damaged.*\.stale-/);
+});
+
+test("another program's database in the store's inode does not get the log", () => {
+  const home = createHome(writeAndKill('ab'));
+  recordFiles(home, undefined);
+  const other = openDatabase(join(home.root, 'other'));
+  other.exec('CREATE TABLE other (value)');
+  other.close();
+  writeFileSync(databasePath(home), readFileSync(join(home.root, 'other')));
+  expect(() => start(home)).toThrow(expect.objectContaining({ code: 'StoreCorrupt' }));
+  expect(existsSync(walPath(home))).toBe(true);
+});
+
 test('a log still fits after starts that lacked it, and changed nothing', () => {
   const killed = writeAndKill('ab');
   const home = createHome({ database: killed.database });
@@ -200,6 +226,7 @@ describe('a start refuses, names the log, and changes neither file', () => {
     ['empty', 'KeyspanConfig', () => Buffer.alloc(0)],
     ['no database', 'StoreCorrupt', () => Buffer.alloc(2 * PAGE_BYTES, 'text')],
     ['cut off', 'StoreCorrupt', (database) => database.subarray(0, PAGE_BYTES + 1)],
+    ['cut off after its ids', 'StoreCorrupt', (database) => database.subarray(0, 3 * PAGE_BYTES)],
     ['without its table of ids', 'StoreCorrupt', tear],
   ])('if the database is %s', (_, code, damage) => {
     const killed = writeAndKill('ab');

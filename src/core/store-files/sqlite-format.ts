@@ -82,18 +82,28 @@ interface Frame {
   readonly endsCommit: boolean;
 }
 
-/** Yields the frames up to the first one that is torn, or left from an earlier generation. */
-function* readFrames(wal: ReadableFile): Generator<Frame> {
+/** @returns undefined unless the log has a valid header */
+function readWalHeader(wal: ReadableFile) {
   const header = wal.read(0, WAL_HEADER_BYTES);
-  if (header.length < WAL_HEADER_BYTES) return;
+  if (header.length < WAL_HEADER_BYTES) return undefined;
   const magic = header.readUInt32BE(0);
   const pageSize = header.readUInt32BE(8);
-  if (magic !== WAL_MAGIC_LITTLE_ENDIAN && magic !== WAL_MAGIC_BIG_ENDIAN) return;
+  if (magic !== WAL_MAGIC_LITTLE_ENDIAN && magic !== WAL_MAGIC_BIG_ENDIAN) return undefined;
   const checksum = new WalChecksum(magic);
   checksum.add(header.subarray(0, 24));
-  if (!isPageSize(pageSize) || !checksum.isStoredAt(header, 24)) return;
+  if (!isPageSize(pageSize) || !checksum.isStoredAt(header, 24)) return undefined;
+  return { pageSize, salt: header.subarray(16, 24), checksum };
+}
 
-  const salt = header.subarray(16, 24);
+/** SQLite would take such a log for an empty one, and overwrite its frames. */
+export const hasDamagedHeader = (wal: ReadableFile): boolean =>
+  readWalHeader(wal) === undefined && wal.read(WAL_HEADER_BYTES, 1).length > 0;
+
+/** Yields the frames up to the first one that is torn, or left from an earlier generation. */
+function* readFrames(wal: ReadableFile): Generator<Frame> {
+  const header = readWalHeader(wal);
+  if (!header) return;
+  const { pageSize, salt, checksum } = header;
   const frameBytes = FRAME_HEADER_BYTES + pageSize;
   for (let position = WAL_HEADER_BYTES; ; position += frameBytes) {
     const frame = wal.read(position, frameBytes);
@@ -121,6 +131,19 @@ export function* readPageVersions(
     yield version;
     version = undefined;
   }
+}
+
+/**
+ * Whether the database is shorter than its header says, and the log lacks a missing page too. A
+ * checkpoint writes the header before the new pages, but those are then in the log.
+ */
+export function isCutOff(database: ReadableFile, wal: ReadableFile): boolean {
+  let lastPage = readPage(database, 1)?.readUInt32BE(28) ?? 0;
+  if (lastPage === 0 || readPage(database, lastPage)) return false;
+  const logged = new Set<number>();
+  for (const { pageNumber } of readFrames(wal)) logged.add(pageNumber);
+  while (logged.has(lastPage)) lastPage -= 1;
+  return lastPage > 0 && readPage(database, lastPage) === undefined;
 }
 
 /** How often SQLite has merged the log, and begun it again. */
