@@ -97,7 +97,7 @@ function addCheck(xks: Command): void {
       '--verify <file>',
       'decrypt the ciphertexts of an earlier --save, for example after a restart or a rotation',
     )
-    .option('--other-key <id>', 'a second key, which must not decrypt the data of the first', keyId)
+    .option('--other-key <id>', 'a second key, to test that the proxy keeps the two apart', keyId)
     .option('--disabled-key <id>', 'a key that is disabled', keyId)
     .option('--unusable-key <id>', 'a key whose `keyUsage` lacks ENCRYPT or DECRYPT', keyId)
     .option('--other-credential <file>', 'a second credential for the same URI path prefix')

@@ -7,9 +7,10 @@ import { HttpsConnection, type ConnectionSettings } from '../../protocol/xks/htt
 import type { XksOperation } from '../../protocol/xks/operations.js';
 import type { Clause } from './clause.js';
 import type { Deviation } from './deviation.js';
-import { ALL_ROUTES, buildRequest, checkRoutes, KEY_ROUTES } from './kms-calls.js';
+import { ALL_ROUTES, buildRequest, checkRoutes } from './kms-calls.js';
 import { checkEach, requireGiven, requireThat, Untested, Violation } from './outcomes.js';
 import type { Probe } from './probe.js';
+import { refuseVariations } from './variations.js';
 
 type Identity = ConnectionSettings['identity'];
 
@@ -23,6 +24,10 @@ const SIGNATURE_CHANGES: readonly (readonly [string, (hex: string) => string])[]
   ['the first digit of the signature is wrong', changeDigit(0)],
   ['the last digit of the signature is wrong', changeDigit(63)],
 ];
+const WRONG_SECRET: Deviation = {
+  access: { secretAccessKey: Buffer.alloc(43, 'A') },
+  description: "signed with a made-up secret instead of the credential's",
+};
 const UNKNOWN_ID = 'KEYSPANXKSCHECKUNKNOWN';
 
 const refuseOnAllRoutes = (proxy: Probe, deviation: Deviation): Promise<void> =>
@@ -155,10 +160,15 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
     unsigned: true,
     description: 'the headers authorization and x-amz-date were left out',
   })),
-  unauthenticated('wrong-secret', 'a signature made with the wrong secret', () => ({
-    access: { secretAccessKey: Buffer.alloc(43, 'A') },
-    description: "signed with a made-up secret instead of the credential's",
-  })),
+  {
+    id: 'wrong-secret',
+    rule: 'a signature made with the wrong secret is refused on every route',
+    needs: ['connection'],
+    check: async (proxy) => {
+      await refuseOnAllRoutes(proxy, WRONG_SECRET);
+      await refuseVariations(proxy, ['AuthenticationFailedException'], ALL_ROUTES, WRONG_SECRET);
+    },
+  },
   unauthenticated(
     'unknown-access-key',
     'the right secret with an unknown access key id',
@@ -290,23 +300,6 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
         'name another certificate from the same CA with --other-certificate',
       );
       return refuseClient(proxy, 'with --other-certificate', other);
-    },
-  },
-  {
-    id: 'authorization',
-    rule: 'a caller that is not authorized is AccessDeniedException',
-    needs: ['decrypt'],
-    check: (proxy) => {
-      const awsPrincipalArn = requireGiven(
-        proxy.plan.deniedPrincipal,
-        'name a caller that the proxy denies with --denied-principal',
-      );
-      return checkRoutes(
-        proxy,
-        KEY_ROUTES,
-        (operation, request) => proxy.refuse(['AccessDeniedException'], operation, request),
-        { awsPrincipalArn },
-      );
     },
   },
 ];

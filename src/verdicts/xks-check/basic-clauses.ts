@@ -1,6 +1,5 @@
 // What must work before anything else can be tested: each operation, as KMS usually calls it.
 import { randomUUID } from 'node:crypto';
-import { HttpsConnection } from '../../protocol/xks/https-connection.js';
 import {
   buildHealth,
   buildKeyMetadata,
@@ -95,9 +94,10 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     rule: 'a ciphertext can be decrypted again after others were made, over a new connection',
     needs: ['decrypt'],
     check: async (proxy) => {
+      const deviation = { isConnectionNew: true };
       await encrypt(proxy);
-      using connection = new HttpsConnection(proxy.plan.access.endpoint, proxy.plan.settings);
-      await decrypt(proxy, findSample(proxy), {}, { connection });
+      await encrypt(proxy, toEncrypt(proxy), deviation);
+      await decrypt(proxy, findSample(proxy), {}, deviation);
     },
   },
 ];

@@ -4,6 +4,7 @@ import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import type { XksErrorName } from '../../protocol/xks/errors.js';
 import type { Clause } from './clause.js';
 import {
+  checkTogether,
   createBinary,
   createData,
   decrypt,
@@ -11,10 +12,12 @@ import {
   findSample,
   toDecrypt,
   toEncrypt,
+  USUAL_LENGTHS,
 } from './kms-calls.js';
-import { checkEach, requireThat, Untested } from './outcomes.js';
+import { checkEach, inContext, requireThat, Untested } from './outcomes.js';
 import type { Probe, Sample } from './probe.js';
 import { readKeyStream } from './saved-run.js';
+import { describeVariation, listServed, provideSample, type Variation } from './variations.js';
 
 const needs = ['decrypt'];
 const FURTHER_IVS = 32;
@@ -22,6 +25,8 @@ const FURTHER_IVS = 32;
 const ZEROS = { bytes: 1_024, values_min: 200 };
 const PIECE_BYTES = 8;
 const CASED_AT = 8;
+/** the lengths of ciphertexts that are altered, besides the usual and the largest one */
+const ALTERED_LENGTHS = [1, 16, 17, 256, 1_024, 1_025, 2_048, 4_096];
 /** An IV in which fewer bytes change may be a counter, or may repeat soon. */
 const VARYING_BYTES_MIN = 6;
 
@@ -42,11 +47,11 @@ function sharesIv(one: Sample, other: Sample): boolean {
   return readKeyStream(one).every((byte, at) => at >= stream.length || byte === stream[at]);
 }
 
+const flip = (bytes: Uint8Array, at: number): Uint8Array => bytes.with(at, (bytes.at(at) ?? 0) ^ 1);
+
 /** A proxy that compares only a prefix or a suffix must not pass. */
 const flipEach = (bytes: Uint8Array): Uint8Array[] =>
-  [...new Set([0, bytes.length >> 1, bytes.length - 1])].map((at) =>
-    bytes.map((byte, i) => (i === at ? byte ^ 1 : byte)),
-  );
+  [...new Set([0, bytes.length >> 1, bytes.length - 1])].map((at) => flip(bytes, at));
 
 const INVALID = ['InvalidCiphertextException'] as const;
 /** A proxy may look at the form of a part, or look up the version of a key, before it decrypts. */
@@ -62,6 +67,61 @@ const refuseEach = (
   checkEach(changes, (fields) =>
     proxy.refuse(names, 'Decrypt', toDecrypt(proxy, sample), { fields }),
   );
+
+/** Alters a ciphertext for each of these kinds of Decrypt. A policy may deny one first. */
+const refuseInEach = (
+  proxy: Probe,
+  variations: readonly Omit<Variation, 'routes'>[],
+  alter: (sample: Sample) => Change[],
+): Promise<void> =>
+  checkTogether(proxy, variations, (variation) =>
+    inContext(describeVariation(variation), async () => {
+      const sample = await provideSample(proxy, variation.lengths);
+      const request = toDecrypt(proxy, sample, variation.caller);
+      await checkEach(alter(sample), (fields) =>
+        proxy.refuse([...INVALID, 'AccessDeniedException'], 'Decrypt', request, { fields }),
+      );
+    }),
+  );
+
+/** Changes the first and the last byte, or adds additional data if there was none. */
+function alterAad({ additionalAuthenticatedData: aad }: Sample): Change[] {
+  const others = aad ? [flip(aad, 0), flip(aad, -1)].slice(0, aad.length) : [createBinary(32)];
+  return others.map((additionalAuthenticatedData) => ({ additionalAuthenticatedData }));
+}
+
+async function alterAadInAllWays(proxy: Probe, length: number): Promise<void> {
+  const aad = createBinary(length).with(CASED_AT, 0x61);
+  const sample = await encrypt(
+    proxy,
+    toEncrypt(proxy, { ...createData(), additionalAuthenticatedData: aad }),
+  );
+  const none = proxy.passed.has('optional-fields') ? [undefined] : [];
+  // as text, in lower case or with padding, these would be the same
+  const alike = [aad.with(1, 0xfe), aad.with(CASED_AT, 0x41), aad.subarray(0, -1)];
+  const longer = length < XKS_BOUNDS.aad_bytes ? [Buffer.concat([aad, Buffer.of(0)])] : [];
+  const others = [...none, ...flipEach(aad), ...alike, ...longer];
+  // a proxy that remembers a ciphertext, or its additional data, must still check the request's
+  await decrypt(proxy, sample);
+  await refuseEach(
+    proxy,
+    sample,
+    others.map((additionalAuthenticatedData) => ({ additionalAuthenticatedData })),
+  );
+}
+
+async function checkAad(proxy: Probe): Promise<void> {
+  const isAnyLength = proxy.passed.has('large-additional-data');
+  const thorough = [USUAL_LENGTHS.aad, ...(isAnyLength ? [XKS_BOUNDS.aad_bytes] : [])];
+  await checkEach(thorough, (length) => alterAadInAllWays(proxy, length));
+  const seen = proxy.samples.map((sample) => sample.additionalAuthenticatedData?.length ?? 0);
+  const others = [...new Set(seen)].filter((aad) => isAnyLength && aad && !thorough.includes(aad));
+  const variations = [
+    ...others.map((aad) => ({ lengths: { aad } })),
+    ...listServed(proxy, 'Decrypt'),
+  ];
+  await refuseInEach(proxy, variations, alterAad);
+}
 
 const altered = (
   id: string,
@@ -143,7 +203,12 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
     check: async (proxy) => {
       // the same data each time, from which an IV must not be derived either
       const data = createData();
-      for (let i = 0; i < FURTHER_IVS; i++) await encrypt(proxy, toEncrypt(proxy, data));
+      const variations = [undefined, ...listServed(proxy, 'Encrypt')];
+      const requests = Array.from({ length: FURTHER_IVS }, (_, at) => {
+        const { caller, lengths } = variations[at % variations.length] ?? {};
+        return toEncrypt(proxy, lengths ? createData(lengths) : data, caller);
+      });
+      await checkTogether(proxy, requests, (request) => encrypt(proxy, request));
       const { samples } = proxy;
       const repeats = samples.filter((sample, at) =>
         samples.slice(0, at).some((earlier) => sharesIv(earlier, sample)),
@@ -173,9 +238,9 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
     id: 'always-authenticated',
     rule: 'an altered ciphertext is also refused if it is large, or is for ReEncrypt',
     needs: ['altered-tag', 'altered-ciphertext', 'large-data', 'kms-operations'],
-    check: (proxy) => {
+    check: async (proxy) => {
       const large = proxy.samples.filter((one) => one.plaintext.length === XKS_BOUNDS.data_bytes);
-      return checkEach([findSample(proxy), ...large.slice(0, 1)], (sample) =>
+      await checkEach([findSample(proxy), ...large.slice(0, 1)], (sample) =>
         checkEach(['Decrypt', 'ReEncrypt'], (kmsOperation) =>
           checkEach(flipEach(sample.ciphertext), (ciphertext) =>
             proxy.refuse(INVALID, 'Decrypt', toDecrypt(proxy, sample, { kmsOperation }), {
@@ -184,6 +249,10 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
           ),
         ),
       );
+      const lengths = ALTERED_LENGTHS.map((data) => ({ lengths: { data } }));
+      await refuseInEach(proxy, [...lengths, ...listServed(proxy, 'Decrypt')], (sample) => [
+        { ciphertext: flip(sample.ciphertext, -1) },
+      ]);
     },
   },
   {
@@ -209,25 +278,7 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
     id: 'altered-additional-data',
     rule: 'different additional data is InvalidCiphertextException',
     needs: ['altered-tag'],
-    check: async (proxy) => {
-      const length = proxy.passed.has('large-additional-data') ? XKS_BOUNDS.aad_bytes : 32;
-      const aad = createBinary(length).with(CASED_AT, 0x61);
-      const sample = await encrypt(
-        proxy,
-        toEncrypt(proxy, { ...createData(), additionalAuthenticatedData: aad }),
-      );
-      const none = proxy.passed.has('optional-fields') ? [undefined] : [];
-      // as text, or in lower case, these would be the same
-      const alike = [aad.with(1, 0xfe), aad.with(CASED_AT, 0x41)];
-      const others = [...none, ...flipEach(aad), ...alike, aad.subarray(0, -1)];
-      // a proxy that remembers a ciphertext, or its additional data, must still check the request's
-      await decrypt(proxy, sample);
-      await refuseEach(
-        proxy,
-        sample,
-        others.map((additionalAuthenticatedData) => ({ additionalAuthenticatedData })),
-      );
-    },
+    check: checkAad,
   },
   {
     id: 'altered-metadata',

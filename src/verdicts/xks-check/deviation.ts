@@ -27,6 +27,8 @@ export interface Deviation {
   /** signs `x-amz-content-sha256` too */
   readonly signsHash?: boolean;
   readonly connection?: HttpsConnection;
+  /** opens a connection for this request alone */
+  readonly isConnectionNew?: boolean;
 }
 
 function formatValue(value: unknown): string {

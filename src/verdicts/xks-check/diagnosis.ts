@@ -109,12 +109,12 @@ function findAdvice<T>(table: Readonly<Record<string, T>>, id: string): T {
 
 export function diagnose(id: string, evidence: Evidence): Advice {
   if (id === 'connection') return explainConnection(evidence);
-  const { advice, observed, exchange } = evidence;
+  const { advice, observed, exchange, topic = id } = evidence;
   if (advice) return advice;
   if (id === 'error-format') return explainErrorFormat(evidence);
   if (!observed || !exchange) return findAdvice(CLAUSE_ADVICE, id);
   if (observed.kind === 'not-refused') return explainInvalid(id, exchange.operation, observed);
-  if (observed.kind === 'refused') return explainRefusal(id, exchange.operation, observed);
-  if (observed.kind === 'malformed') return explainMalformed(id, exchange.operation, evidence);
-  return explainPlaintext(id);
+  if (observed.kind === 'refused') return explainRefusal(topic, exchange.operation, observed);
+  if (observed.kind === 'malformed') return explainMalformed(topic, exchange.operation, evidence);
+  return explainPlaintext(topic);
 }

@@ -2,24 +2,24 @@
 import { randomBytes } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import type { XksErrorName } from '../../protocol/xks/errors.js';
-import { buildKeyMetadata } from '../../protocol/xks/kms-requests.js';
 import type { XksOperation } from '../../protocol/xks/operations.js';
+import { OTHER_KEY } from './access-clauses.js';
 import type { Clause } from './clause.js';
 import {
   ALL_ROUTES,
   buildRequest,
   checkRoutes,
-  describeCaller,
+  describeKey,
   findSample,
   KEY_ROUTES,
 } from './kms-calls.js';
 import { checkEach, requireGiven, requireThat, Untested } from './outcomes.js';
 import { requireReadable, type Answer, type Probe } from './probe.js';
+import { CRYPTOGRAPHY, refuseVariations } from './variations.js';
 
 type Names = readonly [XksErrorName, ...XksErrorName[]];
 
 const needs = ['connection'];
-const CRYPTOGRAPHY = ['Encrypt', 'Decrypt'] as const;
 const INVALID = ['ValidationException'] as const;
 const UNSUPPORTED = [...INVALID, 'UnsupportedOperationException'] as const;
 const ID_MAX_CHARS = 128;
@@ -50,13 +50,6 @@ const refuseKey = (
     proxy.refuse(names, operation, request, { keyId }),
   );
 
-async function describeKey(proxy: Probe, keyId: string) {
-  const request = buildKeyMetadata(describeCaller(proxy.plan, 'CreateKey'));
-  const { errorName } = await proxy.send('GetKeyMetadata', request, { keyId });
-  if (errorName === 'KeyNotFoundException') throw new Untested(`the proxy has no key ${keyId}`);
-  return await proxy.succeed('GetKeyMetadata', request, { keyId });
-}
-
 export const ERROR_CLAUSES: readonly Clause[] = [
   {
     id: 'unknown-key',
@@ -74,22 +67,7 @@ export const ERROR_CLAUSES: readonly Clause[] = [
       return checkEach(ids, (id) => refuseKey(proxy, id, ['KeyNotFoundException'], KEY_ROUTES));
     },
   },
-  {
-    id: 'other-key',
-    impliedBy: 'altered-tag',
-    rule: 'another key id cannot decrypt the ciphertext',
-    needs: ['key-metadata', 'decrypt'],
-    check: async (proxy) => {
-      const keyId = requireGiven(proxy.plan.otherKey, 'name a second key with --other-key');
-      await describeKey(proxy, keyId);
-      await refuseKey(
-        proxy,
-        keyId,
-        ['InvalidCiphertextException', 'KeyNotFoundException'],
-        ['Decrypt'],
-      );
-    },
-  },
+  OTHER_KEY,
   {
     id: 'disabled-key',
     rule: 'a disabled key is DISABLED, and InvalidStateException',
@@ -110,6 +88,7 @@ export const ERROR_CLAUSES: readonly Clause[] = [
         expected: '"keyStatus":"DISABLED"',
       });
       await refuseKey(proxy, keyId, ['InvalidStateException'], CRYPTOGRAPHY);
+      await refuseVariations(proxy, ['InvalidStateException'], CRYPTOGRAPHY, { keyId });
     },
   },
   {
@@ -129,6 +108,7 @@ export const ERROR_CLAUSES: readonly Clause[] = [
         expected: 'a keyUsage that lacks ENCRYPT or DECRYPT',
       });
       await refuseKey(proxy, keyId, ['InvalidKeyUsageException'], lacking);
+      await refuseVariations(proxy, ['InvalidKeyUsageException'], lacking, { keyId });
     },
   },
   {

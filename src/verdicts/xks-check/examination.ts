@@ -1,4 +1,5 @@
 // `keyspan xks check`: judges a proxy from outside, clause by clause.
+import { AUTHORIZATION } from './access-clauses.js';
 import { AUTHENTICATION_CLAUSES } from './authentication-clauses.js';
 import { BASIC_CLAUSES } from './basic-clauses.js';
 import { CIPHER_CLAUSES } from './cipher-clauses.js';
@@ -14,6 +15,7 @@ import type { ProxyPlan } from './plan.js';
 import { Probe, type Sample } from './probe.js';
 import { REQUEST_CLAUSES } from './request-clauses.js';
 import { fingerprint } from './saved-run.js';
+import { UNTRIED } from './variations.js';
 import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 export interface ProxyReport {
@@ -21,6 +23,8 @@ export interface ProxyReport {
   readonly clauses: readonly Finding[];
   readonly latency: LatencyReport;
   readonly untested: readonly UntestedClause[];
+  /** the kinds of request that no clause sends */
+  readonly untried: readonly string[];
   readonly notes: readonly string[];
 }
 
@@ -66,6 +70,7 @@ export const CLAUSES: readonly Clause[] = [
   ...CIPHER_CLAUSES,
   ...LATER_CLAUSES,
   ...AUTHENTICATION_CLAUSES,
+  AUTHORIZATION,
   ...ERROR_CLAUSES,
   ...FORMAT_CLAUSES,
 ];
@@ -102,7 +107,7 @@ export async function examine(
     if (!('passed' in result)) untested.push(result);
     else clauses.push(violation && result.passed ? judge.fail(clause, violation) : result);
   }
-  const latency = reportLatency(probe, load, tally);
+  const latency = await reportLatency(probe, load, tally);
   if (!latency.passed && latency.reason === undefined) {
     const reason =
       latency.requests > 0
@@ -111,6 +116,6 @@ export async function examine(
     untested.push({ ...LATENCY, reason });
   }
   const notes = listNotes(probe).map((note) => hideSecrets(note, plan));
-  const report = { version: 1, clauses, latency, untested, notes } as const;
+  const report = { version: 1, clauses, latency, untested, untried: UNTRIED, notes } as const;
   return { report, samples: probe.passed.has('decrypt') ? samples : [] };
 }

@@ -32,11 +32,22 @@ export function createBinary(length: number): Buffer {
   return bytes.fill(0, length - 1);
 }
 
-/** What KMS has for a data key, with the digest of an encryption context. */
-export const createData = (): Data => ({
-  plaintext: createBinary(32),
-  additionalAuthenticatedData: digestAad(randomBytes(32)),
-});
+/** In bytes. A request with no additional data lacks that field. */
+export interface Lengths {
+  readonly data: number;
+  readonly aad: number;
+}
+
+/** those of a data key, and of the digest of an encryption context */
+export const USUAL_LENGTHS: Lengths = { data: 32, aad: 32 };
+
+export function createData({ data = USUAL_LENGTHS.data, aad }: Partial<Lengths> = {}): Data {
+  const plaintext = createBinary(data);
+  if (aad === 0) return { plaintext };
+  const additionalAuthenticatedData =
+    aad === undefined ? digestAad(randomBytes(32)) : createBinary(aad);
+  return { plaintext, additionalAuthenticatedData };
+}
 
 export function describeCaller(
   { access: { region }, principal, kmsKey }: ProxyPlan,
@@ -89,8 +100,12 @@ export function toSample(request: XksRequests['Encrypt'], answer: XksResponses['
 }
 
 /** Encrypts, and demands of the answer what KMS does. */
-export async function encrypt(proxy: Probe, request = toEncrypt(proxy)): Promise<Sample> {
-  const answer = await proxy.succeed('Encrypt', request);
+export async function encrypt(
+  proxy: Probe,
+  request = toEncrypt(proxy),
+  deviation?: Deviation,
+): Promise<Sample> {
+  const answer = await proxy.succeed('Encrypt', request, deviation);
   const exchange = proxy.exchanges.get(answer);
   requireAsKms(() => requireSameLength(request, answer), {
     exchange,
@@ -128,6 +143,38 @@ export async function decrypt(
 
 export async function roundTrip(proxy: Probe, data: Data, caller?: Caller): Promise<void> {
   await decrypt(proxy, await encrypt(proxy, toEncrypt(proxy, data, caller)), caller);
+}
+
+export async function describeKey(
+  proxy: Probe,
+  keyId: string,
+): Promise<XksResponses['GetKeyMetadata']> {
+  const request = buildKeyMetadata(describeCaller(proxy.plan, 'CreateKey'));
+  const { errorName } = await proxy.send('GetKeyMetadata', request, { keyId });
+  if (errorName === 'KeyNotFoundException') throw new Untested(`the proxy has no key ${keyId}`);
+  return await proxy.succeed('GetKeyMetadata', request, { keyId });
+}
+
+/** Waits for all of them, so that none runs into the next clause. */
+export async function overlap<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(work);
+  await checkEach(work, (request) => request);
+  return await Promise.all(work);
+}
+
+const PARTS_AT_ONCE = 8;
+
+/** Like `checkEach`, but quicker if the proxy is known to serve overlapping requests. */
+export function checkTogether<T>(
+  { passed }: Probe,
+  parts: readonly T[],
+  check: (part: T) => Promise<unknown>,
+): Promise<void> {
+  const size = passed.has('overlapping-requests') ? PARTS_AT_ONCE : 1;
+  const batches = Array.from({ length: Math.ceil(parts.length / size) }, (_, at) =>
+    parts.slice(at * size, (at + 1) * size),
+  );
+  return checkEach(batches, (batch) => overlap(batch.map(check)));
 }
 
 export const KEY_ROUTES = ['GetKeyMetadata', 'Encrypt', 'Decrypt'] as const;

@@ -3,9 +3,11 @@ import { count } from '../analysis/record-text.js';
 import { CAUSES } from './advice/causes.js';
 import { describeExchange, type ReportedExchange } from './exchange.js';
 import { ALL_ROUTES } from './kms-calls.js';
-import type { Load, Problem, Tally } from './load.js';
-import type { Advice } from './outcomes.js';
+import type { Load } from './load.js';
+import type { Advice, Problem } from './outcomes.js';
 import type { Probe } from './probe.js';
+import { findSlowRequest } from './timing/late-requests.js';
+import { isOverloaded, type Tally } from './timing/tally.js';
 import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 /** How a proxy kept up with a load. Times in milliseconds. Only a failure has advice. */
@@ -18,6 +20,8 @@ export interface LatencyReport extends Load, Partial<Advice> {
   readonly late: number;
   /** A proxy may throttle, so these have not failed. */
   readonly throttled: number;
+  /** requests that are left out of the other numbers, because the check itself was stalled */
+  readonly dropped: number;
   readonly median: number;
   readonly p99: number;
   readonly max: number;
@@ -38,10 +42,12 @@ function findSlowness({ unanswered, answers }: Probe): Problem | undefined {
   if (first) {
     const requests = count(unanswered.length, 'request');
     const reason = `${requests} timed out, the first was ${first.reason}`;
-    return { reason, advice: CAUSES.timeout, exchange: first.exchange };
+    return { ...first, reason };
   }
   for (const operation of ALL_ROUTES) {
-    const own = answers.filter((answer) => answer.operation === operation && answer.status === 200);
+    const own = answers.filter(
+      (answer) => answer.operation === operation && answer.status === 200 && !answer.isDisturbed,
+    );
     const median = findPercentile(
       own.map(({ ms }) => ms),
       0.5,
@@ -54,7 +60,11 @@ function findSlowness({ unanswered, answers }: Probe): Problem | undefined {
   return undefined;
 }
 
-function describeOverload({ late, errors, firstError }: Tally): Problem {
+function describeOverload({ late, errors, firstError, isMachineBusy }: Tally): Problem {
+  if (isMachineBusy) {
+    const reason = `${count(late, 'answer')} came late while this machine kept stalling the check`;
+    return { reason, advice: CAUSES.busyMachine, exchange: undefined };
+  }
   const reasons: string[] = [];
   if (late > 0)
     reasons.push(`${count(late, 'answer')} came late, which a busy machine can cause too`);
@@ -63,15 +73,24 @@ function describeOverload({ late, errors, firstError }: Tally): Problem {
   return { advice: CAUSES.slow, exchange: undefined, ...firstError, reason: reasons.join('; ') };
 }
 
-export function reportLatency(proxy: Probe, load: Load, tally: Tally): LatencyReport {
-  const { times, throttled, late, errors } = tally;
+async function findProblem(proxy: Probe, tally: Tally): Promise<Problem | undefined> {
+  const problem =
+    findSlowness(proxy) ?? (isOverloaded(tally) ? describeOverload(tally) : undefined);
+  return problem ?? (tally.times.length > 0 ? await findSlowRequest(proxy) : undefined);
+}
+
+export async function reportLatency(
+  proxy: Probe,
+  load: Load,
+  tally: Tally,
+): Promise<LatencyReport> {
+  const { times, throttled, late, errors, dropped } = tally;
   const failed = errors + late;
-  const isOverloaded = failed > times.length / 100;
-  const problem = findSlowness(proxy) ?? (isOverloaded ? describeOverload(tally) : undefined);
+  const problem = await findProblem(proxy, tally);
   const [median = 0, p99 = 0, max = 0] = [0.5, 0.99, 1].map((share) =>
     findPercentile(times, share),
   );
-  const counts = { requests: times.length + throttled, failed, late, throttled };
+  const counts = { requests: times.length + throttled, failed, late, throttled, dropped };
   const measured = { ...load, ...counts, median, p99, max };
   if (!problem) return { ...measured, passed: times.length > 0 };
   const reason = hideSecrets(problem.reason, proxy.plan);

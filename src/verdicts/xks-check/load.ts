@@ -9,33 +9,16 @@ import type { XksOperation } from '../../protocol/xks/operations.js';
 import { ProxyClient, type Exchange as ClientExchange } from '../../protocol/xks/proxy-client.js';
 import type { XksRequests } from '../../protocol/xks/requests.js';
 import { CAUSES } from './advice/causes.js';
-import type { Exchange } from './exchange.js';
 import { createData, toDecrypt, toEncrypt } from './kms-calls.js';
 import { LoadAnswers, toExchange } from './load-answers.js';
-import type { Advice, Violation } from './outcomes.js';
+import type { Problem, Violation } from './outcomes.js';
 import type { Probe, Sample } from './probe.js';
+import { countRequests, measure, type Tally, type TimedRequest } from './timing/tally.js';
 
 export interface Load {
   /** requests per second */
   readonly rate: number;
   readonly seconds: number;
-}
-
-export interface Problem {
-  readonly reason: string;
-  readonly advice: Advice;
-  readonly exchange: Exchange | undefined;
-}
-
-/** What became of the timed requests. */
-export interface Tally {
-  /** in milliseconds, for each request that was not throttled */
-  readonly times: number[];
-  throttled: number;
-  late: number;
-  /** requests that got an error, or an answer that is unreadable or has the wrong plaintext */
-  errors: number;
-  firstError?: Problem;
 }
 
 interface LoadResult {
@@ -77,20 +60,41 @@ async function pace(
 
 const isThrottled = ({ ended }: Outcome): boolean => ended.failure?.fault === 'ThrottlingException';
 
-function record(probe: Probe, tally: Tally, outcome: Outcome, ms: number): void {
-  const { ended, mistake } = outcome;
-  const { failure } = ended;
-  if (isThrottled(outcome)) {
-    tally.throttled += 1;
-    return;
-  }
-  tally.times.push(ms);
-  const reason = failure?.isLate ? undefined : (mistake ?? failure?.message);
-  if (reason !== undefined) {
-    const advice = mistake === undefined ? CAUSES.errorsUnderLoad : CAUSES.sharedState;
-    tally.errors += 1;
-    tally.firstError ??= { reason, advice, exchange: toExchange(probe.plan, ended) };
-  } else if (failure?.isLate || ms > XKS_BOUNDS.answer_ms) tally.late += 1;
+const findError = ({ ended: { failure }, mistake }: Outcome): string | undefined =>
+  failure?.isLate ? undefined : (mistake ?? failure?.message);
+
+function classify(outcome: Outcome, ms: number): TimedRequest['result'] {
+  if (isThrottled(outcome)) return 'throttled';
+  if (findError(outcome) !== undefined) return 'error';
+  return outcome.ended.failure?.isLate || ms > XKS_BOUNDS.answer_ms ? 'late' : 'answered';
+}
+
+const describeError = ({ plan }: Probe, outcome: Outcome): Problem => ({
+  reason: findError(outcome) ?? '',
+  advice: outcome.mistake === undefined ? CAUSES.errorsUnderLoad : CAUSES.sharedState,
+  exchange: toExchange(plan, outcome.ended),
+});
+
+/** Each request is timed from when it was due, so that queueing on our side is included. */
+async function timeLoad(
+  probe: Probe,
+  { rate, seconds }: Load,
+  send: (turn: number) => Promise<Outcome>,
+): Promise<Tally> {
+  let firstError: Problem | undefined;
+  const runLoad = async (): Promise<TimedRequest[]> => {
+    const requests: TimedRequest[] = [];
+    await pace({ rate, turns: Math.max(1, Math.round(rate * seconds)) }, async (turn, dueMs) => {
+      const outcome = await send(turn);
+      const ms = monotonic() - dueMs;
+      const result = classify(outcome, ms);
+      if (result === 'error') firstError ??= describeError(probe, outcome);
+      requests.push({ beganMs: dueMs, ms, result });
+    });
+    return requests;
+  };
+  const tally = await measure(runLoad, probe.watch);
+  return { ...tally, firstError: tally.errors > 0 ? firstError : undefined };
 }
 
 /** Decrypts the waiting ciphertexts, and tells damaged ones from transient errors. */
@@ -119,15 +123,11 @@ async function collectIvs(answers: LoadAnswers, encrypt: () => Promise<Outcome>)
   }
 }
 
-/**
- * Sends new data keys to encrypt, and their ciphertexts to decrypt, in turn. Each request is timed
- * from when it was due, so that queueing on our side is included.
- */
-export async function applyLoad(probe: Probe, { rate, seconds }: Load): Promise<LoadResult> {
-  const tally: Tally = { times: [], throttled: 0, late: 0, errors: 0 };
+/** Sends new data keys to encrypt, and their ciphertexts to decrypt, in turn. */
+export async function applyLoad(probe: Probe, load: Load): Promise<LoadResult> {
   // the load would only repeat what another clause has found
   if (!probe.passed.has('overlapping-requests') || probe.isGone)
-    return { tally, violations: new Map() };
+    return { tally: countRequests([]), violations: new Map() };
   const { access, settings, keyId } = probe.plan;
   const patienceMs = LIMITS.xks_check_patience_ms;
   const exchanges = new WeakMap<object, ClientExchange>();
@@ -154,12 +154,11 @@ export async function applyLoad(probe: Probe, { rate, seconds }: Load): Promise<
 
   // KMS keeps its connections open
   await encrypt();
-  await pace({ rate, turns: Math.max(1, Math.round(rate * seconds)) }, async (turn, dueMs) => {
-    const outcome = await (turn % 2 === 0 ? encrypt() : decrypt(answers.takeSample()));
-    record(probe, tally, outcome, monotonic() - dueMs);
-  });
+  const tally = await timeLoad(probe, load, (turn) =>
+    turn % 2 === 0 ? encrypt() : decrypt(answers.takeSample()),
+  );
   // these are not timed
-  await decryptRest(answers, rate, decrypt);
+  await decryptRest(answers, load.rate, decrypt);
   const unchecked = answers.describeUnchecked();
   if (unchecked) probe.notes.add(unchecked);
   await collectIvs(answers, encrypt);

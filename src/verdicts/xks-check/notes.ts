@@ -78,7 +78,9 @@ export function listNotes({
     /^[A-Z2-7]{20,30}$/.test(accessKeyId) &&
     /^[A-Za-z0-9/+=]{43,64}$/.test(Buffer.from(secretAccessKey).toString());
   const successes = answers.filter(({ status }) => status === 200);
-  const late = answers.filter(({ ms }) => ms > XKS_BOUNDS.answer_ms).map(({ ms }) => Math.ceil(ms));
+  const late = answers
+    .filter(({ ms, isDisturbed }) => !isDisturbed && ms > XKS_BOUNDS.answer_ms)
+    .map(({ ms }) => Math.ceil(ms));
   return [
     isIP(stripBrackets(hostname)) !== 0
       ? 'The host is an IP address. AWS needs a DNS name.'

@@ -16,6 +16,13 @@ export interface RequestAdvice extends Omit<Advice, 'title'> {
   readonly subject: string;
 }
 
+/** Why the clause `latency` fails. */
+export interface Problem {
+  readonly reason: string;
+  readonly advice: Advice;
+  readonly exchange: Exchange | undefined;
+}
+
 interface Status {
   readonly status: number;
   readonly errorName: string | undefined;
@@ -40,6 +47,8 @@ export interface Evidence {
   readonly errorFault?: ErrorFault['kind'];
   /** replaces the clause's advice */
   readonly advice?: Advice;
+  /** the entry of `VALID_REQUESTS` that describes the request, if the clause's own does not */
+  readonly topic?: string;
   /** Violations with the same symptom and the same fix are explained once. */
   readonly symptom?: string | undefined;
   /** by default the clause's last one */
@@ -80,6 +89,20 @@ export function requireAsKms(demand: () => void, evidence: Evidence): void {
 export function requireGiven<T>(value: T | undefined, advice: string): T {
   if (value === undefined) throw new Untested(advice);
   return value;
+}
+
+/** Adds to a violation what was special about its request, and what explains a wrong answer. */
+export async function inContext(
+  context: string,
+  check: () => Promise<unknown>,
+  explanation: Pick<Evidence, 'advice' | 'topic'> = {},
+): Promise<void> {
+  try {
+    await check();
+  } catch (error) {
+    if (!(error instanceof Violation)) throw error;
+    throw new Violation(`${error.message} (${context})`, { ...explanation, ...error.evidence });
+  }
 }
 
 /**

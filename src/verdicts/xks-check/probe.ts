@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import { LIMITS } from '../../core/limits.js';
 import { writeXksBody } from '../../protocol/xks/body.js';
 import {
@@ -24,16 +25,26 @@ import { signedRequest } from '../../protocol/xks/signed-request.js';
 import { CAUSES } from './advice/causes.js';
 import { listChanges, type Deviation } from './deviation.js';
 import { summarizeRequest, type Exchange } from './exchange.js';
-import { Untested, Violation } from './outcomes.js';
+import { Untested, Violation, type Problem } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
+import { StallWatch } from './timing/stalls.js';
 
 export interface Answer extends HttpResponse {
   readonly operation: XksOperation;
   readonly method: string;
   readonly ms: number;
+  /** whether a stall of the check has spoiled `ms` */
+  readonly isDisturbed: boolean;
   readonly exchange: Exchange;
   /** as the proxy has spelled it */
   readonly errorName: string | undefined;
+}
+
+/** A request that has succeeded, but not in the time that KMS allows. */
+export interface LateRequest {
+  readonly exchange: Exchange;
+  readonly isConnectionNew: boolean;
+  readonly repeat: () => Promise<Answer>;
 }
 
 /** An encryption with the plan's key. */
@@ -49,6 +60,9 @@ const TRANSIENT: ReadonlySet<unknown> = new Set([
   'DependencyTimeoutException',
 ]);
 const RETRY_PAUSES_MS = [25, 50, 100, 200, 400, 800, 1_600];
+/** how often a request is repeated if the check was stalled for most of its wait */
+const STALLED_REPEATS = 3;
+const STALLED_SHARE = 0.75;
 /** The symptom of every error that KMS could not read. */
 const NAMELESS = 'nameless';
 
@@ -56,27 +70,45 @@ const NAMELESS = 'nameless';
 export class Probe implements Disposable {
   readonly plan: ProxyPlan;
   readonly connection: HttpsConnection;
-  readonly answers: Answer[] = [];
+  readonly watch: StallWatch;
+  readonly answers: Answer[];
   /** the requests that got no answer in time */
-  readonly unanswered: { readonly exchange: Exchange; readonly reason: string }[] = [];
+  readonly unanswered: Problem[];
+  readonly lateRequests: LateRequest[];
   /** the exchange from which each parsed response, sample or connection failure came */
-  readonly exchanges = new WeakMap<object, Exchange>();
+  readonly exchanges: WeakMap<object, Exchange>;
   readonly samples: Sample[] = [];
   /** the ids of the clauses that have passed */
-  readonly passed = new Set<string>();
+  readonly passed: Set<string>;
   /** what is only mentioned */
-  readonly notes = new Set<string>();
+  readonly notes: Set<string>;
   last: Exchange | undefined;
   /** whether the proxy has stopped answering */
   isGone = false;
   /** whether the proxy has refused a request only because it came without a client certificate */
   requiresCertificate = false;
   /** the first request of each operation that has succeeded */
-  readonly #working = new Map<XksOperation, object>();
+  readonly #working: Map<XksOperation, object>;
+  /** the probe that has `last` and `isGone` */
+  readonly #main: Probe;
 
-  constructor(plan: ProxyPlan) {
+  constructor(plan: ProxyPlan, main?: Probe) {
     this.plan = plan;
-    this.connection = new HttpsConnection(plan.access.endpoint, plan.settings);
+    this.#main = main ?? this;
+    this.connection = main?.connection ?? new HttpsConnection(plan.access.endpoint, plan.settings);
+    this.watch = main?.watch ?? new StallWatch();
+    this.answers = main?.answers ?? [];
+    this.unanswered = main?.unanswered ?? [];
+    this.lateRequests = main?.lateRequests ?? [];
+    this.exchanges = main?.exchanges ?? new WeakMap();
+    this.passed = main?.passed ?? new Set();
+    this.notes = main?.notes ?? new Set();
+    this.#working = main ? main.#working : new Map();
+  }
+
+  /** A probe that shares all but its samples with this one, and so needs no disposal. */
+  withKey(keyId: string): Probe {
+    return new Probe({ ...this.plan, keyId }, this);
   }
 
   /** Whether the operation has ever succeeded. Until then, a refusal of it shows nothing. */
@@ -147,7 +179,12 @@ export class Probe implements Disposable {
     content: object,
     deviation: Deviation = {},
   ): Promise<void> {
-    const { status, errorName, exchange } = await this.send(operation, content, deviation);
+    this.requireError(names, await this.send(operation, content, deviation));
+  }
+
+  /** @throws Violation if the answer is not one of these errors; Untested */
+  requireError(names: readonly [XksErrorName, ...XksErrorName[]], answer: Answer): void {
+    const { operation, status, errorName, exchange } = answer;
     if (names.some((name) => name === errorName)) return;
     const [expected] = names;
     if (errorName === 'ThrottlingException') throw new Untested('the proxy throttles it');
@@ -177,24 +214,46 @@ export class Probe implements Disposable {
       await pause(ms);
       answer = await this.#sendOnce(operation, content, deviation);
     }
+    const { status, ms, exchange } = answer;
+    if (status === 200 && ms > XKS_BOUNDS.answer_ms && !deviation.connection) {
+      const { isConnectionNew = false } = deviation;
+      const repeat = (): Promise<Answer> => this.send(operation, content, deviation);
+      this.lateRequests.push({ exchange, isConnectionNew, repeat });
+    }
     return answer;
   }
 
-  async #sendOnce(operation: XksOperation, content: object, deviation: Deviation): Promise<Answer> {
-    const { connection = this.connection } = deviation;
+  async #sendOnce(
+    operation: XksOperation,
+    content: object,
+    deviation: Deviation,
+    stalledRepeats = 0,
+  ): Promise<Answer> {
+    const { access, settings, keyId } = this.plan;
+    using own = deviation.isConnectionNew ? new HttpsConnection(access.endpoint, settings) : null;
+    const connection = own ?? deviation.connection ?? this.connection;
+    const isUsual = connection === this.connection;
     const request = this.#build(operation, content, deviation);
-    const changes = listChanges(deviation, content, this.plan.keyId);
+    const changes = listChanges(deviation, content, keyId);
     const exchange: Exchange = { operation, request, changes };
-    this.last = exchange;
-    if (!deviation.connection) this.isGone = true;
+    this.#main.last = exchange;
+    if (isUsual) this.#main.isGone = true;
     const beganMs = monotonic();
     const response = await connection
       .send(request, deadlineIn(LIMITS.xks_check_patience_ms))
       .catch((error: unknown) => {
-        throw error instanceof XksFailure ? this.#noteNoResponse(exchange, error) : error;
+        if (error instanceof XksFailure) return error;
+        throw error;
       });
     const ms = monotonic() - beganMs;
-    this.isGone = false;
+    const { stalls } = this.watch;
+    if (response instanceof XksFailure) {
+      const isStalled = response.isLate && stalls.lostMs({ beganMs, ms }) > ms * STALLED_SHARE;
+      if (isStalled && stalledRepeats < STALLED_REPEATS)
+        return await this.#sendOnce(operation, content, deviation, stalledRepeats + 1);
+      throw this.#noteNoResponse(exchange, response, isStalled ? 'busyMachine' : 'timeout');
+    }
+    this.#main.isGone = false;
     exchange.response = { ...response, ms };
     const { errorName: name } = (parseJson(response.body) ?? {}) as { errorName?: unknown };
     const answer = {
@@ -202,25 +261,30 @@ export class Probe implements Disposable {
       operation,
       method: request.method,
       ms,
+      isDisturbed: stalls.disturbs({ beganMs, ms }),
       exchange,
       errorName: typeof name === 'string' ? name : undefined,
     };
     // a proxy may refuse another client in any way
-    if (!deviation.connection) this.answers.push(answer);
+    if (isUsual) this.answers.push(answer);
     return answer;
   }
 
-  #noteNoResponse(exchange: Exchange, failure: XksFailure): Error {
+  #noteNoResponse(
+    exchange: Exchange,
+    failure: XksFailure,
+    cause: 'timeout' | 'busyMachine',
+  ): Error {
     this.exchanges.set(failure, exchange);
-    if (failure.fault !== 'TimedOut') return failure;
+    if (failure.fault !== 'TimedOut' && cause === 'timeout') return failure;
     const reason = `${summarizeRequest(exchange.request)}: ${failure.message}`;
-    this.unanswered.push({ exchange, reason });
+    this.unanswered.push({ exchange, reason, advice: CAUSES[cause] });
     return new Violation(`${exchange.operation}: ${failure.message}`, {
-      symptom: 'timeout',
+      symptom: cause,
       exchange,
       expected: `an answer within 250 ms. The check waited ${LIMITS.xks_check_patience_ms} ms`,
       detail: failure.detail,
-      advice: CAUSES.timeout,
+      advice: CAUSES[cause],
     });
   }
 
@@ -246,6 +310,7 @@ export class Probe implements Disposable {
 
   [Symbol.dispose](): void {
     this.connection[Symbol.dispose]();
+    this.watch[Symbol.dispose]();
   }
 }
 

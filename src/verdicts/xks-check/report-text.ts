@@ -20,13 +20,14 @@ const UNSEEN =
 const isFailure = (finding: Finding): finding is Failure => !finding.passed;
 
 function describeLoad(latency: LatencyReport): ReportedExchange | undefined {
-  const { rate, seconds, requests, failed, throttled, median, p99, max } = latency;
+  const { rate, seconds, requests, failed, throttled, dropped, median, p99, max } = latency;
   if (requests === 0) return undefined;
   const others = throttled > 0 ? `, and ${throttled} were throttled` : '';
+  const stalled = dropped > 0 ? `; ${dropped} more do not count, because the check stalled` : '';
   return {
     sent:
       `${requests} Encrypt and Decrypt requests, ${rate} a second for ` +
-      `${seconds} s; ${failed} failed${others}`,
+      `${seconds} s; ${failed} failed${others}${stalled}`,
     answered: `half within ${median} ms, 99 % within ${p99} ms, all within ${max} ms`,
   };
 }
@@ -79,6 +80,8 @@ function formatLatency({ latency }: ProxyReport): string[] {
   return load ? [`Load:    ${load.sent}`, `Latency: ${load.answered}`] : [];
 }
 
+const formatUntried = ({ untried }: ProxyReport): string => `Not tried: ${untried.join('; ')}.`;
+
 function formatCounts(report: ProxyReport): string {
   const findings = listFindings(report);
   const failed = findings.filter(({ passed }) => !passed).length;
@@ -99,7 +102,7 @@ export function formatEnd(report: ProxyReport): string {
     ...formatLatency(report),
     ...(failures.length > 0 ? [explainFailure(failures), ''] : []),
     ...report.notes.map((note) => line`Note: ${note}`),
-    ...(failures.length === 0 ? [UNSEEN] : []),
+    ...(failures.length === 0 ? [`${UNSEEN} ${formatUntried(report)}`] : []),
     formatCounts(report),
     ...failures.map(({ id, reason }) => line`  ${id}: ${reason}`),
   ].join('\n');

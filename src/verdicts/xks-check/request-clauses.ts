@@ -1,27 +1,35 @@
 // Everything else that KMS may send. Each clause departs from the usual request in one way.
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { AWS_INTERNAL } from '../../protocol/xks/kms-requests.js';
 import type { Clause } from './clause.js';
 import {
   ALL_ROUTES,
   checkRoutes,
-  createBinary,
   createData,
   decrypt,
   describeCaller,
   encrypt,
   findSample,
   KEY_ROUTES,
+  overlap,
   roundTrip,
   toEncrypt,
   type Caller,
+  type Lengths,
 } from './kms-calls.js';
-import { checkEach } from './outcomes.js';
+import { checkEach, inContext } from './outcomes.js';
 import type { Probe } from './probe.js';
+import {
+  AAD_LENGTHS,
+  DATA_LENGTHS,
+  describeVariation,
+  SERVICE_CALLERS,
+  VIA_VPC,
+  viaService,
+} from './variations.js';
 
 const needs = ['later-decrypt'];
-/** around AES's block size, and with each kind of padding in Base64 */
-const SMALL_SIZES = [1, 2, 3, 15, 16, 17, 64, 1_025];
+/** Many clauses need small-data, so a proxy with a low limit on sizes should fail another. */
+const SMALL_MAX_BYTES = 1_025;
 const ODD_DATA = [
   Buffer.from(' \t"Plain" text\\, with line ends\r\n'),
   Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)),
@@ -30,8 +38,19 @@ const ODD_DATA = [
 ];
 const OVERLAPPING = 24;
 
-const withPlaintext = (length: number) => ({ ...createData(), plaintext: createBinary(length) });
-const largestAad = () => ({ additionalAuthenticatedData: createBinary(XKS_BOUNDS.aad_bytes) });
+const acceptLengths = (proxy: Probe, all: readonly Partial<Lengths>[], topic: string) =>
+  checkEach(all, (lengths) =>
+    inContext(describeVariation({ lengths }), () => roundTrip(proxy, createData(lengths)), {
+      topic,
+    }),
+  );
+
+const acceptData = (proxy: Probe, isChosen: (length: number) => boolean): Promise<void> =>
+  acceptLengths(
+    proxy,
+    DATA_LENGTHS.filter(isChosen).map((data) => ({ data })),
+    'small-data',
+  );
 
 /** Decrypt gets a ciphertext that was made for another caller, as it does from KMS. */
 const acceptCallers = (proxy: Probe, callers: readonly Caller[]): Promise<void> =>
@@ -50,13 +69,6 @@ function describeLongCaller({ plan }: Probe): Caller {
   const { awsPrincipalArn, kmsKeyArn } = describeCaller(plan, '');
   const extend = (arn: string): string => arn.padEnd(XKS_BOUNDS.arn_chars, 'a');
   return { awsPrincipalArn: extend(awsPrincipalArn), kmsKeyArn: extend(kmsKeyArn) };
-}
-
-/** Waits for all of them, so that none runs into the next clause. */
-async function overlap<T>(work: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(work);
-  await checkEach(work, (one) => one);
-  return await Promise.all(work);
 }
 
 export const REQUEST_CLAUSES: readonly Clause[] = [
@@ -78,7 +90,7 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
     id: 'small-data',
     rule: 'data of any length from one byte is accepted',
     needs,
-    check: (proxy) => checkEach(SMALL_SIZES, (size) => roundTrip(proxy, withPlaintext(size))),
+    check: (proxy) => acceptData(proxy, (length) => length <= SMALL_MAX_BYTES),
   },
   {
     id: 'all-bytes',
@@ -91,13 +103,23 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
     id: 'large-data',
     rule: 'data of 4,300 bytes is accepted',
     needs: ['small-data'],
-    check: (proxy) => roundTrip(proxy, withPlaintext(XKS_BOUNDS.data_bytes)),
+    check: async (proxy) => {
+      await roundTrip(proxy, createData({ data: XKS_BOUNDS.data_bytes }));
+      await acceptData(
+        proxy,
+        (length) => length > SMALL_MAX_BYTES && length < XKS_BOUNDS.data_bytes,
+      );
+    },
   },
   {
     id: 'large-additional-data',
     rule: 'additional data of 8,192 bytes is accepted',
     needs,
-    check: (proxy) => roundTrip(proxy, { ...createData(), ...largestAad() }),
+    check: async (proxy) => {
+      await roundTrip(proxy, createData({ aad: XKS_BOUNDS.aad_bytes }));
+      const shorter = AAD_LENGTHS.slice(0, -1).map((aad) => ({ aad }));
+      await acceptLengths(proxy, shorter, 'additional-data-lengths');
+    },
   },
   {
     id: 'long-arns',
@@ -119,7 +141,7 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
     rule: 'the largest data, additional data and ARNs are accepted together',
     needs: ['large-data', 'large-additional-data'],
     check: (proxy) => {
-      const data = { ...withPlaintext(XKS_BOUNDS.data_bytes), ...largestAad() };
+      const data = createData({ data: XKS_BOUNDS.data_bytes, aad: XKS_BOUNDS.aad_bytes });
       return roundTrip(proxy, data, proxy.passed.has('long-arns') ? describeLongCaller(proxy) : {});
     },
   },
@@ -135,6 +157,7 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
         async (kmsOperation) => {
           const sample = await encrypt(proxy, toEncrypt(proxy, createData(), { kmsOperation }));
           await decrypt(proxy, sample, { kmsOperation: 'ReEncrypt' });
+          await decrypt(proxy, sample);
         },
       ),
   },
@@ -170,21 +193,13 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
       'a service and "AWS Internal" are accepted as principals, and ' +
       'decrypt what others have encrypted',
     needs,
-    check: (proxy) =>
-      acceptCallers(proxy, [
-        { awsPrincipalArn: 'ec2.amazonaws.com' },
-        { awsPrincipalArn: AWS_INTERNAL },
-      ]),
+    check: (proxy) => acceptCallers(proxy, SERVICE_CALLERS),
   },
   {
     id: 'optional-metadata',
     rule: 'the optional fields of requestMetadata are accepted',
     needs,
-    check: (proxy) =>
-      acceptCallers(proxy, [
-        { kmsViaService: `s3.${proxy.plan.access.region}.amazonaws.com` },
-        { awsSourceVpc: 'vpc-0123456789abcdef0', awsSourceVpce: 'vpce-0123456789abcdef0' },
-      ]),
+    check: (proxy) => acceptCallers(proxy, [viaService(proxy, 's3'), VIA_VPC]),
   },
   {
     id: 'future-fields',
@@ -202,7 +217,7 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
     needs: ['small-data'],
     check: async (proxy) => {
       const requests = Array.from({ length: OVERLAPPING }, (_, i) =>
-        toEncrypt(proxy, withPlaintext(32 + (i % 2))),
+        toEncrypt(proxy, createData({ data: 32 + (i % 2) })),
       );
       const samples = await overlap(requests.map((request) => encrypt(proxy, request)));
       await overlap(samples.map((sample) => decrypt(proxy, sample)));

@@ -28,6 +28,7 @@ export interface SeenRequest {
 export type Fault = (
   response: ServerResponse,
   honest: { readonly status: number; readonly body: Members },
+  requestBody: string,
 ) => void;
 
 const PREFIX = '/tenant';
@@ -179,7 +180,7 @@ export class XksProxy implements AsyncDisposable {
       const quote = error.cause && { errorMessage: (error.cause as Buffer).toString('base64') };
       return { status, body: { ...body, ...(quote as object) } };
     });
-    if (this.fault) return this.fault(response, honest);
+    if (this.fault) return this.fault(response, honest, content);
     const { status, body } = honest;
     const isPlain = status === 200 ? is('answers as text/plain') : is('sends errors as text/plain');
     const json = is('names a charset') ? 'application/json; charset=utf-8' : 'application/json';

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
 import { CLAUSES, examine, type ProxyReport } from '../../../src/verdicts/xks-check/examination.js';
+import type { ProxyPlan } from '../../../src/verdicts/xks-check/plan.js';
 import { listFailures } from '../../../src/verdicts/xks-check/report-text.js';
 import { describeRun, type SavedRun } from '../../../src/verdicts/xks-check/saved-run.js';
 import { judge, LIGHT_LOAD, listFailed, planFor } from '../../support/xks/judged-proxy.js';
@@ -16,9 +17,19 @@ const { answer_ms } = XKS_BOUNDS;
 beforeAll(() => void Object.assign(XKS_BOUNDS, { answer_ms: 60_000 }));
 afterAll(() => void Object.assign(XKS_BOUNDS, { answer_ms }));
 
+/** The further keys and callers add many requests, and nothing to these tests. */
+function planForOneKey(proxy: XksProxy, changes: Partial<ProxyPlan> = {}): ProxyPlan {
+  const { access, settings, keyId } = planFor(proxy);
+  return { access, settings, keyId, ...changes };
+}
+
 /** Changes the proxy when a clause has ended. */
 async function judgeChanged(proxy: XksProxy, after: string, change: () => void, load = LIGHT_LOAD) {
-  const { report } = await examine(planFor(proxy), load, ({ id }) => id === after && change());
+  const { report } = await examine(
+    planForOneKey(proxy),
+    load,
+    ({ id }) => id === after && change(),
+  );
   return report;
 }
 
@@ -111,13 +122,13 @@ test('many wrong answers fail the latency too, and are explained once', async ()
 test('an IV that repeats after 256 requests is found with a light load', async () => {
   await using proxy = await XksProxy.start();
   proxy.switches.add('counts its IVs in one byte');
-  expect(listFailures(await judge(planFor(proxy)))).toMatchObject([{ id: 'unique-iv' }]);
+  expect(listFailures(await judge(planForOneKey(proxy)))).toMatchObject([{ id: 'unique-iv' }]);
 });
 
 test('a proxy that repeats IVs only for short data fails the clause unique-iv', async () => {
   await using proxy = await XksProxy.start();
   proxy.switches.add('has a fixed IV for short data');
-  expect(listFailures(await judge(planFor(proxy)))).toMatchObject([{ id: 'unique-iv' }]);
+  expect(listFailures(await judge(planForOneKey(proxy)))).toMatchObject([{ id: 'unique-iv' }]);
 });
 
 test.each([
@@ -125,14 +136,14 @@ test.each([
   [500, 'InternalException'],
 ])('the search for a repeated IV costs no clause if it gets %i', async (refusal, errorName) => {
   await using proxy = await XksProxy.start();
-  const usual = await judge(planFor(proxy));
+  const usual = await judge(planForOneKey(proxy));
   // the clauses and a light load need fewer
   let allowed = 200;
   proxy.fault = (response, { status, body }) => {
     if ('ciphertext' in body && (allowed -= 1) < 0) sendJson(response, refusal, { errorName });
     else sendJson(response, status, body);
   };
-  const report = await judge(planFor(proxy));
+  const report = await judge(planForOneKey(proxy));
   expect(allowed).toBeLessThan(0);
   expect(listFailures(report)).toEqual([]);
   expect(report.untested).toEqual(usual.untested);
@@ -154,9 +165,9 @@ test.each([
 test('an IV of a saved run that comes again under load fails the clause earlier-ivs', async () => {
   await using proxy = await XksProxy.start();
   proxy.once.add('has a fixed IV');
-  const { samples } = await examine(planFor(proxy), LIGHT_LOAD);
+  const { samples } = await examine(planForOneKey(proxy), LIGHT_LOAD);
   const { ivs } = describeRun('external-1', samples) as SavedRun;
-  const plan = planFor(proxy, { earlier: { samples: [], ivs } as never });
+  const plan = planForOneKey(proxy, { earlier: { samples: [], ivs } as never });
   const repeat = ({ id }: { id: string }) => id === LAST_CLAUSE && proxy.once.add('has a fixed IV');
   const { report } = await examine(plan, LIGHT_LOAD, repeat);
   expect(listFailures(report)).toMatchObject([{ id: 'earlier-ivs' }]);
@@ -165,7 +176,7 @@ test('an IV of a saved run that comes again under load fails the clause earlier-
 test('a proxy that keeps additional data on a connection is told so', async () => {
   await using proxy = await XksProxy.start();
   proxy.switches.add('keeps additional data on a connection');
-  expect(listFailures(await judge(planFor(proxy)))).toMatchObject([
+  expect(listFailures(await judge(planForOneKey(proxy)))).toMatchObject([
     { id: 'optional-fields', fix: expect.stringContaining('earlier request') },
   ]);
 });
@@ -196,7 +207,7 @@ test.each([
 test('a proxy that rotates its key passes, although each version uses the same IVs', async () => {
   await using proxy = await XksProxy.start();
   proxy.switches.add('rotates its key');
-  expect(listFailures(await judge(planFor(proxy), LOAD))).toEqual([]);
+  expect(listFailures(await judge(planForOneKey(proxy), LOAD))).toEqual([]);
 });
 
 test('a proxy with 1 % of failed answers under load passes', async () => {

@@ -60,6 +60,38 @@ export const CAUSES = {
       'manager sessions open, serve requests in parallel, and move the proxy closer to its ' +
       'key manager.',
   },
+  slowKind: {
+    title: 'The proxy takes more than 250 ms to answer one kind of request',
+    why: TIME_LIMIT,
+    fix:
+      'Find out why this request takes a slower path than others. Compare its size, its key and ' +
+      'its requestMetadata with those of a request for a data key of 32 bytes.',
+  },
+  slowConnection: {
+    title: 'The proxy takes more than 250 ms to answer over a new connection',
+    why: `${TIME_LIMIT} A request that needs a new connection would fail.`,
+    fix:
+      'Share the sessions with the key manager between connections, and look up nothing when a ' +
+      'client connects. The time includes the TLS handshake, so run the check about as close ' +
+      "to the proxy as KMS's region is.",
+  },
+  busyMachine: {
+    title: 'This machine is too busy to time the proxy',
+    why: 'The check itself was stalled so often that it cannot tell whether the proxy is too slow.',
+    fix: 'Repeat the check on an idle machine, or with a lower --rate.',
+  },
+  secondKey: {
+    title: 'The proxy fails once a second key is used',
+    why: 'Each KMS key has its own external key. Data could be unreadable or unprotected.',
+    fix:
+      "Choose the key by the id in each request's path, in both Encrypt and Decrypt, and treat " +
+      'all keys alike. Make the id a part of the name of anything that the proxy caches.',
+  },
+  confusedKeys: {
+    title: 'The proxy confuses the keys of requests that run at the same time',
+    why: 'Data would be encrypted under the wrong key, and could not be decrypted later.',
+    fix: 'Keep the key with its request, and not in a variable or session that requests share.',
+  },
   errorsUnderLoad: {
     title: 'The proxy fails valid requests under load',
     why: 'KMS sends up to 1,800 requests a second by default, and its callers would get errors.',

@@ -32,9 +32,9 @@ export const INVALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
     fix: "Give AES-GCM the request's whole initializationVector, and verify the tag.",
   },
   'always-authenticated': {
-    subject: 'an altered ciphertext that is large or is sent for ReEncrypt',
+    subject: 'an altered ciphertext in some kinds of request',
     why: UNNOTICED,
-    fix: "Verify the tag in every Decrypt, whatever the ciphertext's size and the kmsOperation.",
+    fix: "Verify the tag in every Decrypt, whatever the ciphertext's size and the requestMetadata.",
   },
   'part-lengths': {
     subject: 'a tag or an IV of the wrong length',
@@ -152,7 +152,8 @@ export const INVALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
     why: "A caller whom KMS's policies allow could use the key against the proxy's own policy.",
     fix:
       "Check requestMetadata.awsPrincipalArn against the proxy's policy in GetKeyMetadata, " +
-      'Encrypt and Decrypt. Make sure that the policy denies this caller.',
+      'Encrypt and Decrypt. Make sure that the policy denies this caller, whatever the other ' +
+      'fields of requestMetadata are.',
   },
   'unknown-key': {
     subject: 'a key id that does not exist',

@@ -3,7 +3,7 @@ import type { RequestAdvice } from '../outcomes.js';
 
 const TOO_LARGE = 'KMS may send this much. Such calls would fail, while smaller ones work.';
 
-/** By the id of the clause. */
+/** By the id of the clause, or by a violation's `topic`. */
 export const VALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
   'later-decrypt': {
     subject: 'a ciphertext that it has decrypted before',
@@ -48,6 +48,11 @@ export const VALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
     fix:
       'Allow 8,192 bytes (10,924 characters of Base64) in additionalAuthenticatedData, in the ' +
       'proxy and in its key manager.',
+  },
+  'additional-data-lengths': {
+    subject: 'additional data of some lengths',
+    why: 'KMS may send any length up to 8,192 bytes, so some calls would fail.',
+    fix: 'Accept every length in additionalAuthenticatedData, and give all of it to AES-GCM.',
   },
   'long-arns': {
     subject: 'ARNs of 2,048 characters',
