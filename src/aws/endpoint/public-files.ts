@@ -38,13 +38,13 @@ export async function servePublicFile(
   const name = PATH.exec(request.url ?? '')?.[1];
   const found = name === undefined ? NOT_FOUND : await findFile(files, name);
   if (typeof found === 'string') {
-    response.writeHead(404, { 'content-type': 'text/plain' }).end(`${found}\n`);
+    response.writeHead(404, { 'Content-Type': 'text/plain' }).end(`${found}\n`);
     return;
   }
   response.writeHead(200, {
-    'content-type': found.type,
-    'content-length': found.content.length,
-    'x-content-type-options': 'nosniff',
+    'Content-Type': found.type,
+    'Content-Length': found.content.length,
+    'X-Content-Type-Options': 'nosniff',
   });
   response.end(request.method === 'HEAD' ? undefined : found.content);
 }

@@ -87,5 +87,5 @@ export function answerProbe(head: RequestHead, response: ServerResponse, state: 
 export function send(response: ServerResponse, status: number, body: object | undefined): void {
   if (!body) return void response.writeHead(status).end();
   const text = JSON.stringify(body).replaceAll('":', '": ').replaceAll(',"', ', "');
-  response.writeHead(status, { 'content-type': 'application/json' }).end(text);
+  response.writeHead(status, { 'Content-Type': 'application/json' }).end(text);
 }

@@ -11,7 +11,7 @@ const DISCARD_FACTOR = 16;
 export function limitBodyTime(request: IncomingMessage, response: ServerResponse): void {
   const expire = (): void => {
     if (request.complete) return;
-    if (!response.headersSent) response.writeHead(408, { connection: 'close' }).flushHeaders();
+    if (!response.headersSent) response.writeHead(408, { Connection: 'close' }).flushHeaders();
     request.socket.destroySoon();
   };
   const timer = setTimeout(expire, LIMITS.handshake_timeout_ms).unref();

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LIMITS } from '../../core/limits.js';
+import { spellAsAws } from './header-names.js';
 import type { AwsAnswer } from './response.js';
 
 /** @returns a promise only for a stream; if that fails, the connection must be closed */
@@ -7,7 +8,7 @@ export function sendAnswer(response: ServerResponse, answer: AwsAnswer): Promise
   const { status, headers, body } = answer;
   const isStream = typeof body !== 'string' && Symbol.asyncIterator in body;
   if (isStream) return sendStream(response, answer, body);
-  response.writeHead(status, headers);
+  response.writeHead(status, spellAsAws(headers));
   if (typeof body === 'string') sendBody(response, body);
   else response.end(body);
   return undefined;
@@ -33,7 +34,7 @@ async function sendStream(
   body: AsyncIterable<Uint8Array> & AsyncDisposable,
 ): Promise<void> {
   await using stream = body;
-  response.writeHead(status, headers);
+  response.writeHead(status, spellAsAws(headers));
   // the first chunk is sent at once, and the others in batches, which wake the client less often
   let room = 0;
   response.cork();

@@ -32,15 +32,15 @@ export function allowLocalPage(
 ): boolean {
   const [origin] = headers.get('origin') ?? [];
   if (origin === undefined || !LOCAL.test(origin)) return false;
-  response.setHeader('access-control-allow-origin', origin);
-  response.setHeader('vary', 'origin');
-  response.setHeader('access-control-expose-headers', 'x-amzn-RequestId, *');
+  response.setHeader('Access-Control-Allow-Origin', origin);
+  response.setHeader('Vary', 'origin');
+  response.setHeader('Access-Control-Expose-Headers', 'x-amzn-RequestId, *');
   if (method !== 'OPTIONS') return false;
   const wanted = headers.get('access-control-request-headers')?.join() ?? '';
   response.writeHead(204, {
-    'access-control-allow-headers': wanted,
-    'access-control-allow-methods': 'GET, HEAD, POST, PUT, DELETE',
-    'access-control-max-age': PREFLIGHT_MAX_AGE,
+    'Access-Control-Allow-Headers': wanted,
+    'Access-Control-Allow-Methods': 'GET, HEAD, POST, PUT, DELETE',
+    'Access-Control-Max-Age': PREFLIGHT_MAX_AGE,
   });
   response.end();
   return true;

@@ -40,7 +40,7 @@ export function limitPipelining(
 
 function sendJson(refusal: object): RequestListener {
   const body = JSON.stringify(refusal);
-  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+  const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) };
   return (_, response) => void response.writeHead(429, headers).end(body);
 }
 
