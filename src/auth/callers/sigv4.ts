@@ -34,6 +34,11 @@ export interface Verification<Key extends SigningKey = AccessKey> {
   readonly service: string | undefined;
   /** real time in milliseconds since 1970 */
   readonly nowMs: number;
+  /**
+   * As AWS's services other than S3 do, accepts `x-amz-` headers that the signature leaves out. A
+   * presigned URL must still cover them, or whoever holds it could choose another action.
+   */
+  readonly acceptsUnsignedHeaders?: true;
 }
 
 const MISMATCH =
@@ -93,7 +98,7 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   const region = checkScope(claim, service ?? claim.scope.service, keys);
   const unverified = unverifiedKey(claim, keys);
   if (unverified) return { key: unverified, region, token: claim.token };
-  checkSignedHeaders(claim, headers);
+  checkSignedHeaders(claim, headers, verification);
   checkTime(claim, nowMs);
   const key = keys.find(claim.accessKeyId, claim.token);
   if (!key) throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
@@ -301,17 +306,22 @@ function checkScope(
 }
 
 /**
- * The signature must cover the host and all `x-amz-` headers, and all signed headers must be
- * present: a removed one would be indistinguishable from an empty one.
+ * The signature must cover the host and usually all `x-amz-` headers, and all signed headers must
+ * be present: a removed one would be indistinguishable from an empty one.
  * The session token is exempt, because clients such as Jsign add it after signing. It is still
  * checked against the access key.
  */
-function checkSignedHeaders({ signedHeaders }: Claim, headers: HeaderValues): void {
+function checkSignedHeaders(
+  { signedHeaders, presigned }: Claim,
+  headers: HeaderValues,
+  { acceptsUnsignedHeaders }: Pick<Verification, 'acceptsUnsignedHeaders'>,
+): void {
   const { set: signed } = SIGNED_HEADERS.get(signedHeaders);
   const must = (what: string): string =>
     `${what} must be a 'SignedHeader' in the AWS Authorization.`;
   if (!signed.has('host')) throw invalid(must("'Host' or ':authority'"));
-  for (const name of headers.keys()) {
+  const mustBeSigned = acceptsUnsignedHeaders && !presigned ? [] : headers.keys();
+  for (const name of mustBeSigned) {
     if (name === 'x-amz-security-token') continue;
     if (name.startsWith('x-amz-') && !signed.has(name)) throw invalid(must(`'${name}'`));
   }

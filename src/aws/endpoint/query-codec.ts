@@ -47,7 +47,10 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     const params = readQuery(extractQuery(head.target), body);
     const api = QUERY_APIS.find(({ version }) => version === params.get('Version'));
     const check = { keys, service: api?.signingName, nowMs };
-    const { key, region } = verifySignature({ ...head, body }, check);
+    const { key, region } = verifySignature(
+      { ...head, body },
+      { ...check, acceptsUnsignedHeaders: true },
+    );
     if (!isQueryRequest(head)) throw new KeyspanError('UnknownOperationException', NOT_A_QUERY);
     const action = params.get('Action') ?? '';
     if (action === '') throw new KeyspanError('UnknownOperationException', NO_ACTION);

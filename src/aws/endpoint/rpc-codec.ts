@@ -52,7 +52,7 @@ export function rpcCodec(
       const service = findService(target);
       const { key, region } = verifySignature(
         { method, target: url, headers, body },
-        { keys, service: service?.signingName, nowMs },
+        { keys, service: service?.signingName, nowMs, acceptsUnsignedHeaders: true },
       );
       if (!service) {
         throw action === ''
