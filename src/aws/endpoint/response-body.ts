@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LIMITS } from '../../core/limits.js';
-import { spellAsAws } from './header-names.js';
+import { spellAsAws } from '../codecs/header-names.js';
 import type { AwsAnswer } from './response.js';
 
 /** @returns a promise only for a stream; if that fails, the connection must be closed */
