@@ -98,7 +98,8 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   const region = checkScope(claim, service ?? claim.scope.service, keys);
   const unverified = unverifiedKey(claim, keys);
   if (unverified) return { key: unverified, region, token: claim.token };
-  checkSignedHeaders(claim, headers, verification);
+  const isLenient = verification.acceptsUnsignedHeaders === true && !isOfPresignedUrl(request);
+  checkSignedHeaders(claim, headers, { isLenient });
   checkTime(claim, nowMs);
   const key = keys.find(claim.accessKeyId, claim.token);
   if (!key) throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
@@ -305,6 +306,14 @@ function checkScope(
   throw invalid(wrong.join(''));
 }
 
+/** The signature of a presigned URL is just as valid if it is moved into a header. */
+function isOfPresignedUrl({ target }: WireRequest): boolean {
+  const query = extractQuery(target);
+  return (
+    query !== '' && [...new URLSearchParams(query).keys()].some((name) => /^x-amz-/i.test(name))
+  );
+}
+
 /**
  * The signature must cover the host and usually all `x-amz-` headers, and all signed headers must
  * be present: a removed one would be indistinguishable from an empty one.
@@ -312,15 +321,15 @@ function checkScope(
  * checked against the access key.
  */
 function checkSignedHeaders(
-  { signedHeaders, presigned }: Claim,
+  { signedHeaders }: Claim,
   headers: HeaderValues,
-  { acceptsUnsignedHeaders }: Pick<Verification, 'acceptsUnsignedHeaders'>,
+  { isLenient }: { readonly isLenient: boolean },
 ): void {
   const { set: signed } = SIGNED_HEADERS.get(signedHeaders);
   const must = (what: string): string =>
     `${what} must be a 'SignedHeader' in the AWS Authorization.`;
   if (!signed.has('host')) throw invalid(must("'Host' or ':authority'"));
-  const mustBeSigned = acceptsUnsignedHeaders && !presigned ? [] : headers.keys();
+  const mustBeSigned = isLenient ? [] : headers.keys();
   for (const name of mustBeSigned) {
     if (name === 'x-amz-security-token') continue;
     if (name.startsWith('x-amz-') && !signed.has(name)) throw invalid(must(`'${name}'`));

@@ -124,3 +124,34 @@ describe('when any access key is accepted', () => {
     );
   });
 });
+
+describe('where unsigned headers are accepted', () => {
+  const LENIENT = { acceptsUnsignedHeaders: true } as const;
+  const TARGET = ['X-Amz-Target', 'TrentService.CreateKey'];
+  const REFUSAL = "must be a 'SignedHeader'";
+
+  test('a header cannot be added to a presigned URL', async () => {
+    const request = await presigned(GET, options);
+    expect(outcome(request, LENIENT)).toBe('accepted');
+    const changed = { ...request, headers: [...request.headers, ...TARGET] };
+    expect(outcome(changed, LENIENT)).toContain(REFUSAL);
+  });
+
+  test.each(['X-Amz-', '%58-Amz-'])(
+    'nor if its signature is moved to a header (%s)',
+    async (prefix) => {
+      const request = await presigned(GET, options);
+      const query = new URLSearchParams(request.target.split('?')[1]);
+      const authorization =
+        `AWS4-HMAC-SHA256 Credential=${query.get('X-Amz-Credential')}, ` +
+        `SignedHeaders=host, Signature=${query.get('X-Amz-Signature')}`;
+      const added = ['Authorization', authorization, 'X-Amz-Date', query.get('X-Amz-Date')!];
+      const target = edited(request, /&X-Amz-Signature=\w+/, '').target.replaceAll(
+        'X-Amz-',
+        prefix,
+      );
+      const moved = { ...request, target, headers: [...request.headers, ...added, ...TARGET] };
+      expect(outcome(moved, LENIENT)).toContain(REFUSAL);
+    },
+  );
+});
