@@ -30,11 +30,13 @@ export const USERS = {
 } as const;
 
 /**
- * The length of the passwords that `keyspan credentials` shows. Prefixed with `crypto_user:`, the
- * PIN is 32 characters long, the most that OpenSSL's engine accepts.
+ * The lengths of the passwords that `keyspan credentials` shows. Prefixed with `crypto_user:`, the
+ * PIN has 31 characters, the most that OpenSSL's engine reads from a `pin-source` file.
  */
-const SHOWN_PASSWORD_CHARS = 20;
-const SHOWN: readonly string[] = [USERS.admin, USERS.cryptoUser];
+const SHOWN_PASSWORD_CHARS: Readonly<Record<string, number>> = {
+  [USERS.admin]: 20,
+  [USERS.cryptoUser]: 19,
+};
 
 export interface NewCluster {
   readonly account: string;
@@ -75,7 +77,7 @@ export async function createCluster(
   const parts: CommitPart[] = [
     create(KEYSPACE.cluster(id), encodeCluster(record)),
     ...Object.values(USERS).map((user) =>
-      secrets.newUserPassword(id, user, SHOWN.includes(user) ? SHOWN_PASSWORD_CHARS : undefined),
+      secrets.newUserPassword(id, user, SHOWN_PASSWORD_CHARS[user]),
     ),
     ...hsms.map((hsm) => create(KEYSPACE.hsm(id, hsm.id), encodeHsm(hsm))),
     ...hsms.map((hsm) => secrets.newPins(id, hsm.id)),

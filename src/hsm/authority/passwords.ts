@@ -9,8 +9,8 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { UserRecord } from './records.js';
 
 const HASH_BYTES = 32;
-/** 20 letters and digits have 119 bits of entropy */
-const RANDOM_MIN_CHARS = 20;
+/** 19 letters and digits have 113 bits of entropy */
+const RANDOM_MIN_CHARS = 19;
 
 /** The user's fields that determine how a password is hashed. */
 type PasswordOwner = Pick<UserRecord, 'role' | 'random'>;

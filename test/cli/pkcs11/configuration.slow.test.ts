@@ -83,6 +83,14 @@ describe.each(['Mes clés', `l'été "$HOME" #1 \\n`])('a module in the folder %
   });
 });
 
+test("OpenSSL's engine reads a new home's whole PIN from a pin-source file", async () => {
+  const script = `printf %s "$PIN" > pin
+    PKCS11_MODULE_PATH=$MODULE openssl dgst -engine pkcs11 -keyform engine -hex \\
+      -sign "pkcs11:object=signer;type=private?pin-source=file:$PWD/pin" pin < /dev/null`;
+  const { stdout, stderr } = await inShell(script, { env, cwd: temporaryDirectory() });
+  expect(stdout, stderr).toMatch(/\(pin\)= 30/);
+});
+
 test("paths that Java's configuration cannot express are recognized", () => {
   expect(['/é', '/鍵', '/${a}'].map(isJavaPath)).toEqual([true, false, false]);
 });
