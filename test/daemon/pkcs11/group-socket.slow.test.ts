@@ -1,9 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { expect, test } from 'vitest';
+import { chmodSync, copyFileSync, existsSync, mkdtempSync, readdirSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { diagnose } from '../../../src/cli/pkcs11/doctor.js';
 import { formatSocketAddress, applicationSocket } from '../../../src/native-files/client-module.js';
+import { applicationModule } from '../../../src/native-files/own-module.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 
@@ -70,4 +72,25 @@ test('another user gets in only as a member of the group, and only there', async
   for (const path of [daemon.home.operatorSocket, daemon.home.pkcs11Socket]) {
     expect(connectAsStranger(path, { gid: group })).toBe('EACCES');
   }
+});
+
+test('the module names --pkcs11-group to another user, once', async ({ skip }) => {
+  if (!isRoot) skip('it needs root to act as another user');
+  await using daemon = DaemonFixture.prepare();
+  const { endpoints } = await daemon.up({ hsms: 1, pkcs11Group: String(group) });
+  const folder = mkdtempSync('/tmp/keyspan-module-');
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const module = join(folder, 'module.so');
+  copyFileSync((await applicationModule()).path, module);
+  for (const path of [folder, module]) chmodSync(path, 0o755);
+  const listSlots = (gid: number, socket = endpoints.pkcs11) => {
+    const env = { PATH: process.env['PATH'], KEYSPAN_PKCS11_SOCKET: socket };
+    const options = { uid: STRANGER, gid, cwd: '/', env, encoding: 'utf8' } as const;
+    const words = ['-c', 'exec pkcs11-tool --module "$0" --list-slots', module];
+    const { stdout, stderr } = spawnSync('/bin/sh', words, options);
+    return [stdout.includes('token label'), stderr.match(/--pkcs11-group/g)?.length ?? 0];
+  };
+  expect(listSlots(STRANGER)).toEqual([false, 1]);
+  expect(listSlots(group)).toEqual([true, 0]);
+  expect(listSlots(STRANGER, join(folder, 'missing.sock'))).toEqual([false, 0]);
 });

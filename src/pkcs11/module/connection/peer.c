@@ -1,6 +1,8 @@
 #define _GNU_SOURCE
 #include "peer.h"
+#include <errno.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -84,8 +86,8 @@ static bool greet(int socket, bool *is_strict, int64_t deadline) {
   return false;
 }
 
-/* Returns a connected socket, or -1. */
-static int open_socket(const struct address *address) {
+/* Returns a connected socket, or -1. Sets `is_forbidden` if this user may not open it. */
+static int open_socket(const struct address *address, bool *is_forbidden) {
   struct sockaddr_un endpoint = {.sun_family = AF_UNIX};
   memcpy(endpoint.sun_path, address->path, strlen(address->path) + 1);
   int found = socket_create(AF_UNIX);
@@ -93,10 +95,9 @@ static int open_socket(const struct address *address) {
   /* without a timeout, connect would block once a daemon stops accepting and its backlog is full */
   struct timeval timeout = {CONNECT_TIMEOUT_MS / 1000, CONNECT_TIMEOUT_MS % 1000 * 1000};
   setsockopt(found, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-  if (connect(found, (struct sockaddr *)&endpoint, sizeof endpoint) == 0 &&
-      is_trusted(found, address)) {
-    return found;
-  }
+  bool is_connected = connect(found, (struct sockaddr *)&endpoint, sizeof endpoint) == 0;
+  *is_forbidden = !is_connected && errno == EACCES;
+  if (is_connected && is_trusted(found, address)) return found;
   close(found);
   return -1;
 }
@@ -112,28 +113,45 @@ static int keep_if_greeted(int socket, bool *is_strict) {
   return -1;
 }
 
+/* Why an address could not be opened. */
+struct obstacle {
+  /* a port has refused the secret */
+  bool is_refused;
+  /* a socket's permissions keep this user out */
+  bool is_forbidden;
+};
+
 /* Connects to a daemon's socket or port. Returns the socket, or -1. */
-static int open_address(const struct address *address, bool *is_refused) {
-  *is_refused = false;
-  if (address->host_port[0] != '\0') return port_connect(address, is_refused);
-  return address->path[0] == '\0' ? -1 : open_socket(address);
+static int open_address(const struct address *address, struct obstacle *obstacle) {
+  *obstacle = (struct obstacle){0};
+  if (address->host_port[0] != '\0') return port_connect(address, &obstacle->is_refused);
+  return address->path[0] == '\0' ? -1 : open_socket(address, &obstacle->is_forbidden);
 }
 
 /* Connects to a daemon and greets it. Returns the socket, or -1. */
-static int open_daemon(const struct address *address, bool *is_strict) {
-  bool is_refused;
-  int found = open_address(address, &is_refused);
-  if (is_refused) refusal = CKR_DEVICE_ERROR;
+static int open_daemon(const struct address *address, bool *is_strict, struct obstacle *obstacle) {
+  int found = open_address(address, obstacle);
+  if (obstacle->is_refused) refusal = CKR_DEVICE_ERROR;
   return keep_if_greeted(found, is_strict);
+}
+
+/* Each call tries to connect again, so this is printed only once. */
+static void explain_forbidden(const char *path) {
+  static atomic_flag is_explained = ATOMIC_FLAG_INIT;
+  if (atomic_flag_test_and_set(&is_explained)) return;
+  fprintf(stderr,
+          "Keyspan's PKCS #11 module cannot use %s: user %lu has no permission. Restart Keyspan "
+          "with --pkcs11-group and a group of that user.\n",
+          path, (unsigned long)geteuid());
 }
 
 static bool ask_for_3_2(void) {
   static const unsigned char QUESTION = HAS_3_2;
   struct address address;
-  bool is_refused;
+  struct obstacle obstacle;
   int found = -1;
   for (unsigned turn = 0; found < 0 && find_address(turn, &address); turn++) {
-    found = open_address(&address, &is_refused);
+    found = open_address(&address, &obstacle);
   }
   wipe(&address, sizeof address);
   if (found < 0) return true;
@@ -157,7 +175,8 @@ int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
   struct address address = {.is_owned = false};
   if (strlen(path) >= sizeof address.path) return -1;
   memcpy(address.path, path, strlen(path));
-  int found = open_socket(&address);
+  bool is_forbidden;
+  int found = open_socket(&address, &is_forbidden);
   int64_t deadline = now_ms() + CONNECT_TIMEOUT_MS;
   if (found < 0 || socket_send(found, "", 0, ticket, length, deadline) == length) return found;
   close(found);
@@ -180,13 +199,18 @@ bool peer_is_remote(void) { return last.host_port[0] != '\0'; }
 int peer_connect(bool *is_strict) {
   refusal = CKR_OK;
   if (IS_BRIDGED) return keep_if_greeted(bridge_start(), is_strict);
-  int found = open_daemon(&last, is_strict);
+  struct obstacle obstacle;
+  int found = open_daemon(&last, is_strict, &obstacle);
   /* a daemon on this machine is no substitute for one that was named by its port */
   if (peer_is_remote()) return found;
   struct address address;
+  char forbidden[sizeof address.path] = "";
+  if (obstacle.is_forbidden) memcpy(forbidden, last.path, sizeof forbidden);
   for (unsigned turn = 0; found < 0 && refusal == CKR_OK && find_address(turn, &address); turn++) {
-    found = open_daemon(&address, is_strict);
+    found = open_daemon(&address, is_strict, &obstacle);
     if (found >= 0) last = address;
+    if (obstacle.is_forbidden) memcpy(forbidden, address.path, sizeof forbidden);
   }
+  if (found < 0 && forbidden[0] != '\0') explain_forbidden(forbidden);
   return found;
 }
