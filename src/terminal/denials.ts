@@ -1,11 +1,7 @@
 import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
 import { adviseOnCondition } from '../protocol/aws/condition-advice.js';
-import {
-  CREDENTIAL_ADVICE,
-  lacksKnownKey,
-  lacksValidSignature,
-} from '../protocol/aws/credential-advice.js';
+import { CREDENTIAL_ADVICE, lacksValidSignature } from '../protocol/aws/credential-advice.js';
 import { warnOfKeyId } from '../protocol/aws/key-id-advice.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
@@ -42,7 +38,7 @@ export function explainEntry(entry: DeniedEntry): string[] {
   const advice = NOT_AUTHORIZED.test(getCode(entry))
     ? 'This record does not say which statement would allow it.'
     : 'No statement can allow this request, because its credentials were refused.';
-  return [...message, advice, ...(lacksKnownKey(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];
+  return [...message, advice, ...(lacksValidSignature(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];
 }
 
 export function formatDenial(denial: DenialExplanation): string[] {
