@@ -52,6 +52,10 @@ const findSubresource = ({ query }: RequestHead, route: Route | undefined): stri
 const isKnownParameter = (name: string, route: Route | undefined): boolean =>
   route?.accepted.has(`?${name}`) === true || name.startsWith('x-');
 
+/** Apache Libcloud adds the version of S3's API to every GET. */
+const isApiVersion = (name: string, value: string): boolean =>
+  name === 'Version' && value === '2006-03-01';
+
 /** The error for a request without a route. */
 export function refuseOperation(request: RequestHead): Error {
   const { method, key, headers } = request;
@@ -105,8 +109,8 @@ const EMPTY_BODY_CHECKSUM: Readonly<Record<string, string>> = {
  */
 export function requireUnderstood({ query, headers, body }: S3Request, route: Route): void {
   const { name: operation, accepted } = route;
-  for (const name of query.keys()) {
-    if (!isKnownParameter(name, route)) {
+  for (const [name, value] of query) {
+    if (!isKnownParameter(name, route) && !isApiVersion(name, value)) {
       throw unsupported(`the query parameter "${name.slice(0, 64)}" in ${operation}`);
     }
     if (name === 'tagKeys' || query.getAll(name).length === 1) continue;

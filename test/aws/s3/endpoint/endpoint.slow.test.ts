@@ -258,6 +258,14 @@ test.each<[string, Record<string, string>]>([
   expect(code).toBeUndefined();
 });
 
+test.each([
+  ['/', '<Name>letters</Name>'],
+  ['/letters', '<Key>a</Key>'],
+  ['/letters/a', 'dear bob'],
+])("GET %s may name the API's version, as libcloud does", async (path, expected) => {
+  expect((await scene.raw(`GET ${path}?Version=2006-03-01`)).text).toContain(expected);
+});
+
 test('a signature for something that is not a region is told which one to use', async () => {
   const { text: answer } = await scene.raw('GET /', { region: 'US' });
   expect(answer).toContain('<Region>us-east-1</Region>');
@@ -268,6 +276,7 @@ describe('what Keyspan lacks is refused by name', () => {
     ['PUT /letters?website', {}, 'PUT on the subresource &quot;website&quot;'],
     ['GET /letters?replication', {}, 'replication'],
     ['GET /letters/a?colour=red', {}, 'the query parameter &quot;colour&quot; in GetObject'],
+    ['GET /letters/a?Version=3', {}, 'the query parameter &quot;Version&quot; in GetObject'],
     ['PUT /letters/a', { 'x-amz-object-lock-mode': 'a' }, 'x-amz-object-lock-mode in PutObject'],
     ['PUT /letters/a', { 'x-amz-grant-read': 'id=a' }, 'x-amz-grant-read'],
     ['PUT /letters/a', { 'x-amz-acl': 'public-read' }, 'the ACL public-read'],
