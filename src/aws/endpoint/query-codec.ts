@@ -89,7 +89,7 @@ export function findQueryApi(received: Received): QueryApi | undefined {
 function encodeResult(result: object, { api, action, requestId }: QueryRequest): AwsAnswer {
   const { dialect, namespace } = api;
   const body = dialect.formatResult(action, result as XmlFields, { namespace, requestId });
-  return toAnswer(200, 'text/xml', body, requestId);
+  return toAnswer(200, dialect.contentType, body, requestId);
 }
 
 export function queryError({ code, message: Message }: Failure, received: Received): AwsAnswer {
@@ -98,5 +98,5 @@ export function queryError({ code, message: Message }: Failure, received: Receiv
   const { dialect, namespace } = api;
   const [Code, status] = translateError(api, code);
   const body = dialect.formatError(status, { Code, Message }, { namespace, requestId });
-  return toAnswer(status, 'text/xml', body, requestId);
+  return toAnswer(status, dialect.contentType, body, requestId);
 }

@@ -3,6 +3,7 @@ import { EC2_XML, formatXml, QUERY_XML, type XmlFields } from '../../core/text/x
 
 /** The responses of the Query protocol, which EC2 writes differently from IAM and STS. */
 interface Dialect {
+  readonly contentType: string;
   /** the names and HTTP statuses of errors, where they are not the code and 400 */
   readonly errors: Partial<
     Record<ErrorCode | 'ServiceUnavailableException', readonly [name: string, status: number]>
@@ -18,6 +19,7 @@ interface Envelope {
 
 /** See "Common Errors" in the API references of IAM and STS. */
 const QUERY: Dialect = {
+  contentType: 'text/xml',
   errors: {
     AccessDeniedException: ['AccessDenied', 403],
     DeleteConflict: ['DeleteConflict', 409],
@@ -50,6 +52,7 @@ const QUERY: Dialect = {
 };
 
 const EC2: Dialect = {
+  contentType: 'text/xml;charset=UTF-8',
   errors: {
     AccessDeniedException: ['UnauthorizedOperation', 403],
     DryRunOperation: ['DryRunOperation', 412],
