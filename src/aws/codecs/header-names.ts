@@ -1,6 +1,6 @@
 // HTTP's header names have no case, but some clients compare them exactly, as MongoDB's does.
 
-/** AWS spells these as HTTP's standards do. Its own `x-amz-` headers are in lower case. */
+/** AWS spells these as HTTP's standards do. Its own headers are spelled where they are set. */
 const STANDARD_NAMES = [
   'Accept-Ranges',
   'Allow',
@@ -16,7 +16,6 @@ const STANDARD_NAMES = [
   'Expires',
   'Last-Modified',
   'Location',
-  'Retry-After',
 ];
 
 const SPELLINGS = new Map(STANDARD_NAMES.map((name) => [name.toLowerCase(), name]));
