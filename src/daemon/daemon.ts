@@ -79,6 +79,15 @@ const listWarnings = (config: DaemonConfig, isShared: boolean): string[] => [
   ...(isShared ? [] : warnOfMachineVariables(config)),
 ];
 
+function listStartWarnings(
+  notices: readonly string[],
+  { recoveryChanges, warnings }: DaemonContext,
+  seedWarning: string | undefined,
+): string[] {
+  const messages = [...notices, ...recoveryChanges, ...warnings, seedWarning];
+  return messages.filter((message) => message !== undefined);
+}
+
 function createAnnouncer(
   log: Logger,
   tellOwner?: (text: string) => void,
@@ -157,8 +166,7 @@ export async function startDaemon(
     cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const messages = [...parts.notices, ...recoveryChanges, ...context.warnings, seedWarning];
-    const warnings = messages.filter((message) => message !== undefined);
+    const warnings = listStartWarnings(parts.notices, context, seedWarning);
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();

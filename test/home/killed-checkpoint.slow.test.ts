@@ -17,7 +17,7 @@ const MODULE = pathToFileURL(packageFile('dist/store/sqlite/sqlite-database.js')
 /** Prints each commit's key. It makes a checkpoint at its start, on a full log, and at its end. */
 const WRITER = `
   import { writeSync } from 'node:fs';
-  import { SqliteDatabase } from '${MODULE}';
+  import { SqliteDatabase } from '${MODULE.href}';
   const database = new SqliteDatabase(process.argv[1]);
   for (let count = 0; count < 8; count += 1) {
     const key = 'key ' + count;

@@ -282,7 +282,7 @@ describe('the log of a killed daemon of 0.14.0', () => {
     const { home } = killOldDaemon(keys);
     const copy = createHome(readFiles(home));
     writeFileSync(copy.daemonRecord, readFileSync(home.daemonRecord));
-    const all = [...`a${keys}`].sort().join('');
+    const all = `a${keys}`.split('').sort().join('');
     expect([start(home), start(copy)]).toEqual([all, all]);
   });
 

@@ -23,9 +23,24 @@ type Options = RunOptions &
 
 const collect = (name: string, earlier: readonly string[] = []): string[] => [...earlier, name];
 
-/** `keyspan drill` */
-export function define(program: Command): void {
-  const description = 'run a command repeatedly, injecting a different AWS failure each time';
+const RARE_OPTIONS = [
+  'duration',
+  'each-call',
+  'call',
+  'place',
+  'must-recover',
+  'junit',
+  'baseline',
+  'timeout',
+  'probes',
+  'recover-within',
+  'probe-timeout',
+  'expect-errors',
+  'all',
+];
+
+/** The options that choose where a failure is injected. */
+function createPlaceOptions(): Record<'call' | 'exhaustive' | 'place', Option> {
   const call = new Option(
     '--call <name>',
     'inject failures only into this call, such as C_Decrypt or kms:Decrypt; repeatable',
@@ -38,6 +53,13 @@ export function define(program: Command): void {
     '--place <name>',
     'inject failures only at this place, as a row of --exhaustive names it; repeatable',
   ).argParser(collect);
+  return { call, exhaustive, place };
+}
+
+/** `keyspan drill` */
+export function define(program: Command): void {
+  const description = 'run a command repeatedly, injecting a different AWS failure each time';
+  const { call, exhaustive, place } = createPlaceOptions();
   const command = addRunningCommand(program, 'drill', description)
     .option(
       '--only <failures>',
@@ -85,18 +107,7 @@ export function define(program: Command): void {
     .option('--baseline <file>', 'do not fail for runs that an earlier --report lists as failed')
     .addOption(expectErrorsOption())
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
-  const rare = [
-    'duration',
-    'each-call',
-    'call',
-    'place',
-    'must-recover',
-    'junit',
-    'baseline',
-    'timeout',
-  ];
-  rare.push('probes', 'recover-within', 'probe-timeout', 'expect-errors', 'all');
-  handleRun(withWatchingOptions(command, rare), drill);
+  handleRun(withWatchingOptions(command, RARE_OPTIONS), drill);
 }
 
 async function drill(options: Options, command: Words): Promise<ExitStatus> {

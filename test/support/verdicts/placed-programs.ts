@@ -1,5 +1,5 @@
 // Small programs that handle every failure, except at one place.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FailureName } from '../../../src/protocol/keyspan/drill.js';
 
 export const KEY_NAMES = ['orders', 'invoices', 'audit'] as const;

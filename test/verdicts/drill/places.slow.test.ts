@@ -1,7 +1,7 @@
 // Real programs that handle every failure, except at one place.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';

@@ -1,7 +1,7 @@
 // Simulated programs make their calls to the daemon's part of a drill, and the schedule is judged
 // by what really happened to them.
 import { randomUUID } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ApplicationCall } from '../../../src/core/faults/application-faults.js';
 import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';
@@ -77,7 +77,7 @@ function describeStep({ steps, naming }: Program, { process, action, key }: Prog
   const keyOrder = [...new Set(ofCall.map((step) => step.key))].indexOf(key) + 1;
   return {
     call: `kms:${action}`,
-    key: naming === 'id' ? `key ${keyOrder}` : expect.stringMatching(`^${key}`),
+    key: expect.stringMatching(naming === 'id' ? `^key ${keyOrder}$` : `^${key}`),
     process: processOrder === 1 ? 'job' : `job #${processOrder}`,
   };
 }

@@ -25,6 +25,12 @@ const findOperation = (call: string): string | undefined =>
 /** Whether a call's key is known without its arguments. */
 export const isKeyInSession = (call: string): boolean => findOperation(call) !== undefined;
 
+/** As `ApplicationCall.session` has it. A call without a session has a slot there, or nothing. */
+export function findSession({ application, request }: FinishedCall): string {
+  const [handle] = request.args;
+  return `${application.id}/${typeof handle === 'number' ? handle : ''}`;
+}
+
 function findName(template: unknown): CallKey | undefined {
   const attributes = Array.isArray(template) ? (template as P11Attribute[]) : [];
   const read = (wanted: number, encoding: BufferEncoding): string => {
@@ -63,10 +69,10 @@ export class Pkcs11Keys {
   }
 
   learn(finished: FinishedCall): void {
-    const { application, request, result, rv } = finished;
+    const { request, result, rv } = finished;
     const { call, args } = request;
     if (call === undefined || rv !== CKR.OK) return;
-    const session = `${application.id}/${String(args[0])}`;
+    const session = findSession(finished);
     const operation = call.endsWith('Init') ? findOperation(call) : undefined;
     if (operation) {
       this.#operations.set(`${session} ${operation}`, this.#findObject(session, args[2]));

@@ -19,7 +19,7 @@ import {
   type SiteTarget,
   type Subject,
 } from '../../../protocol/keyspan/drill-sites.js';
-import { isKeyInSession, Pkcs11Keys, type CallKey } from './pkcs11-keys.js';
+import { findSession, isKeyInSession, Pkcs11Keys, type CallKey } from './pkcs11-keys.js';
 import { ProcessOrder, type Caller } from './process-order.js';
 import { SiteCounts } from './site-counts.js';
 import { createSubjectId, toSubjectId } from './subject-id.js';
@@ -84,8 +84,8 @@ export class Sites {
 
   /** Is told of each PKCS #11 call that has ended. */
   finish(finished: FinishedCall): void {
-    const { application, request } = finished;
-    const session = `${application.id}/${String(request.args[0])}`;
+    const { request } = finished;
+    const session = findSession(finished);
     const pending = this.#pending.get(session);
     if (pending && request.call?.startsWith(pending.call.name)) {
       this.#pending.delete(session);
