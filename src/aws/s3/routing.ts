@@ -52,7 +52,7 @@ const findSubresource = ({ query }: RequestHead, route: Route | undefined): stri
 const isKnownParameter = (name: string, route: Route | undefined): boolean =>
   route?.accepted.has(`?${name}`) === true || name.startsWith('x-');
 
-/** Apache Libcloud adds the version of S3's API to every GET. */
+/** Apache Libcloud adds the version of S3's API to its requests. */
 const isApiVersion = (name: string, value: string): boolean =>
   name === 'Version' && value === '2006-03-01';
 

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "peer.h"
 #include <errno.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -139,9 +140,13 @@ static int open_daemon(const struct address *address, bool *is_strict, struct ob
 static void explain_forbidden(const char *path) {
   static atomic_flag is_explained = ATOMIC_FLAG_INIT;
   if (atomic_flag_test_and_set(&is_explained)) return;
+  /* a pipe without a reader would end the program with SIGPIPE */
+  struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
+  if (poll(&output, 1, 0) != 1 || output.revents != POLLOUT) return;
   fprintf(stderr,
           "Keyspan's PKCS #11 module cannot use %s: user %lu has no permission. Restart Keyspan "
-          "with --pkcs11-group and a group of that user.\n",
+          "with --pkcs11-group and a group of that user. That moves the socket, so then take its "
+          "path from `keyspan env` again.\n",
           path, (unsigned long)geteuid());
 }
 
