@@ -40,9 +40,19 @@ export interface KmsArguments {
   readonly region: string;
 }
 
+export interface KmsKeyName {
+  /** the same in another run, if the key has the same alias or id there */
+  readonly identity: string;
+  /** absent for a key without an alias */
+  readonly name?: string | undefined;
+}
+
+/** Names a key without an alias, by its id. */
+export type NameUnaliased = (id: string) => KmsKeyName | undefined;
+
 export interface KmsKeyNames {
   /** Finds the key that a request is about, without authorizing the request. */
-  nameKey(request: KmsArguments): { readonly id: string; readonly alias?: string } | undefined;
+  nameKey(request: KmsArguments, nameUnaliased: NameUnaliased): KmsKeyName | undefined;
 }
 
 /** A call that has arrived at an endpoint. */

@@ -1,7 +1,7 @@
 // A site is a call, the key that it uses, and the process that makes it. A drill's place is a
 // failure at a site (src/verdicts/DESIGN.md, "Places").
 import { LIMITS } from '../../core/limits.js';
-import { int, list, object, optional, text, type Infer } from '../schema.js';
+import { flag, int, list, object, optional, text, type Infer } from '../schema.js';
 
 const subjectId = text({ max: 16 });
 
@@ -13,6 +13,8 @@ const subject = object({
   name: optional(text({ max: LIMITS.drill_name_chars_max })),
   /** a key's number among those of its call and process; a process's among those of its name */
   order: int({ min: 1 }),
+  /** sorts processes by their starts */
+  started: optional(int({ min: 0 })),
 });
 export type Subject = Infer<typeof subject>;
 
@@ -44,6 +46,8 @@ export const siteTarget = object({
   nth: int({ min: 1 }),
   /** the same among the process's calls, for a key that shows only once the call has ended */
   nthInProcess: int({ min: 1 }),
+  /** any process with the same name will do */
+  isInAnyProcess: optional(flag),
 });
 export type SiteTarget = Infer<typeof siteTarget>;
 

@@ -25,6 +25,7 @@ const reportRow = open({
   required: optional(flag),
   reason: optional(anything),
   place: optional(text({ max: 4_096 })),
+  hitAt: optional(text({ max: 4_096 })),
   injected: optional(open({ call: name, nth: optional(anything) })),
   recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
@@ -95,10 +96,11 @@ function isSamePlace(saved: SavedRow, { place, hitPlace }: DrillRow): boolean {
   if (!hitPlace) return true;
   // a plain drill may not have seen the key and process, and then names only the call
   if (saved.place !== undefined) return saved.place === hitPlace.name || hitPlace.isWholeCall;
-  // a row of a plain drill has only the number of its call
+  if (place === undefined || hitPlace.isWholeCall) return true;
+  if (saved.hitAt !== undefined) return saved.hitAt === place;
+  // a report of 0.14.0 or earlier has only the number of the call
   const nth = saved.injected?.nth;
-  if (place === undefined || typeof nth !== 'number' || hitPlace.isWholeCall) return true;
-  return nth >= hitPlace.first && nth <= hitPlace.last;
+  return typeof nth === 'number' && hitPlace.isOnlyPlaceAt(nth);
 }
 
 const hasStoppedRecovering = (saved: SavedRow, row: DrillRow): boolean =>

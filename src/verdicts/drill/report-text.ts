@@ -53,7 +53,7 @@ function listUntested(report: DrillReport): string[] {
     lines.push(`Not applicable to the command's calls: ${notApplicable.join(', ')}.`);
   }
   // if nothing was injected, this hint would be mistaken for the fix
-  if (notHit.length > 0 && rows.some(({ injected }) => injected)) {
+  if (notHit.length > 0 && rows.some(({ injected, place }) => injected && !place)) {
     lines.push(`No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`);
   }
   if (leftOut.length > 0) {

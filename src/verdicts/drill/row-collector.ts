@@ -14,6 +14,8 @@ import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
 import type { Schedule, ScheduledRun } from './schedule.js';
 
+type PlacedRun = ObservedRun & { readonly isWidened?: boolean };
+
 /** Runs the command once for each failure. The finished rows remain if the drill ends early. */
 export class RowCollector {
   readonly rows: DrillRow[] = [];
@@ -50,7 +52,7 @@ export class RowCollector {
       for (const scheduled of runs) {
         const { failure } = scheduled;
         showRun(failure, this.#schedule.runs);
-        const run = await runWithFailure(this.#drill, failure, this.#normal);
+        const run = await this.#run(places, failure);
         if (run.loss) return await this.#stopAfter(name, run);
         const row = this.#judge(places, scheduled, run);
         const logName = runs.length > 1 ? this.#nameLogs(failure) : name;
@@ -59,20 +61,29 @@ export class RowCollector {
     }
   }
 
+  async #run(places: Places, failure: PlannedFailure): Promise<PlacedRun> {
+    const run = await runWithFailure(this.#drill, failure, this.#normal);
+    const isMissed = !run.fired && !run.loss && !run.isHung;
+    const widened = isMissed && (run.probes || run.code === 0) && places.widenRun(failure);
+    if (!widened) return run;
+    return { ...(await runWithFailure(this.#drill, widened, this.#normal)), isWidened: true };
+  }
+
   async #stopAfter(name: FailureName, { record, loss }: ObservedRun): Promise<void> {
     this.stopped = loss;
     this.gaps = record?.gaps.filter(isFatal) ?? [];
     await this.#drill.runner.keepLogs(name);
   }
 
-  #judge(places: Places, { failure, site }: ScheduledRun, run: ObservedRun): DrillRow {
+  #judge(places: Places, { failure, site }: ScheduledRun, run: PlacedRun): DrillRow {
     const { strict, mustRecover } = this.#drill;
     const row = judgeRun(failure, { run, normal: this.#normal, repeat: '', strict, mustRecover });
     const isConclusive = !showsNothing(row);
     const hitPlace = this.#coverage.noteRun(places, site, { ...run, isConclusive });
     const place = site && hitPlace?.name;
     const choice = { name: failure.name, call: this.#nameChosenCall(failure), place };
-    return { ...row, place, hitPlace, repeat: this.#formatRepetition(choice) };
+    const hitAt = site ? undefined : hitPlace?.name;
+    return { ...row, place, hitAt, hitPlace, repeat: this.#formatRepetition(choice) };
   }
 
   /** Keeps the output of a row that needs attention, and the logs of one that has failed. */

@@ -35,7 +35,9 @@ export interface DrillRow extends Verdict {
   readonly description: string;
   /** the call, key and process, if the drill aims at places */
   readonly place?: string | undefined;
-  /** the same in any drill, if it is known. Only a baseline's comparison uses it */
+  /** the place that a row of a plain drill has hit, if that is known */
+  readonly hitAt?: string | undefined;
+  /** the same in any drill. Only a baseline's comparison uses it */
   readonly hitPlace?: RowPlace | undefined;
   /** the failed call; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;

@@ -156,6 +156,6 @@ export const refuseVariations = (
 
 /** What no run tries, however many options it has. */
 export const UNTRIED: readonly string[] = [
-  `lengths other than ${DATA_LENGTHS.length} of data and ${AAD_LENGTHS.length} of additional data`,
+  `all but ${DATA_LENGTHS.length} lengths of data and ${AAD_LENGTHS.length} of additional data`,
   'most combinations of length, operation and caller',
 ];

@@ -131,7 +131,51 @@ test(
     expect(listFailedPlaces(hidden.report)).toEqual(['Encrypt with new key 2 in node app.cjs']);
     const options = ['--exhaustive', '--only', 'kms-throttles', '--call', 'Decrypt'];
     const { report } = await drill(options, command);
-    expect(listFailedPlaces(report)).toEqual(['Decrypt with key 2 in node app.cjs']);
+    expect(listFailedPlaces(report)).toEqual(['Decrypt with created key 1 in node app.cjs']);
+  },
+);
+
+test('keys differ by their region, and by the source of a ReEncrypt', MANY_STEPS, async () => {
+  const command = writeProgram(`${RETRY}
+    const Plaintext = Buffer.from('text');
+    for (const KeyId of ['alias/orders', 'alias/invoices']) {
+      const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext });
+      const move = () => kms.reEncrypt({ CiphertextBlob, DestinationKeyId: 'alias/audit' });
+      await retry(move, () => KeyId === 'alias/orders');
+    }
+    for (const region of ['eu-west-1', 'us-west-2']) {
+      const regional = new sdk.KMS({ region, maxAttempts: 1 });
+      const TargetKeyId = (await regional.createKey({})).KeyMetadata.KeyId;
+      await regional.createAlias({ AliasName: 'alias/mail', TargetKeyId });
+      const describe = () => regional.describeKey({ KeyId: 'alias/mail' });
+      await retry(describe, () => region === 'eu-west-1');
+    }`);
+  const calls = ['--call', 'ReEncrypt', '--call', 'DescribeKey'];
+  const { report } = await drill(['--exhaustive', '--only', 'kms-throttles', ...calls], command);
+  expect(listFailedPlaces(report)).toEqual([
+    'ReEncrypt with alias/invoices to alias/audit in node app.cjs',
+    'DescribeKey with alias/mail #2 in node app.cjs',
+  ]);
+});
+
+test(
+  'workers that swap their keys pass, and their places keep their names',
+  MANY_STEPS,
+  async () => {
+    const turn = JSON.stringify(join(temporaryDirectory(), 'has run'));
+    const worker = writeProgram(`${RETRY}
+    const keys = ['alias/orders', 'alias/invoices'];
+    if (require('node:fs').existsSync(${turn})) keys.reverse();
+    await retry(() => kms.describeKey({ KeyId: keys[process.env.WORKER] }));`);
+    const words = worker.map(quoteWord).join(' ');
+    const script = `WORKER=0 ${words}; WORKER=1 ${words}; touch ${turn}`;
+    const options = ['--exhaustive', '--strict', '--only', 'kms-throttles'];
+    const { code, report } = await drill(options, ['sh', '-ec', script]);
+    expect([code, report.untried, report.rows.map(({ place }) => place)]).toEqual([
+      0,
+      [],
+      ['orders', 'invoices'].map((name) => `DescribeKey with alias/${name} in node app.cjs`),
+    ]);
   },
 );
 

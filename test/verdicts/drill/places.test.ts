@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { ApplicationCall } from '../../../src/core/faults/application-faults.js';
+import type { ApplicationCall, KmsKeyName } from '../../../src/core/faults/application-faults.js';
 import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';
 import { formatCoverage } from '../../../src/verdicts/drill/places/coverage-text.js';
 import { Coverage } from '../../../src/verdicts/drill/places/coverage.js';
@@ -17,7 +17,6 @@ import type { PlacedProgram, ProgramStep } from '../../support/verdicts/placed-p
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1);
 
 type Program = Pick<PlacedProgram, 'steps' | 'naming'>;
-type KeyName = { id: string; alias?: string };
 
 const PARTS = {
   hsms: undefined!,
@@ -26,7 +25,7 @@ const PARTS = {
   tests: { findName: () => undefined, hasSeenAny: false },
   claim: () => true,
   folder: undefined,
-  findKmsKeys: () => ({ nameKey: ({ params }) => params as KeyName }),
+  findKmsKeys: () => ({ nameKey: ({ params }) => params as KmsKeyName }),
   seesEveryCall: false,
 } satisfies ConstructorParameters<typeof DrillRun>[1];
 
@@ -41,7 +40,7 @@ function simulate({ steps, naming }: Program, failure?: PlannedFailure) {
     ];
     const call: ApplicationCall = {
       name: `kms:${step.action}`,
-      kms: { params: { id: step.key + random, alias }, region: '' },
+      kms: { params: { identity: alias ?? step.key + random, name: alias }, region: '' },
       program: `${step.process} ${random}`,
       programName: 'job',
     };
@@ -71,14 +70,20 @@ function drill(program: Program, plan: DrillPlan) {
 }
 
 /** Works out from the program alone how a drill must name a step's key and process. */
-function describeStep({ steps, naming }: Program, { process, action, key }: ProgramStep) {
-  const processOrder = [...new Set(steps.map((step) => step.process))].indexOf(process) + 1;
-  const ofCall = steps.filter((step) => step.process === process && step.action === action);
-  const keyOrder = [...new Set(ofCall.map((step) => step.key))].indexOf(key) + 1;
+function describeStep({ steps, naming }: Program, broken: ProgramStep) {
+  const nameKey = ({ process, action, key }: ProgramStep): string => {
+    const ofCall = steps.filter((step) => step.process === process && step.action === action);
+    const order = [...new Set(ofCall.map((step) => step.key))].indexOf(key) + 1;
+    return naming === 'id' ? `key ${order}` : key;
+  };
+  const alike = steps.filter(
+    (step) => step.action === broken.action && nameKey(step) === nameKey(broken),
+  );
+  const number = [...new Set(alike.map((step) => step.process))].indexOf(broken.process) + 1;
   return {
-    call: `kms:${action}`,
-    key: expect.stringMatching(naming === 'id' ? `^key ${keyOrder}$` : `^${key}`),
-    process: processOrder === 1 ? 'job' : `job #${processOrder}`,
+    call: `kms:${broken.action}`,
+    key: expect.stringMatching(`^${nameKey(broken)}`),
+    process: number === 1 ? 'job' : `job #${number}`,
   };
 }
 
@@ -137,6 +142,12 @@ describe('many of one kind', () => {
       expect.stringMatching(/^Tried 5 of 5 places/),
       '  500 similar keys at Encrypt count as 4.',
     ]);
+  });
+
+  test('names that differ in a word are not of one kind, whatever numbers they have', () => {
+    const words = range(11).map((at) => `${'ghijklmnopq'[at]}data`);
+    const steps = words.flatMap((word) => [step(`eu-west-1-${word}`), step(`${word}1`)]);
+    expect(drillAll(steps).rows).toHaveLength(22);
   });
 
   test.each([

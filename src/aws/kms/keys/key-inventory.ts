@@ -1,4 +1,8 @@
-import type { KmsArguments, KmsKeyNames } from '../../../core/faults/application-faults.js';
+import type {
+  KmsArguments,
+  KmsKeyName,
+  NameUnaliased,
+} from '../../../core/faults/application-faults.js';
 import { isAccount, lastPart, parseArn, rootArn } from '../../../core/arn.js';
 import type { KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
@@ -97,8 +101,8 @@ export class KeyInventory {
     return key ? this.#records.findAliases(key).map(({ name }) => name) : [];
   }
 
-  nameKey(request: KmsArguments): ReturnType<KmsKeyNames['nameKey']> {
-    return nameRequestKey(this.#records, request);
+  nameKey(request: KmsArguments, nameUnaliased: NameUnaliased): KmsKeyName | undefined {
+    return nameRequestKey(this.#records, request, nameUnaliased);
   }
 
   findByArn(arn: string): StoredKey | undefined {

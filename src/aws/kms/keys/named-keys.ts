@@ -1,5 +1,9 @@
 import { tryOr } from '../../../core/fallback.js';
-import type { KmsArguments, KmsKeyNames } from '../../../core/faults/application-faults.js';
+import type {
+  KmsArguments,
+  KmsKeyName,
+  NameUnaliased,
+} from '../../../core/faults/application-faults.js';
 import type { KmsKeyId } from '../../../core/ids.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import { parseCiphertext } from '../formats/ciphertext.js';
@@ -25,23 +29,40 @@ export function findNamedKeys(records: RecordCache, request: KmsRequest): string
   return [source, target].filter((arn) => arn !== undefined);
 }
 
-/** The first of these that a request has tells its key from the others of that action. */
-const KEY_FIELDS = ['KeyId', 'AliasName', 'DestinationKeyId'];
-
-/** Names the key of a request that has not been validated, as a drill knows it between runs. */
+/** Names the keys of a request that has not been validated, as a drill knows them between runs. */
 export function nameRequestKey(
   records: RecordCache,
   { params, region }: KmsArguments,
-): ReturnType<KmsKeyNames['nameKey']> {
+  nameUnaliased: NameUnaliased,
+): KmsKeyName | undefined {
   const fields = (params ?? {}) as Readonly<Record<string, unknown>>;
-  const named = KEY_FIELDS.map((field) => fields[field]).find((value) => typeof value === 'string');
-  const given = named ?? readCiphertextKey(records, fields['CiphertextBlob']);
-  if (given === undefined) return undefined;
-  if (isAlias(given)) return { id: given, alias: given.slice(given.indexOf('alias/')) };
+  const read = (field: string): string | undefined =>
+    typeof fields[field] === 'string' ? fields[field] : undefined;
+  const source =
+    read('KeyId') ??
+    read('AliasName') ??
+    read('SourceKeyId') ??
+    readCiphertextKey(records, fields['CiphertextBlob']);
+  const keys = [source, read('DestinationKeyId')]
+    .filter((given) => given !== undefined)
+    .map((given) => nameKey(records, { given, region }, nameUnaliased));
+  if (keys.length === 0) return undefined;
+  const identity = JSON.stringify([region, ...keys.map((key) => key.identity)]);
+  const isNamed = keys.every(({ name }) => name !== undefined);
+  return { identity, name: isNamed ? keys.map(({ name }) => name).join(' to ') : undefined };
+}
+
+function nameKey(
+  records: RecordCache,
+  { given, region }: { readonly given: string; readonly region: string },
+  nameUnaliased: NameUnaliased,
+): KmsKeyName {
+  // an alias's ARN may be in another account
+  if (isAlias(given)) return { identity: given, name: given.slice(given.indexOf('alias/')) };
   const id = given.replace(/^arn:.*?:key\//, '') as KmsKeyId;
   const key = records.key(records.findKeyAccount(id) ?? '', region, id);
-  const alias = key && records.findAliases(key)[0]?.name;
-  return { id, ...(alias !== undefined && { alias }) };
+  const name = key && records.findAliases(key)[0]?.name;
+  return name === undefined ? (nameUnaliased(id) ?? { identity: id }) : { identity: name, name };
 }
 
 /** @param blob bytes in CBOR, and base64 in JSON */

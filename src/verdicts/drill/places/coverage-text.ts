@@ -3,6 +3,7 @@ import { printable } from '../../../core/text/printable-text.js';
 import { count } from '../../analysis/record-text.js';
 import { nameCall } from '../call-names.js';
 import type { CoverageReport, UntriedPlace, UntriedReason } from './coverage.js';
+import { groupBy } from './group-by.js';
 import type { SiteGroup } from './grouping.js';
 
 /** how many keys and processes are named for each call */
@@ -23,16 +24,6 @@ const HEADINGS: Readonly<Record<UntriedReason, (failures: string) => string>> = 
   'no-failure': (failures) =>
     failures ? `Lists that ${failures} cannot test yet` : 'Calls that no failure can hit yet',
 };
-
-function groupBy<T>(items: readonly T[], findKind: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const members = groups.get(findKind(item)) ?? [];
-    members.push(item);
-    groups.set(findKind(item), members);
-  }
-  return groups;
-}
 
 const formatCall = ({ call, java }: UntriedPlace): string =>
   printable(nameCall(call, { isJava: java }));

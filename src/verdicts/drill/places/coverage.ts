@@ -5,7 +5,6 @@ import { listCalls, type Normal } from '../failures.js';
 import type { ObservedRun } from '../observed-run.js';
 import type { SiteGroup } from './grouping.js';
 import type { Places } from './places.js';
-import { nameByOrder, nameKey, nameProcess, nameSite } from './site-names.js';
 import type { KnownSite } from './sites.js';
 
 /** docs/reference/verdicts.md says what each means. */
@@ -42,9 +41,8 @@ export interface CoverageReport {
 /** Where a row's failure was, or was to be, injected. */
 export interface RowPlace {
   readonly name: string;
-  /** the numbers of the site's first and last call in the normal run */
-  readonly first: number;
-  readonly last: number;
+  /** whether the call with this number, among those with its name, can only have been here */
+  readonly isOnlyPlaceAt: (nth: number) => boolean;
   /** whether it stands for any key and process of its call */
   readonly isWholeCall: boolean;
 }
@@ -75,18 +73,21 @@ export class Coverage {
   noteRun(
     places: Places,
     planned: KnownSite | undefined,
-    run: Hits & { readonly isConclusive: boolean },
+    run: Hits & { readonly isConclusive: boolean; readonly isWidened?: boolean },
   ): RowPlace | undefined {
-    const hits = locateHits(places, run);
+    const hits =
+      run.isWidened && planned ? creditWidenedRun(planned, run) : locateHits(places, run);
     if (planned) this.#note(places, planned, 'not-reached');
     for (const { site } of hits) {
       this.#note(places, site, run.isConclusive ? 'tried' : 'inconclusive');
     }
     const { site = planned, isRenamed = false } = hits[0] ?? {};
     if (!site) return undefined;
-    const name = nameSite(isRenamed ? nameByOrder(site) : site, this.#normal);
-    const isWholeCall = site === places.locateCall(site.call);
-    return { name, first: site.first, last: site.last, isWholeCall };
+    return {
+      name: places.names.format(site, isRenamed ? 'by number' : 'by name'),
+      isOnlyPlaceAt: (nth) => places.isOnlySiteAt(site, nth),
+      isWholeCall: site === places.locateCall(site.call),
+    };
   }
 
   #note(places: Places, site: KnownSite, result: 'tried' | UntriedReason): void {
@@ -100,7 +101,7 @@ export class Coverage {
       places.sites.map((site) => ({ places, site, result: this.#judge(places, site) })),
     );
     const missed = results.flatMap(({ places, site, result }) =>
-      result === 'tried' ? [] : this.#describe(places.failure, site, result),
+      result === 'tried' ? [] : this.#describe(places, site, result),
     );
     const untried = [...missed, ...this.#listUnhittable()];
     const tried = results.length - missed.length;
@@ -120,15 +121,8 @@ export class Coverage {
     return site.unseen === 'others' ? 'unseen' : 'no-run';
   }
 
-  #describe(failure: FailureName, site: KnownSite, reason: UntriedReason): UntriedPlace {
-    const { call, key, process } = site;
-    return {
-      failure,
-      ...this.#describeCall(call),
-      ...(key && { key: nameKey(key) }),
-      ...(process && { process: nameProcess(process) }),
-      reason,
-    };
+  #describe({ failure, names }: Places, site: KnownSite, reason: UntriedReason): UntriedPlace {
+    return { failure, ...this.#describeCall(site.call), ...names.describe(site), reason };
   }
 
   #describeCall(call: string): Pick<UntriedPlace, 'call' | 'java'> {
@@ -148,8 +142,17 @@ export class Coverage {
   }
 }
 
-/** A key is renamed if its alias or label was another one in the normal run. */
-function locateHits(places: Places, run: Hits): { site: KnownSite; isRenamed: boolean }[] {
+interface Hit {
+  readonly site: KnownSite;
+  /** whether the key had another alias or label in the normal run */
+  readonly isRenamed: boolean;
+}
+
+/** Another worker has done the planned one's job. */
+const creditWidenedRun = (site: KnownSite, { hitSites = [] }: Hits): Hit[] =>
+  hitSites.map((hit) => ({ site, isRenamed: site.key?.name !== hit.key?.name }));
+
+function locateHits(places: Places, run: Hits): Hit[] {
   if (!run.fired) return [];
   const whole = places.locateCall(run.fired.call);
   if (whole) return [{ site: whole, isRenamed: false }];

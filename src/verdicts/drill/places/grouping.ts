@@ -1,5 +1,6 @@
 // Treats many sites of one kind, such as a loop over 500 keys, as a few. Pure.
 import { LIMITS } from '../../../core/limits.js';
+import { groupBy } from './group-by.js';
 import type { KnownSite } from './sites.js';
 
 /** Many sites, of which a few count as places. */
@@ -17,12 +18,16 @@ interface GroupingRule {
   readonly sizeMax: number;
 }
 
+const UUID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/gi;
+const WORD = /[a-z\d]+/gi;
+
 /** `alias/tenant-17` and `alias/tenant-18` are of one kind, and `alias/master` is not. */
 function findKeyKind({ key }: KnownSite): string | undefined {
-  if (!key) return undefined;
-  return (key.name ?? '')
-    .replaceAll(/[a-z\d]*\d[a-z\d]*/gi, '*')
-    .replaceAll(/\*(?:-\w+|-\*)+/g, '*');
+  const name = key && (key.name ?? '').replaceAll(UUID, '*');
+  // only numbers and hexadecimal ids vary within a kind, so `orders1` differs from `mail1`
+  return name?.replaceAll(WORD, (word) =>
+    /^[\da-f]+$/i.test(word) && /\d/.test(word) ? '*' : word.replaceAll(/\d+/g, '*'),
+  );
 }
 
 const RULES: readonly GroupingRule[] = [
@@ -46,13 +51,9 @@ const RULES: readonly GroupingRule[] = [
 ];
 
 function divide(sites: readonly KnownSite[], { findKind }: GroupingRule): KnownSite[][] {
-  const kinds = new Map<string, KnownSite[]>();
-  for (const site of sites) {
-    const kind = JSON.stringify([site.call, site.unseen, ...findKind(site)]);
-    const members = kinds.get(kind) ?? [];
-    members.push(site);
-    kinds.set(kind, members);
-  }
+  const kinds = groupBy(sites, (site) =>
+    JSON.stringify([site.call, site.unseen, ...findKind(site)]),
+  );
   return [...kinds.values()];
 }
 

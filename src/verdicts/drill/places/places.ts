@@ -9,7 +9,7 @@ import {
 import { chooseDuration, chooseNth, type Normal } from '../failures.js';
 import type { DrillPlan } from '../plan.js';
 import { GroupedSites, type SiteGroup } from './grouping.js';
-import { nameByOrder, nameSite } from './site-names.js';
+import { SiteNames } from './site-names.js';
 import { countStartUpCalls, listSites, type KnownSite } from './sites.js';
 
 /** These hit the first use of something, even while a server starts. */
@@ -21,6 +21,7 @@ const AT_FIRST_USE: ReadonlySet<FailureName> = new Set([
 
 export class Places {
   readonly failure: FailureName;
+  readonly names: SiteNames;
   readonly #normal: Normal;
   readonly #all: readonly KnownSite[];
   readonly #grouped: GroupedSites;
@@ -29,6 +30,7 @@ export class Places {
     this.failure = failure;
     this.#normal = normal;
     this.#all = listSites(failure, normal);
+    this.names = new SiteNames(this.#all, normal);
     this.#grouped = new GroupedSites(this.#all);
   }
 
@@ -44,7 +46,7 @@ export class Places {
   /** Finds the sites that `--place` names, also among the many of one kind. */
   findByName(name: string): KnownSite[] {
     const hasName = (site: KnownSite): boolean =>
-      [nameSite(site, this.#normal), nameSite(nameByOrder(site), this.#normal)].includes(name);
+      this.names.format(site, 'by name') === name || this.names.format(site, 'by number') === name;
     return this.#all.filter((site) => site.unseen !== 'others' && hasName(site));
   }
 
@@ -64,6 +66,25 @@ export class Places {
     if (site.unseen) return { ...run, nth };
     const aimed = { ...run, site: this.#aimAt(site, nth) };
     return AT_FIRST_USE.has(this.failure) ? aimed : { ...aimed, nth: 1 };
+  }
+
+  /**
+   * A pool hands its work to other processes in each run.
+   * @returns a run for the site's key in any process of the same name, if the command has several
+   */
+  widenRun(planned: PlannedFailure): PlannedFailure | undefined {
+    const { site } = planned;
+    const isSibling = ({ process }: Site): boolean =>
+      process?.name === site?.process?.name && process?.id !== site?.process?.id;
+    if (!site?.process || !this.#normal.sites?.some(isSibling)) return undefined;
+    return { ...planned, site: { ...site, nth: 1, isInAnyProcess: true } };
+  }
+
+  /** Whether the call with this number can only have been at this site. */
+  isOnlySiteAt(site: KnownSite, nth: number): boolean {
+    const spans = ({ call, first, last }: KnownSite): boolean =>
+      call === site.call && nth >= first && nth <= last;
+    return spans(site) && this.#all.filter(spans).length === 1;
   }
 
   #aimAt(site: KnownSite, nth: number): SiteTarget {

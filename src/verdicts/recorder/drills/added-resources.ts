@@ -6,7 +6,7 @@ import type { AddingChange } from '../../../protocol/keyspan/drill.js';
 
 interface Result {
   readonly GrantId?: string;
-  readonly KeyMetadata?: { readonly Arn: string };
+  readonly KeyMetadata?: { readonly Arn: string; readonly KeyId: string };
 }
 
 /** How to find the id of the new resource. KMS refuses or ignores a repetition of other changes. */
@@ -33,7 +33,7 @@ export class AddedResources {
    * Performs a change, and counts it even if its response is then lost.
    * @throws the service's error
    */
-  async perform(call: AddingChange, { params, perform }: ListRequest): Promise<object> {
+  async perform(call: AddingChange, { params, perform }: ListRequest): Promise<Result> {
     const result: Result = await perform(params);
     const id = FIND_ID[call](result);
     const isKnown = id === undefined ? this.#results.has(result) : this.#ids.has(id);

@@ -218,8 +218,12 @@ export class DrillRun implements Drill, Disposable {
   }
 
   answer(call: ApplicationCall, request: ListRequest): Promise<object> {
-    if (isAddingChange(call.name) && this.#isDrilled(call))
-      return this.#added.perform(call.name, request);
+    if (isAddingChange(call.name) && this.#isDrilled(call)) {
+      return this.#added.perform(call.name, request).then((result) => {
+        if (result.KeyMetadata) this.sites.noteCreatedKey(call, result.KeyMetadata.KeyId);
+        return result;
+      });
+    }
     const isAffected = isPagedList(call.name) && this.#isDrilled(call);
     return isAffected ? this.#pages.answer(call, request) : request.perform(request.params);
   }

@@ -19,6 +19,8 @@ const OPERATION_STEP = /^C_(?:Message)?(?<operation>Sign|Verify|Encrypt|Decrypt)
 /** The calls whose arguments begin with a session and an object. */
 const NAMES_OBJECT = /^C_(?:(?:Destroy|Copy)Object|(?:Get|Set)AttributeValue|ExtractKey)$/;
 
+const SLOTS_MAX = 64;
+
 const findOperation = (call: string): string | undefined =>
   OPERATION_STEP.exec(call)?.groups?.['operation'];
 
@@ -31,7 +33,8 @@ export function findSession({ application, request }: FinishedCall): string {
   return `${application.id}/${typeof handle === 'number' ? handle : ''}`;
 }
 
-function findName(template: unknown): CallKey | undefined {
+/** @param token tells apart the keys of several tokens */
+function findName(template: unknown, token: number): CallKey | undefined {
   const attributes = Array.isArray(template) ? (template as P11Attribute[]) : [];
   const read = (wanted: number, encoding: BufferEncoding): string => {
     const value = attributes.find(({ type }) => type === wanted)?.value;
@@ -39,7 +42,12 @@ function findName(template: unknown): CallKey | undefined {
   };
   const id = read(CKA.ID, 'hex');
   const name = read(CKA.LABEL, 'utf8') || (id && `id ${id}`);
-  return name ? { id: toSubjectId(name), name } : undefined;
+  return name ? { id: toSubjectId(`${token} ${id} ${name}`), name } : undefined;
+}
+
+function joinKeys(wrapped: CallKey, wrapping: CallKey): CallKey {
+  const name = wrapped.name && wrapping.name && `${wrapped.name} under ${wrapping.name}`;
+  return { id: toSubjectId(wrapped.id + wrapping.id), name };
 }
 
 /** The last template of a call, which for a key pair is that of the private key. */
@@ -55,17 +63,25 @@ export class Pkcs11Keys {
   readonly #operations = new BoundedMap<CallKey>(LIMITS.p11_check_keys_max);
   /** by session */
   readonly #searches = new BoundedMap<CallKey | undefined>(LIMITS.p11_check_keys_max);
+  /** the number of each session's token, in the order in which the run has first used them */
+  readonly #tokens = new BoundedMap<number>(LIMITS.p11_check_keys_max);
+  readonly #slots: unknown[] = [];
 
   /** @param args the call's arguments, unless its key is in its session */
   find(call: string, session: string, args: readonly unknown[] = []): CallKey | undefined {
     const operation = findOperation(call);
     if (operation) return this.#operations.get(`${session} ${operation}`);
-    if (call === 'C_FindObjectsInit') return findName(args[1]);
+    if (call === 'C_FindObjectsInit') return this.#findName(session, args[1]);
     if (NAMES_OBJECT.test(call)) return this.#findObject(session, args[1]);
+    if (call === 'C_WrapKey') {
+      return joinKeys(this.#findObject(session, args[3]), this.#findObject(session, args[2]));
+    }
     const { usesKey, templates } = OPERATIONS[call as P11CallName] ?? {};
     if (usesKey) return this.#findObject(session, args[2]);
     // the key of a creation is the new one
-    return templates && (findName(findTemplate(call, args)) ?? { id: createSubjectId() });
+    return (
+      templates && (this.#findName(session, findTemplate(call, args)) ?? { id: createSubjectId() })
+    );
   }
 
   learn(finished: FinishedCall): void {
@@ -76,8 +92,10 @@ export class Pkcs11Keys {
     const operation = call.endsWith('Init') ? findOperation(call) : undefined;
     if (operation) {
       this.#operations.set(`${session} ${operation}`, this.#findObject(session, args[2]));
+    } else if (call === 'C_OpenSession') {
+      this.#noteSession(locateHandle(session, result.values?.[0]), args[0]);
     } else if (call === 'C_FindObjectsInit') {
-      this.#searches.set(session, findName(args[1]));
+      this.#searches.set(session, this.#findName(session, args[1]));
     } else if (call === 'C_FindObjects') {
       this.#noteFound(session, result.values?.[0]);
     } else {
@@ -85,27 +103,38 @@ export class Pkcs11Keys {
     }
   }
 
+  #noteSession(session: string, slot: unknown): void {
+    if (!this.#slots.includes(slot) && this.#slots.length < SLOTS_MAX) this.#slots.push(slot);
+    this.#tokens.set(session, this.#slots.indexOf(slot));
+  }
+
+  #findName(session: string, template: unknown): CallKey | undefined {
+    return findName(template, this.#tokens.get(session) ?? 0);
+  }
+
   #noteFound(session: string, handles: unknown): void {
     const key = this.#searches.get(session);
     if (!key || !Array.isArray(handles)) return;
-    for (const handle of handles) this.#objects.set(locateObject(session, handle), key);
+    for (const handle of handles) this.#objects.set(locateHandle(session, handle), key);
   }
 
   #noteCreated(finished: FinishedCall, call: P11CallName, session: string): void {
     const operation = OPERATIONS[call];
     if (!operation?.templates) return;
-    const key = findName(findTemplate(call, finished.request.args)) ?? { id: createSubjectId() };
+    const key = this.#findName(session, findTemplate(call, finished.request.args)) ?? {
+      id: createSubjectId(),
+    };
     for (const { handle } of listCreated(finished, operation)) {
-      this.#objects.set(locateObject(session, handle), key);
+      this.#objects.set(locateHandle(session, handle), key);
     }
   }
 
   #findObject(session: string, handle: unknown): CallKey {
     const createKey = (): CallKey => ({ id: createSubjectId() });
-    return this.#objects.getOrCreate(locateObject(session, handle), createKey);
+    return this.#objects.getOrCreate(locateHandle(session, handle), createKey);
   }
 }
 
-/** An object's handle holds in all sessions of its application. */
-const locateObject = (session: string, handle: unknown): string =>
+/** A handle holds in all sessions of its application. */
+const locateHandle = (session: string, handle: unknown): string =>
   session.replace(/\/.*/, `/${String(handle)}`);

@@ -5,6 +5,7 @@ import { tryOr } from '../../../core/fallback.js';
 import type { ApplicationCall } from '../../../core/faults/application-faults.js';
 import { createExclusively } from '../../../core/files/exclusive-file.js';
 import { LIMITS } from '../../../core/limits.js';
+import { startTime } from '../../../core/processes/process-identity.js';
 import type { Subject } from '../../../protocol/keyspan/drill-sites.js';
 import { toSubjectId } from './subject-id.js';
 
@@ -12,6 +13,7 @@ export type Caller = Pick<ApplicationCall, 'program' | 'programName' | 'otherNam
 
 /** A name with several digits, or that of a temporary file, may be another one in the next run. */
 const SCRIPT = /^(?!tmp)[a-z_][a-z_.-]{0,40}\d?\.(?:[cm]?[jt]s|py|rb|pl|php|sh|jar|java)$/i;
+const INSTALLED_SCRIPT = /\/\.?bin\/[a-z_-]{1,40}$/i;
 
 /** Arguments may be secrets, so only their digest and a script's name leave this file. */
 function readArguments({ program }: Caller): string[] {
@@ -20,9 +22,19 @@ function readArguments({ program }: Caller): string[] {
   return commandLine.split('\0').slice(1);
 }
 
+/** Linux's ids of processes are below this. They order those that start within one clock tick. */
+const PID_LIMIT = 2 ** 22;
+
+function rankStart({ program }: Caller): number | undefined {
+  if (typeof program !== 'number') return undefined;
+  const started = Number(startTime(program)) * PID_LIMIT + program;
+  return Number.isSafeInteger(started) ? started : undefined;
+}
+
 function nameProcess(programName: string, args: readonly string[]): string {
-  const script = basename(args.find((word) => !word.startsWith('-')) ?? '');
-  const name = SCRIPT.test(script) ? `${programName} ${script}` : programName;
+  const path = args.find((word) => !word.startsWith('-')) ?? '';
+  const isScript = SCRIPT.test(basename(path)) || INSTALLED_SCRIPT.test(path);
+  const name = isScript ? `${programName} ${basename(path)}` : programName;
   return name.slice(0, LIMITS.drill_name_chars_max);
 }
 
@@ -49,7 +61,7 @@ export class ProcessOrder {
     // processes that start together may come in any order, but often differ in their arguments
     const command = JSON.stringify([name, ...args]);
     const id = toSubjectId(`${command} ${this.#takeNumber(command)}`);
-    const process = { id, name, order: this.#takeNumber(name) };
+    const process = { id, name, order: this.#takeNumber(name), started: rankStart(caller) };
     this.#known.set(key, process);
     return process;
   }

@@ -2,6 +2,8 @@ import { LIMITS } from '../../../core/limits.js';
 import { toSiteId, type CountedSite, type Subject } from '../../../protocol/keyspan/drill-sites.js';
 import type { CallKey } from './pkcs11-keys.js';
 
+const NUMBER_CHARS = 8;
+
 interface SiteCall {
   readonly call: string;
   readonly key: CallKey | undefined;
@@ -15,6 +17,8 @@ export class SiteCounts {
   readonly #sites = new Map<string, CountedSite>();
   /** by call and process */
   readonly #totals = new Map<string, { calls: number; keys: number }>();
+  /** how many keys have one name, by call, process and name */
+  readonly #namesakes = new Map<string, number>();
 
   /** in the order of their first calls */
   get all(): CountedSite[] {
@@ -29,13 +33,15 @@ export class SiteCounts {
   add({ call, key, process, nth }: SiteCall): CountedSite | undefined {
     const totalsId = toSiteId({ call, process });
     const totals = this.#totals.get(totalsId) ?? { calls: 0, keys: 0 };
-    const name = key?.name?.slice(0, LIMITS.drill_name_chars_max);
-    const found = { call, process, key: key && { id: key.id, name, order: totals.keys + 1 } };
-    let site = this.#sites.get(toSiteId(found));
+    const unnamed = key && { id: key.id, order: totals.keys + 1 };
+    const id = toSiteId({ call, process, key: unnamed });
+    let site = this.#sites.get(id);
     if (!site) {
       if (this.#sites.size >= LIMITS.drill_sites_max) return undefined;
-      site = { ...found, count: 0, first: nth, last: nth, firstInProcess: totals.calls + 1 };
-      this.#sites.set(toSiteId(found), site);
+      const named = unnamed && { ...unnamed, name: key.name && this.#name(totalsId, key.name) };
+      const numbers = { count: 0, first: nth, last: nth, firstInProcess: totals.calls + 1 };
+      site = { call, process, key: named, ...numbers };
+      this.#sites.set(id, site);
       if (key) totals.keys += 1;
     }
     site.count += 1;
@@ -43,5 +49,13 @@ export class SiteCounts {
     totals.calls += 1;
     this.#totals.set(totalsId, totals);
     return site;
+  }
+
+  /** Numbers the keys that share a name, such as an alias in two regions. */
+  #name(totalsId: string, given: string): string {
+    const name = given.slice(0, LIMITS.drill_name_chars_max - NUMBER_CHARS);
+    const number = (this.#namesakes.get(`${totalsId} ${name}`) ?? 0) + 1;
+    this.#namesakes.set(`${totalsId} ${name}`, number);
+    return number === 1 ? name : `${name} #${number}`;
   }
 }

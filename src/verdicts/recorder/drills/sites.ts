@@ -3,10 +3,12 @@
 import {
   isPkcs11Call,
   type ApplicationCall,
+  type KmsKeyName,
   type KmsKeyNames,
   type NewResource,
 } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
+import { BoundedMap } from '../../../core/memo.js';
 import type { FinishedCall } from '../../../pkcs11/trace/tracer.js';
 import { canFail } from '../../../protocol/keyspan/call-kinds.js';
 import type { DrillObservation, PlannedFailure } from '../../../protocol/keyspan/drill.js';
@@ -52,6 +54,8 @@ export class Sites {
   readonly #firstUses = new Map<string, CountedSite>();
   /** by kind and process */
   readonly #resourceCounts = new Map<string, number>();
+  /** by their ids */
+  readonly #createdKeys = new BoundedMap<KmsKeyName>(LIMITS.drill_new_resources_max);
   readonly #hit = new Map<string, Site>();
   readonly #otherIds: ReadonlySet<string>;
   #failedCall: ApplicationCall | undefined;
@@ -111,6 +115,14 @@ export class Sites {
     this.#failedCall ??= call;
   }
 
+  /** Threads may use their keys in any order, but a program usually creates them in a fixed one. */
+  noteCreatedKey(call: ApplicationCall, id: string): void {
+    const { key, process } = this.#sites.get(call) ?? {};
+    if (!key) return;
+    const name = `created key ${key.order}`;
+    this.#createdKeys.set(id, { identity: `${name} ${process?.id}`, name });
+  }
+
   noteKeyStoreUse(call: ApplicationCall): void {
     const site = this.#sites.get(call);
     if (site) site.usesKeyStore = true;
@@ -145,6 +157,7 @@ export class Sites {
   }
 
   #isTargetProcess(process: Subject | undefined, target: SiteTarget): boolean {
+    if (target.isInAnyProcess) return process?.name === target.process?.name;
     return isSameProcess(process, target.process, (id) => this.#otherIds.has(id));
   }
 
@@ -173,7 +186,7 @@ export class Sites {
 
   #findKmsKey({ name, kms }: ApplicationCall): CallKey | undefined {
     if (name === 'kms:CreateKey') return { id: createSubjectId() };
-    const key = kms && this.#parts.findKmsKeys()?.nameKey(kms);
-    return key && { id: toSubjectId(key.alias ?? key.id), name: key.alias };
+    const key = kms && this.#parts.findKmsKeys()?.nameKey(kms, (id) => this.#createdKeys.get(id));
+    return key && { id: toSubjectId(key.identity), name: key.name };
   }
 }
