@@ -39,7 +39,7 @@ type PlainKind =
   | 'unsupported-hsm-type'
   /** the HSM has reached a capacity. Unlike a full queue, that does not pass by itself */
   | 'hsm-full'
-  /** the HSM has no room for a session key, but other logins may free theirs at any time */
+  /** no room for a session key, but other logins hold at least half, and may free them */
   | 'hsm-full-for-now'
   /** the data does not decrypt, as opposed to a decrypted key that is unusable */
   | 'undecryptable'

@@ -34,8 +34,8 @@ export class SessionKeys {
     if (this.#keys.size >= LIMITS.session_keys_max) {
       if (key.handle) destroyObject(this.#token, key.handle);
       const message = `an HSM holds at most ${LIMITS.session_keys_max} session keys`;
-      const hasOthers = [...this.#keys.values()].some(({ session }) => session !== key.session);
-      const kind = hasOthers ? 'hsm-full-for-now' : 'hsm-full';
+      const holdsMost = [...this.of(key.session)].length > this.#keys.size / 2;
+      const kind = holdsMost ? 'hsm-full' : 'hsm-full-for-now';
       throw new KeyspanError('HsmBusy', message, withKind(kind));
     }
     this.#keys.set(key.record.id, key);

@@ -248,13 +248,14 @@ test('a PKCS #11 login finds and destroys its keys on two HSMs', async () => {
   expect(await findAll()).toEqual(new Set(keys));
 });
 
-test('the client waits for room on the last HSM only if another login can make some', async () => {
+test('the client waits for room on the last HSM unless its login holds most of the keys', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 1 });
   const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
   const client = await daemon.client();
   const [first, second] = await atOnce(2, () => client.session(cryptoUser));
   const request = { spec: { type: 'aes', length: 16 }, key: { label: 'many' }, sessionKey: true };
-  for (let count = 0; count < LIMITS.session_keys_max; count += 1) await first.generateKey(request);
+  await second.generateKey(request);
+  for (let count = 1; count < LIMITS.session_keys_max; count += 1) await first.generateKey(request);
   const countRefusals = async () => (await daemon.auditLog()).split('HsmBusy').length - 1;
 
   await expect(first.generateKey(request)).rejects.toEqual(refused('HsmBusy'));

@@ -350,6 +350,22 @@ describe('internals', () => {
     expect(keys.size).toBe(0);
   });
 
+  test.each([
+    [1_024, 'hsm-full'],
+    [1_023, 'hsm-full'],
+    [513, 'hsm-full'],
+    [512, 'hsm-full-for-now'],
+    [0, 'hsm-full-for-now'],
+  ])("a login with %i of a full HSM's session keys is refused as %s", (own, kind) => {
+    const keys = new SessionKeys(fixture.device.token);
+    const record = newKeyRecord();
+    for (let at = 0; at < 1_024; at += 1) {
+      keys.add({ session: at < own ? 1 : 2, record: { ...record, id: newHsmKeyId() } });
+    }
+    const refusal = expect.objectContaining({ code: 'HsmBusy', detail: { kind } });
+    expect(() => keys.add({ session: 1, record })).toThrow(refusal);
+  });
+
   test('a filter matches only if all its attributes match', () => {
     const record = newKeyRecord({ label: 'x' });
     const fits = compileFilter({ attributes: { label: 'x', nothing: 'y' } });
