@@ -17,6 +17,8 @@ export const PKCS11_LIMITS = {
   p11_mac_streams_max: 32,
   /** a user's object catalog is kept this long for the next connection */
   p11_catalog_idle_ms: 60_000,
+  /** how long C_Logout and C_CloseAllSessions wait for the calls of other threads */
+  p11_logout_wait_ms: 1_000,
   p11_connections_max: 512,
   /** further connections that are accepted only to be told of that limit, and for how long */
   p11_surplus_connections_max: 64,

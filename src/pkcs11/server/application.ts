@@ -57,6 +57,8 @@ export interface ObservedRequest extends P11Request {
   hasStarted?: boolean;
   /** the HSM user who was logged in when the call's turn came */
   username?: string | undefined;
+  /** its session, if a logout has detached that before the handler started */
+  detachedSession?: P11Session;
   /** the context of its HSM requests, if it made any */
   hsmCall: Call | undefined;
 }
@@ -220,7 +222,7 @@ export class Application implements ObservedApplication {
 
   /** @throws P11Failure SESSION_HANDLE_INVALID */
   session(handle: number): P11Session {
-    const session = this.sessions.get(handle);
+    const session = this.starting?.detachedSession ?? this.sessions.get(handle);
     if (!session) throw fail('SESSION_HANDLE_INVALID');
     return session;
   }
@@ -267,6 +269,27 @@ export class Application implements ObservedApplication {
     }
   }
 
+  /**
+   * Leaves a token's login, sessions and objects to the calls that are under way, if there are any.
+   * Later calls get copies of the sessions, without a login or operations.
+   */
+  detachRunningCalls(slot: number): void {
+    const old = this.#views.get(slot);
+    if (!old?.order.hasRunningCalls) return;
+    const oldSessions = this.listSessions(slot);
+    const view = old.detach();
+    this.#views.set(slot, view);
+    for (const { handle, isReadWrite, tail } of oldSessions) {
+      const session = new P11Session({ handle, slot, view, isReadWrite });
+      session.tail = tail;
+      this.sessions.set(handle, session);
+    }
+    old.order.detachRunningCalls(() => {
+      for (const session of oldSessions) session.cancel();
+      old.close();
+    });
+  }
+
   /** Logs out of the clusters that have ended the login, as they do when a password changes. */
   dropEndedLogins(): void {
     for (const [slot, view] of this.#views) {
@@ -274,7 +297,7 @@ export class Application implements ObservedApplication {
       this.#dropping.add(view);
       void view.order.betweenCalls(() => {
         this.#dropping.delete(view);
-        if (!view.hasEndedLogin) return;
+        if (!view.hasEndedLogin || view.isDetached) return;
         for (const session of this.listSessions(slot)) session.cancel();
         view.logout();
         view.hasLostLogin = true;

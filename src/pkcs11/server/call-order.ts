@@ -1,6 +1,15 @@
+import { LIMITS } from '../../core/limits.js';
+
 interface Waiting {
   readonly isChange: boolean;
   readonly start: () => void;
+}
+
+/** The calls that are under way with one login. */
+interface RunningCalls {
+  count: number;
+  /** set once they have been detached */
+  onFinished?: () => void;
 }
 
 /**
@@ -12,7 +21,11 @@ interface Waiting {
  */
 export class CallOrder {
   readonly #waiting: Waiting[] = [];
-  #running = 0;
+  #running: RunningCalls = { count: 0 };
+
+  get hasRunningCalls(): boolean {
+    return this.#running.count > 0;
+  }
 
   /** Runs a call. It must not wait for `betweenCalls`, which would wait for it in turn. */
   run<T>(call: () => T | Promise<T>): T | Promise<T> {
@@ -22,8 +35,33 @@ export class CallOrder {
 
   /** Makes a synchronous change at a moment when no call is under way. */
   betweenCalls<T>(change: () => T): T | Promise<T> {
-    if (this.#waiting.length === 0 && this.#running === 0) return change();
+    if (this.#waiting.length === 0 && !this.hasRunningCalls) return change();
     return this.#enqueue({ isChange: true }, change);
+  }
+
+  /**
+   * Like `betweenCalls`, but makes the change out of turn if the wait gets too long. The change
+   * must then detach the running calls before it touches the login.
+   */
+  soon<T>(change: () => T): T | Promise<T> {
+    if (this.#waiting.length === 0 && !this.hasRunningCalls) return change();
+    const changing = this.#enqueue({ isChange: true }, () => {
+      clearTimeout(timer);
+      return change();
+    });
+    const entry = this.#waiting.at(-1) as Waiting;
+    const timer = setTimeout(() => {
+      this.#waiting.splice(this.#waiting.indexOf(entry), 1);
+      entry.start();
+      this.#startWaiting();
+    }, LIMITS.p11_logout_wait_ms).unref();
+    return changing;
+  }
+
+  /** Stops waiting for the calls that are under way. There must be at least one. */
+  detachRunningCalls(onFinished: () => void): void {
+    this.#running.onFinished = onFinished;
+    this.#running = { count: 0 };
   }
 
   #enqueue<T>({ isChange }: { isChange: boolean }, work: () => T | Promise<T>): Promise<T> {
@@ -35,20 +73,24 @@ export class CallOrder {
 
   #count<T>(result: T | Promise<T>): T | Promise<T> {
     if (!(result instanceof Promise)) return result;
-    this.#running += 1;
-    result.then(this.#onFinished, this.#onFinished);
+    const running = this.#running;
+    const onFinished = (): void => this.#finish(running);
+    running.count += 1;
+    result.then(onFinished, onFinished);
     return result;
   }
 
-  readonly #onFinished = (): void => {
-    this.#running -= 1;
+  #finish(running: RunningCalls): void {
+    running.count -= 1;
+    if (running.count > 0) return;
     // not at once, so that the call is answered and traced with the login that it had
-    if (this.#running === 0 && this.#waiting.length > 0) setImmediate(() => this.#startWaiting());
-  };
+    if (running.onFinished) setImmediate(running.onFinished);
+    else if (this.#waiting.length > 0) setImmediate(() => this.#startWaiting());
+  }
 
   #startWaiting(): void {
     for (let next = this.#waiting[0]; next; next = this.#waiting[0]) {
-      if (next.isChange && this.#running > 0) return;
+      if (next.isChange && this.hasRunningCalls) return;
       this.#waiting.shift();
       next.start();
     }

@@ -330,7 +330,7 @@ export class P11Connection {
     const view = this.#findSession(request)?.view;
     if (!view || CHANGES_LOGIN.has(call as P11CallName)) return this.#start(handler, request);
     return view.order.run(() => {
-      request.username = view.username;
+      request.username = this.#findSession(request)?.view.username;
       return this.#refreshAndStart(handler, request);
     });
   }
@@ -342,8 +342,11 @@ export class P11Connection {
     // the JCE provider sees no key without a login, not even a public one
     if (session && isJce(application)) requireUser(session.view);
     const refreshing = session?.view.refresh(application.call());
-    if (refreshing) return refreshing.then(() => this.#start(handler, request));
-    return this.#start(handler, request);
+    if (!refreshing) return this.#start(handler, request);
+    return refreshing.then(() => {
+      if (session?.view.isDetached) request.detachedSession = session;
+      return this.#start(handler, request);
+    });
   }
 
   #findHandler(call: P11CallName): AnyHandler | undefined {
@@ -364,7 +367,10 @@ export class P11Connection {
   #start(handler: AnyHandler, request: ObservedRequest): unknown {
     const application = this.#application as Application;
     application.starting = request;
-    if (isJce(application)) request.hasStarted = Boolean(this.#findSession(request)?.view.user);
+    if (isJce(application)) {
+      const session = request.detachedSession ?? this.#findSession(request);
+      request.hasStarted = Boolean(session?.view.user);
+    }
     try {
       return handler(application, request.args);
     } finally {

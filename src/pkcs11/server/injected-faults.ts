@@ -150,8 +150,10 @@ export class InjectedFaults {
     else if (call === 'C_Logout') await SESSION_CALLS.C_Logout?.(this.#application, [handle]);
     else {
       // unlike the application's own C_CloseSession, this may meet a call of that session
-      const session = this.#application.session(handle);
-      await session.view.order.betweenCalls(() => this.#application.close(session));
+      await this.#application.session(handle).view.order.betweenCalls(() => {
+        const session = this.#application.sessions.get(handle);
+        if (session) this.#application.close(session);
+      });
     }
   }
 

@@ -62,6 +62,11 @@ interface ViewOptions {
 /** the length of an AES-GCM IV that an HSM generates */
 export const IV_BYTES = 12;
 const IVS_AHEAD = 64;
+const PIN_CHANGES = {
+  concurrent: 1,
+  waiting: LIMITS.p11_sessions_max,
+  refusal: 'HsmBusy',
+} as const;
 
 /** One connection's view of a token: its login, objects and handles. */
 export class TokenView {
@@ -74,14 +79,13 @@ export class TokenView {
   readonly availability: KeyAvailability | undefined;
   /** whether the last login ended without the application's doing */
   hasLostLogin = false;
+  /** whether it only serves the calls that were under way at a logout */
+  isDetached = false;
   /** `loggedIn`, `logout` and `close` may run only between its calls */
-  readonly order = new CallOrder();
+  readonly order: CallOrder;
   /** one at a time, because each must check its old PIN against the result of the one before */
-  readonly pinChanges = new TaskQueue({
-    concurrent: 1,
-    waiting: LIMITS.p11_sessions_max,
-    refusal: 'HsmBusy',
-  });
+  readonly pinChanges: TaskQueue;
+  readonly #options: ViewOptions;
   readonly #catalogs: Catalogs;
   readonly #public: PublicSession;
   readonly #publicCatalog: Catalog;
@@ -91,10 +95,11 @@ export class TokenView {
   readonly #handles = new Map<HsmKeyId, number>();
   readonly #ids = new Map<number, HsmKeyId>();
   /** stable handles that stay invalid until the application finds their objects again */
-  readonly #staleHandles = new Set<number>();
+  readonly #staleHandles: Set<number>;
   readonly #freshHandles: FreshHandles | undefined;
   readonly #needsFreshHandles: () => boolean;
-  #nextHandle = 1;
+  /** shared with detached views, whose calls can still return handles */
+  readonly #numbering: { nextHandle: number };
   /** random bytes for IVs */
   #ivs: Uint8Array = new Uint8Array(0);
   readonly #hasStableHandles: boolean;
@@ -106,10 +111,22 @@ export class TokenView {
   /** the HSM that the application connects to directly, bypassing the daemon */
   #direct: HsmId | undefined;
 
-  constructor(cluster: ServedCluster, catalogs: Catalogs, options: ViewOptions) {
+  constructor(
+    cluster: ServedCluster,
+    catalogs: Catalogs,
+    options: ViewOptions,
+    previous?: TokenView,
+  ) {
     const { hasStableHandles, cloudHsm } = options;
+    this.#options = options;
+    this.order = previous?.order ?? new CallOrder();
+    this.pinChanges = previous?.pinChanges ?? new TaskQueue(PIN_CHANGES);
+    this.#numbering = previous ? previous.#numbering : { nextHandle: 1 };
+    this.#staleHandles = new Set(previous ? previous.#staleHandles : []);
     this.cloudHsm = cloudHsm;
-    if (cloudHsm?.keyAvailabilityCheck) this.availability = new KeyAvailability(cluster, cloudHsm);
+    if (cloudHsm?.keyAvailabilityCheck) {
+      this.availability = previous?.availability ?? new KeyAvailability(cluster, cloudHsm);
+    }
     this.cluster = cluster;
     this.#hasStableHandles = hasStableHandles;
     this.#freshHandles = this.#hasReferences ? undefined : options.freshHandles;
@@ -218,6 +235,12 @@ export class TokenView {
     }
   }
 
+  /** Returns a view without a login, which takes the place of this one. */
+  detach(): TokenView {
+    this.isDetached = true;
+    return new TokenView(this.cluster, this.#catalogs, this.#options, this);
+  }
+
   close(): void {
     this.logout();
     this.#catalogs.close(this.cluster.id, undefined);
@@ -308,8 +331,8 @@ export class TokenView {
     const known = this.#handles.get(id);
     if (known !== undefined) return known;
     const lasting = this.#hasStableHandles ? stableHandle(id, this.#handleOffset) : 0;
-    const handle = lasting === 0 || this.#ids.has(lasting) ? this.#nextHandle : lasting;
-    this.#nextHandle += 1;
+    const handle = lasting === 0 || this.#ids.has(lasting) ? this.#numbering.nextHandle : lasting;
+    this.#numbering.nextHandle += 1;
     this.#handles.set(id, handle);
     this.#ids.set(handle, id);
     this.#staleHandles.delete(handle);

@@ -1,6 +1,6 @@
 // Calls that overlap a login, a logout or a new PIN end as they would in one of the two orders.
 import { createHash, randomUUID } from 'node:crypto';
-import { afterAll, assert, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, assert, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { changePassword, createUser } from '../../../src/cluster/users/user-changes.js';
@@ -227,6 +227,69 @@ describe.each([
   });
 });
 
+describe.each(['C_Logout', 'C_CloseAllSessions'] as const)('%s beside a stuck call', (ending) => {
+  /** Ends the login, and returns a session that shows the application's state afterwards. */
+  async function endLogin(application: OpenedSession): Promise<OpenedSession> {
+    await ENDINGS[ending](application);
+    return ending === 'C_Logout' ? application : await openAnother(application);
+  }
+
+  test.each([true, false])('lets it finish as its own user (token key: %s)', async (isToken) => {
+    const { server, pin } = await prepare();
+    const next = await prepare();
+    const application = await server.open(pin);
+    const worker = await openAnother(application);
+    const held = holdAnswer('key-generate');
+    const creating = generate(worker, { [CKA.TOKEN]: isToken, [CKA.LABEL]: 'new' });
+    await held.reached;
+    const later = await endLogin(application);
+    expect(await refusal(generate(later, {}))).toBe(CKR.USER_NOT_LOGGED_IN);
+    await later.client.login(later.session, next.pin);
+    const own = await generate(later, { [CKA.LABEL]: 'own' });
+    held.release();
+    expect(await creating).not.toBe(own);
+    expect(await find(later, 'new')).toEqual([]);
+    expect(await find(later, 'own')).toEqual([own]);
+    expect(await find(await server.open(pin), 'new')).toHaveLength(isToken ? 1 : 0);
+  });
+
+  test('lets a call that waits for the catalog finish, and then ends its login', async () => {
+    const { server, pin } = await prepare();
+    const application = await server.open(pin);
+    const { client, session } = await openAnother(application);
+    const key = await generate(application, { [CKA.LABEL]: 'own' });
+    await generate(await new InProcessServer(fixture.cluster).open(pin), onToken('new'));
+    const held = holdAnswer('object-find');
+    const copying = refusal(client.copy(session, key, template({})));
+    await held.reached;
+    const logout = vi.spyOn(fixture.cluster, 'logout');
+    onTestFinished(() => logout.mockRestore());
+    const later = await endLogin(application);
+    expect(logout).not.toHaveBeenCalled();
+    held.release();
+    expect(await copying).toBe(CKR.OK);
+    await expect.poll(() => logout).toHaveBeenCalledOnce();
+    expect(await find(later, 'new')).toEqual([]);
+  });
+});
+
+test('calls and a login that wait behind a logout do not wait for a stuck call', async () => {
+  const { server, pin } = await prepare();
+  const application = await server.open(pin);
+  const [stuck, late] = [await openAnother(application), await openAnother(application)];
+  const { client, session } = await openAnother(application);
+  const held = holdAnswer('key-generate');
+  const creating = refusal(generate(stuck, {}));
+  await held.reached;
+  const results = await Promise.all(
+    [logOut(application), generate(late, {}), client.login(session, pin)].map(refusal),
+  );
+  expect(results).toEqual([CKR.OK, CKR.USER_NOT_LOGGED_IN, CKR.OK]);
+  held.release();
+  expect(await creating).toBe(CKR.OK);
+  expect(await refusal(generate(stuck, {}))).toBe(CKR.OK);
+});
+
 test('a pair with one token key is returned or refused when a new password ends the login', async () => {
   const { server, pin, username } = await prepare();
   const { client, session } = await server.open(pin);
@@ -258,7 +321,7 @@ test('a call that arrives during a logout runs after it, and is audited without 
   held.release();
   await loggingOut;
   expect([await first, await second]).toEqual([CKR.OK, CKR.USER_NOT_LOGGED_IN]);
-  expect(server.audited.map(({ principal }) => principal)).toEqual([username, 'nobody']);
+  expect(server.audited.map(({ principal }) => principal).toSorted()).toEqual(['nobody', username]);
 });
 
 test('a logout does not take the input away from a digest', async () => {

@@ -50,12 +50,16 @@ const IMPOSSIBLE_PIN = {
 
 const ROLES = { user: 'crypto-user', so: 'admin' } as const;
 
-function requireLoginAllowed(application: Application, session: P11Session, user: P11User): void {
+/** @returns the session's current view, because a logout may have replaced it */
+function requireLoginAllowed(application: Application, handle: number, user: P11User): TokenView {
+  const session = application.sessions.get(handle);
+  if (!session) throw fail('SESSION_CLOSED');
   const { view } = session;
   if (view.user === user) throw fail('USER_ALREADY_LOGGED_IN');
   if (view.user) throw fail('USER_ANOTHER_ALREADY_LOGGED_IN');
   const reading = application.listSessions(session.slot).some(({ isReadWrite }) => !isReadWrite);
   if (user === 'so' && reading) throw fail('SESSION_READ_ONLY_EXISTS');
+  return view;
 }
 
 async function login(
@@ -88,9 +92,7 @@ async function login(
     await view.order.betweenCalls(() => {
       try {
         // in the meantime the application may have disconnected, logged in, or opened a session
-        if (application.sessions.get(session.handle) !== session) throw fail('SESSION_CLOSED');
-        requireLoginAllowed(application, session, user);
-        view.loggedIn(user, opened);
+        requireLoginAllowed(application, session.handle, user).loggedIn(user, opened);
       } catch (error) {
         cluster.logout(opened);
         throw error;
@@ -133,7 +135,8 @@ export const SESSION_CALLS: Handlers = {
     application.slot(id);
     const [first] = application.listSessions(id);
     if (!first) return [];
-    return first.view.order.betweenCalls((): [] => {
+    return first.view.order.soon((): [] => {
+      application.detachRunningCalls(id);
       for (const session of application.listSessions(id)) application.close(session);
       return [];
     });
@@ -165,12 +168,12 @@ export const SESSION_CALLS: Handlers = {
   },
   C_Logout: (application, [handle]) => {
     const { view, slot } = application.session(handle);
-    return view.order.betweenCalls((): [] => {
-      // an earlier call may have closed the session
-      application.session(handle);
-      if (!view.user) throw fail('USER_NOT_LOGGED_IN');
+    return view.order.soon((): [] => {
+      // an earlier call may have closed the session, or replaced its view
+      if (!application.session(handle).view.user) throw fail('USER_NOT_LOGGED_IN');
+      application.detachRunningCalls(slot);
       for (const session of application.listSessions(slot)) session.cancel();
-      view.logout();
+      application.session(handle).view.logout();
       return [];
     });
   },
@@ -243,7 +246,7 @@ async function logIn(
   if (userType !== CKU.USER && userType !== CKU.SO) throw fail('USER_TYPE_INVALID');
   const user: P11User = userType === CKU.SO ? 'so' : 'user';
   // after a logout that is waiting for its turn
-  await view.order.run(() => requireLoginAllowed(application, session, user));
+  await view.order.run(() => requireLoginAllowed(application, handle, user));
   const { wrongPins } = application.slot(session.slot);
   try {
     await login(application, session, user, read);
