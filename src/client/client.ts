@@ -203,10 +203,12 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   }
 
   /** Closes the client, so that new and pending requests fail. */
-  close(): Promise<void>;
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+  close<Nothing extends never>(ignored?: Nothing): Promise<void>;
   /** With `drain`, the client first waits until each pending request is answered or times out. */
-  close(options?: { readonly drain?: boolean }): Promise<void>;
-  // Both the first overload and this default let `close` be a callback. The default keeps
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+  close<_Nothing extends never>(options?: { readonly drain?: boolean }): Promise<void>;
+  // The overloads (see DESIGN.md) and this default let `close` be a callback. The default keeps
   // `close.length` at 0, or else Mocha and Jest would pass a `done` callback, and wait for it.
   async close(options: { readonly drain?: boolean } | null = null): Promise<void> {
     if (options?.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());

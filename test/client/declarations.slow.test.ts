@@ -86,6 +86,24 @@ const PROGRAMS = {
     await client.subscribe(['hsm'], (_, { state }) => state.toFixed());
     client.on('reconnect', ({ reason }) => reason);
   `,
+  closers: `import { KeyspanClient } from 'keyspan';
+    declare const client: KeyspanClient;
+    const closers: Pick<KeyspanClient, 'close'>[] = [
+      { close: (options) => client.close(options) },
+      { close: (options) => client.close({ ...options, drain: !options?.drain }) },
+      { close: ({ drain = false } = {}) => client.close({ drain }) },
+      { close: (...args) => client.close(...args) },
+      { close: (...args: Parameters<KeyspanClient['close']>) => client.close(...args) },
+      { close: (options: { drain?: boolean } | undefined) => client.close(options) },
+    ];
+    const close = client.close.bind(client);
+    client.close = (options) => close(options);
+    process.on('SIGINT', close);
+    const onError: (error: Error) => void = close;
+    const forcible: { close(force?: boolean): Promise<void> } = client;
+    await client.close.call(client, { drain: true });
+    await client.close({ drain: true, force: true });
+  `,
   // fakes and callbacks, which break if a method's parameter gets a wider type
   fakes: `import type { KeyspanClient, KmsActions, KmsRequest, ServiceError } from 'keyspan';
     declare const client: KeyspanClient, request: KmsRequest<'ImportKeyMaterial'>;
@@ -216,6 +234,7 @@ test('a CommonJS project has types, and they are those that ES modules get', () 
 test('the type declarations reject incorrect code and accept correct code', () => {
   expect(errorsIn(PROGRAMS)).toEqual({
     actions: ['12', '13', '14', '15'],
+    closers: ['17'],
     clusters: ['8', '9'],
     connecting: ['17', '18'],
     events: ['9', '10'],
