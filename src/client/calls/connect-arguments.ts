@@ -1,5 +1,6 @@
 // Reads the arguments of `connect`, and warns about those that have no effect. They are not
 // refused, because a program may pass options that it shares with another library.
+import type { FoundCluster } from '../address-lookup.js';
 import type { ClientOptions, EnvironmentOptions } from '../connect-options.js';
 
 /**
@@ -49,11 +50,28 @@ export function readConnectArguments(
     warnAboutIgnored('its argument, which is not a wss:// URL or a list of them');
     return { options: {} };
   }
-  const unknown = Object.entries(first)
-    .filter(([name, value]) => value !== undefined && !Object.hasOwn(KNOWN_OPTIONS, name))
-    .map(([name]) => name);
+  const unknown = listUnknownOptions(first);
   if (unknown.length > 0) warnAboutIgnored(`these unknown options: ${unknown.join(', ')}`);
   return { options: first };
+}
+
+export function listUnknownOptions(options: object): string[] {
+  const redundant = listRedundantFields(options);
+  return Object.entries(options)
+    .filter(([name, value]) => value !== undefined && !Object.hasOwn(KNOWN_OPTIONS, name))
+    .map(([name]) => name)
+    .filter((name) => !redundant.includes(name));
+}
+
+/**
+ * Lists the fields of a result of `findCluster` that only describe its `endpoints`. A `region` that
+ * differs from theirs is a mistake, because it has no effect.
+ */
+function listRedundantFields(options: object): string[] {
+  const { id, region, endpoints, addresses } = options as Partial<FoundCluster>;
+  if (typeof id !== 'string' || !Array.isArray(endpoints) || !Array.isArray(addresses)) return [];
+  const isSameRegion = endpoints.every((url) => String(url).endsWith(`/v1/${region}`));
+  return isSameRegion ? ['id', 'addresses', 'region'] : ['id', 'addresses'];
 }
 
 const isText = (value: unknown): boolean => typeof value === 'string' || value instanceof URL;
