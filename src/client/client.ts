@@ -12,13 +12,13 @@ import { toCallerError } from './calls/call-errors.js';
 import { createRequest, type Invocation, type RequestDefaults } from './calls/new-request.js';
 import { joinSignals } from './calls/signals.js';
 import type { ConnectionEvents, EventData } from './events.js';
-import { Connection, isFatal, type ConnectionOptions } from './connection.js';
-import { backoffMs, Failover } from './failover.js';
-import { waitForSlowEnis } from './handshake.js';
+import { Connection, isFatal, type ConnectionOptions } from './connection/connection.js';
+import { backoffMs, Failover } from './connection/failover.js';
+import { waitForSlowEnis } from './connection/handshake.js';
 import { HsmSession } from './hsm-session.js';
 import { callDataPlane, type SessionOptions } from './hsm-login.js';
 import { kmsActions, type KmsActions } from './kms-actions.js';
-import { knownEndpoints } from './known-endpoints.js';
+import { knownEndpoints } from './connection/known-endpoints.js';
 import {
   timeoutError,
   canRetry,
@@ -32,7 +32,7 @@ import {
 import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions } from './subscriptions.js';
-import { readTlsOptions } from './tls-options.js';
+import { readTlsOptions } from './connection/tls-options.js';
 import { readConnectArguments, type EndpointUrls } from './calls/connect-arguments.js';
 import { completeOptions, type ClientOptions, type EnvironmentOptions } from './connect-options.js';
 import { isClusterId } from '../core/ids.js';
@@ -48,8 +48,8 @@ export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connec
 export type { EndpointUrls } from './calls/connect-arguments.js';
 export type { AwsConfig } from './aws-sdk/aws-config.js';
 export type * from './events.js';
-export type { ClientIdentity } from './connection.js';
-export type { CredentialSource } from './signed-identity.js';
+export type { ClientIdentity } from './connection/connection.js';
+export type { CredentialSource } from './connection/signed-identity.js';
 export type { Credentials } from '../protocol/aws/signing.js';
 export type * from './kms-actions.js';
 export type * from './hsm-session.js';

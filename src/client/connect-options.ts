@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import type { LookupOptions } from './address-lookup.js';
-import type { ClientIdentity } from './connection.js';
+import type { ClientIdentity } from './connection/connection.js';
 import { findClientFolder, objectToTunnelUrl, readClientFolder } from './remote/client-folder.js';
 import {
   completePaths,

@@ -17,13 +17,13 @@ import {
 } from '../protocol/keyspan/cloudhsm-client.js';
 import { ResumableStream } from '../core/streams/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
-import { reconnectMs } from './failover.js';
-import { describeEni, openEniSocket } from './eni-socket.js';
-import { waitForSlowEnis } from './handshake.js';
+import { reconnectMs } from './connection/failover.js';
+import { describeEni, openEniSocket } from './connection/eni-socket.js';
+import { waitForSlowEnis } from './connection/handshake.js';
 import { UnexpectedResponse } from './service-error.js';
-import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
-import { isFatal } from './connection.js';
-import { classifyFailure } from './failure-causes.js';
+import { parseRegion, signUpgrade, type CredentialSource } from './connection/signed-identity.js';
+import { isFatal } from './connection/connection.js';
+import { classifyFailure } from './connection/failure-causes.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
 export interface Pkcs11StreamOptions extends LookupOptions {

@@ -1,5 +1,5 @@
 import { KeyspanClient } from '../client/client.js';
-import { waitForSlowEnis } from '../client/handshake.js';
+import { waitForSlowEnis } from '../client/connection/handshake.js';
 import { KeyspanError } from '../core/errors.js';
 import { findUserHistory } from './cli/history.js';
 import {

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { openEniSocket } from '../../src/client/eni-socket.js';
+import { openEniSocket } from '../../src/client/connection/eni-socket.js';
 import {
   authorityExtensions,
   issue,

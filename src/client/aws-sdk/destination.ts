@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findRegion } from '../signed-identity.js';
+import { findRegion } from '../connection/signed-identity.js';
 
 /** @throws KeyspanError KeyspanUsage if the region is unknown, or could change in a failover */
 export function requireOneRegion(endpoints: readonly string[]): string {

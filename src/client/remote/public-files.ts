@@ -14,8 +14,8 @@ import {
   parseAddressFile,
   type HsmAddresses,
 } from '../../protocol/keyspan/hsm-addresses.js';
-import { isUnknownCa } from '../failure-causes.js';
-import { chooseCiphers } from '../tls-options.js';
+import { isUnknownCa } from '../connection/failure-causes.js';
+import { chooseCiphers } from '../connection/tls-options.js';
 
 const BAD_CERTIFICATE = /^(?:ERR_TLS_CERT|CERT_)/;
 

@@ -9,7 +9,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { Listener } from '../../../src/aws/endpoint/listener.js';
 import { XksServer } from '../../../src/aws/xks-proxy/server.js';
-import { openEniSocket } from '../../../src/client/eni-socket.js';
+import { openEniSocket } from '../../../src/client/connection/eni-socket.js';
 import { downloadTrustAnchor } from '../../../src/client/remote/public-files.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { pinSecurityLevel } from '../../../src/core/network/tls-security-level.js';

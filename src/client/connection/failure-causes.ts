@@ -1,6 +1,6 @@
-import type { ErrorDetail } from '../core/errors/detail.js';
+import type { ErrorDetail } from '../../core/errors/detail.js';
 import { isHandshakeTimeout } from './handshake.js';
-import { UnexpectedResponse } from './service-error.js';
+import { UnexpectedResponse } from '../service-error.js';
 
 /** OpenSSL's codes for a certificate whose CA is not trusted. */
 const UNKNOWN_CA = /^(?:UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO|CERT_SIGNATURE)/;

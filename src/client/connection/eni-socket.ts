@@ -5,14 +5,14 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
 import { WebSocket, type ClientOptions } from 'ws';
-import { tryOr } from '../core/fallback.js';
-import { LIMITS } from '../core/limits.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
 import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
-import { UnexpectedResponse } from './service-error.js';
+import { UnexpectedResponse } from '../service-error.js';
 import { chooseCiphers } from './tls-options.js';
-import { WEBSOCKET_PORT } from '../protocol/keyspan/client-frames.js';
+import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 
 export interface EniSocketOptions extends ClientOptions {
   readonly subprotocol: string;

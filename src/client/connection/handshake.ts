@@ -1,10 +1,10 @@
 // An ENI that is out of reach must be given up quickly, but one on a busy machine needs time. What
 // tells them apart is that the second one's system accepts the connection.
 import type { ClientRequest } from 'node:http';
-import { deadlineIn, hasPassed } from '../core/deadline.js';
-import { timedOut } from '../core/errors/timeout.js';
-import { LIMITS } from '../core/limits.js';
-import { describeTimeout } from '../core/limits/timeouts.js';
+import { deadlineIn, hasPassed } from '../../core/deadline.js';
+import { timedOut } from '../../core/errors/timeout.js';
+import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 
 class HandshakeTimeout extends Error {}
 class SlowHandshake extends HandshakeTimeout {}

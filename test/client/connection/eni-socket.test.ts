@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
-import { KeyspanClient } from '../../src/client/client.js';
-import { AUTHORITY, certify } from '../support/daemon/in-process-eni.js';
+import { KeyspanClient } from '../../../src/client/client.js';
+import { AUTHORITY, certify } from '../../support/daemon/in-process-eni.js';
 
 test.each([
   [400, 'KeyspanConnection'],

@@ -2,10 +2,10 @@ import { threadId } from 'node:worker_threads';
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { WebSocket, type RawData } from 'ws';
-import { KeyspanError } from '../core/errors.js';
-import { attachDetail } from '../core/errors/detail.js';
-import { LIMITS } from '../core/limits.js';
-import { formatSender, SENDER_HEADER } from '../core/processes/sender.js';
+import { KeyspanError } from '../../core/errors.js';
+import { attachDetail } from '../../core/errors/detail.js';
+import { LIMITS } from '../../core/limits.js';
+import { formatSender, SENDER_HEADER } from '../../core/processes/sender.js';
 import {
   AWS_PORTS_HEADER,
   decodeMessage,
@@ -14,10 +14,10 @@ import {
   REQUEST_IDS_HEADER,
   SET_UP_HEADER,
   type Subprotocol,
-} from '../protocol/keyspan/client-frames.js';
-import { createMessageWriter } from '../core/streams/message-writer.js';
+} from '../../protocol/keyspan/client-frames.js';
+import { createMessageWriter } from '../../core/streams/message-writer.js';
 import { describeEni, openEniSocket } from './eni-socket.js';
-import { ServiceError, UnexpectedResponse } from './service-error.js';
+import { ServiceError, UnexpectedResponse } from '../service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
 import type { TlsOptions } from './tls-options.js';
 import { classifyFailure } from './failure-causes.js';

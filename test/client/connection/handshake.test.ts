@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { sendHandshake } from '../../src/client/handshake.js';
-import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
-import { LIMITS } from '../../src/core/limits.js';
+import { sendHandshake } from '../../../src/client/connection/handshake.js';
+import { openPkcs11Stream } from '../../../src/client/pkcs11-stream.js';
+import { LIMITS } from '../../../src/core/limits.js';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(async () => {

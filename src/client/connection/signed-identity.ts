@@ -1,5 +1,5 @@
-import { signingHeaders, type Credentials } from '../protocol/aws/signing.js';
-import { keepAsThrown } from './calls/call-errors.js';
+import { signingHeaders, type Credentials } from '../../protocol/aws/signing.js';
+import { keepAsThrown } from '../calls/call-errors.js';
 
 /**
  * An access key, or a function that returns one, such as a credential provider of AWS's SDK. The

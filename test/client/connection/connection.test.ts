@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { isFatal } from '../../src/client/connection.js';
-import { ServiceError } from '../../src/client/service-error.js';
-import { KeyspanError } from '../../src/core/errors.js';
+import { isFatal } from '../../../src/client/connection/connection.js';
+import { ServiceError } from '../../../src/client/service-error.js';
+import { KeyspanError } from '../../../src/core/errors.js';
 
 const lost = (code: string): KeyspanError =>
   new KeyspanError('KeyspanConnection', 'lost', { cause: Object.assign(new Error(), { code }) });

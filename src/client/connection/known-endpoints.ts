@@ -1,4 +1,4 @@
-import { LIMITS } from '../core/limits.js';
+import { LIMITS } from '../../core/limits.js';
 
 /** Returns the address and port of a WebSocket URL, or undefined for any other value. */
 function parseHost(endpoint: unknown): string | undefined {

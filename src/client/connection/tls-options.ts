@@ -1,13 +1,13 @@
-import { KeyspanError } from '../core/errors.js';
-import { pinSecurityLevel } from '../core/network/tls-security-level.js';
+import { KeyspanError } from '../../core/errors.js';
+import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import {
   readCertificates,
   readCertificatesPem,
   readPrivateKey,
   toTlsIdentity,
   type KeyInput,
-} from '../core/text/input-keys.js';
-import { explainInput } from '../core/text/input-text.js';
+} from '../../core/text/input-keys.js';
+import { explainInput } from '../../core/text/input-text.js';
 
 /** The certificates and key from a client's options, in PEM for TLS. */
 export interface TlsOptions {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseRegion, signUpgrade } from '../../src/client/signed-identity.js';
+import { parseRegion, signUpgrade } from '../../../src/client/connection/signed-identity.js';
 
 const credentials = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkHsmIdentity } from '../../src/client/server-identity.js';
+import { checkHsmIdentity } from '../../../src/client/connection/server-identity.js';
 
 const named = (CN: unknown): { subject: never } => ({ subject: { CN } as never });
 

@@ -1,5 +1,5 @@
 import type { PeerCertificate } from 'node:tls';
-import { KeyspanError } from '../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 
 /** The prefix of the common name of a cluster's certificate, as in AWS's CSRs. */
 export const HSM_NAME_PREFIX = 'HSM:';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { knownEndpoints } from '../../src/client/known-endpoints.js';
-import { LIMITS } from '../../src/core/limits.js';
+import { knownEndpoints } from '../../../src/client/connection/known-endpoints.js';
+import { LIMITS } from '../../../src/core/limits.js';
 
 const url = (host: string, region = 'us-east-1'): string => `wss://${host}:2225/v1/${region}`;
 const [a, b, c, d] = [url('10.0.0.1'), url('10.0.0.2'), url('10.0.0.3'), url('10.0.0.4')];

@@ -1,5 +1,5 @@
-import { LIMITS } from '../core/limits.js';
-import { backoff } from '../core/tasks/backoff.js';
+import { LIMITS } from '../../core/limits.js';
+import { backoff } from '../../core/tasks/backoff.js';
 
 /**
  * Decides which ENI to try next and how long to wait first. It uses no clock or socket. Endpoints

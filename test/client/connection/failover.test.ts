@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { backoffMs, Failover } from '../../src/client/failover.js';
-import { LIMITS } from '../../src/core/limits.js';
+import { backoffMs, Failover } from '../../../src/client/connection/failover.js';
+import { LIMITS } from '../../../src/core/limits.js';
 
 const first = LIMITS.client_backoff_first_ms;
 

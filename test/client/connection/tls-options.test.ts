@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { KeyspanClient } from '../../src/client/client.js';
-import { readTlsOptions } from '../../src/client/tls-options.js';
-import { contentOfPem } from '../../src/core/cryptography/der.js';
-import { makeTlsFiles } from '../support/cryptography/tls-files.js';
+import { KeyspanClient } from '../../../src/client/client.js';
+import { readTlsOptions } from '../../../src/client/connection/tls-options.js';
+import { contentOfPem } from '../../../src/core/cryptography/der.js';
+import { makeTlsFiles } from '../../support/cryptography/tls-files.js';
 
 const { ca, client, server } = makeTlsFiles();
 
