@@ -37,6 +37,29 @@ result.
 
 If you pass a string for a binary parameter, Keyspan reads the string as base64.
 
+## What a call promises
+
+- A call uses its arguments as they were when you made it, so you can reuse a buffer at once.
+  Credentials, signals and a stream's source stay live. You can transfer a result to a worker.
+- \`timeoutMs\` and \`requestTimeoutMs\` include retries, reconnecting and a session's automatic
+  login. For a stream, the limit applies to each of its requests.
+- If a call times out during an outage, its \`cause\` is the last error of the ENIs or of your
+  credential provider.
+- If a subscription's listener throws, the exception reaches \`uncaughtException\`. The connection
+  and the other listeners are not affected.
+- If a credential provider has not answered after 5 s, the client calls it again at growing
+  intervals, and takes the first answer. With \`connectTimeoutMs\`, \`connect\` instead fails if the
+  provider takes 10 s longer than that.
+- If the certificate from a client folder is refused, the client reads the folder again. It goes on
+  if the folder has a new certificate for the same principal.
+
+The client reports these problems as warnings of the process:
+
+- \`KeyspanSubscriptionRefused\`: the client is refused, for example because its certificate was
+  revoked. Its subscriptions get no events until it is accepted again.
+- \`KeyspanIgnoredContext\`, once: an encryption context is not a plain object, and only its own
+  fields are used. Examples are a \`Map\` or a promise, for a stream or with the JSON subprotocol.
+
 ## How awsConfig differs from HTTP
 
 With [\`awsConfig\`](../guides/client-library.md#use-awss-sdk), AWS's SDK can speak AWS JSON or

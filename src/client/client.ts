@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { deadlineIn, hasPassed, pause, type Deadline } from '../core/deadline.js';
+import { deadlineIn } from '../core/deadline.js';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -9,11 +9,19 @@ import { resolveEndpoints } from './address-lookup.js';
 import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
 import { listServerUrls, requireOneRegion } from './aws-sdk/destination.js';
 import { toCallerError } from './calls/call-errors.js';
-import { createRequest, type Invocation, type RequestDefaults } from './calls/new-request.js';
+import { detachBlobs } from './calls/own-memory.js';
+import { rememberRefusal } from './calls/refused-call.js';
+import {
+  createRequest,
+  isInsideArguments,
+  type Invocation,
+  type RequestDefaults,
+} from './calls/new-request.js';
 import { joinSignals } from './calls/signals.js';
 import type { ConnectionEvents, EventData } from './events.js';
-import { Connection, isFatal, type ConnectionOptions } from './connection/connection.js';
-import { backoffMs, Failover } from './connection/failover.js';
+import type { Connection, ConnectionOptions } from './connection/connection.js';
+import { Connector } from './connection/connector.js';
+import { backoffMs } from './connection/failover.js';
 import { waitForSlowEnis } from './connection/handshake.js';
 import { HsmSession } from './hsm-session.js';
 import { callDataPlane, type SessionOptions } from './hsm-login.js';
@@ -29,12 +37,19 @@ import {
   type SdkAnswer,
   type Settlement,
 } from './requests.js';
+import { findRenewedCertificate } from './remote/renewed-certificate.js';
 import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { Subscriptions } from './subscriptions.js';
 import { readTlsOptions } from './connection/tls-options.js';
 import { readConnectArguments, type EndpointUrls } from './calls/connect-arguments.js';
-import { completeOptions, type ClientOptions, type EnvironmentOptions } from './connect-options.js';
+import {
+  completeOptions,
+  copyConnectOptions,
+  type CompleteOptions,
+  type ClientOptions,
+  type EnvironmentOptions,
+} from './connect-options.js';
 import { isClusterId } from '../core/ids.js';
 
 // The public interface of the package.
@@ -71,9 +86,8 @@ export type * from '../protocol/hsm/session-results.js';
 export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   /** the typed KMS API */
   readonly kms: KmsActions;
-  readonly #options: ConnectionOptions;
   readonly #defaults: RequestDefaults;
-  readonly #failover: Failover;
+  readonly #connector: Connector;
   readonly #configured: readonly string[];
   readonly #requests = new Requests<Connection>();
   readonly #subscriptions: Subscriptions;
@@ -86,11 +100,13 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   /** one timer for all deadlines; runs only while there are requests */
   #sweeper: NodeJS.Timeout | undefined;
 
-  private constructor(options: ClientOptions) {
+  private constructor(options: CompleteOptions) {
     super();
-    this.#options = {
+    const folder = options.certificateFolder;
+    const connectionOptions: ConnectionOptions = {
       tls: readTlsOptions({ ...options, ...options.mtls }),
       identity: options,
+      renewTls: folder === undefined ? undefined : (tls) => findRenewedCertificate(folder, tls),
       tunnel: options.tunnel,
       isSetUp: options.isSetUp,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
@@ -98,14 +114,27 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
       ...(options.hsmName === undefined ? {} : { hsmName: options.hsmName }),
     };
     this.#defaults = {
-      subprotocol: this.#options.subprotocol,
+      subprotocol: connectionOptions.subprotocol,
       timeoutMs: options.requestTimeoutMs ?? LIMITS.client_request_timeout_ms,
     };
     this.#serverUrls = new Set(options.endpoints.concat(options.tunnel ?? []));
     this.#configured = [...options.endpoints];
-    this.#failover = new Failover(this.#configured);
+    this.#connector = new Connector(this.#configured, connectionOptions, {
+      signal: this.#closing.signal,
+      connected: (connection) => this.#adopt(connection),
+      received: (connection, message) => this.#received(connection, message),
+      lost: (connection, reason) => this.#lost(connection, reason),
+      refused: (reason) => {
+        this.#subscriptions.warnAboutRefusal(reason);
+        for (const request of this.#requests.clear()) request.settlement.reject(reason);
+      },
+    });
     this.kms = kmsActions(this);
-    this.#subscriptions = new Subscriptions(this);
+    this.#subscriptions = new Subscriptions({
+      call: (action, params) => this.call(action, params),
+      callFirst: (action, params, signal) =>
+        this.#call({ action, params, options: { signal }, isFromSdk: false, isUrgent: true }),
+    });
   }
 
   /**
@@ -122,14 +151,15 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     first: ClientOptions | EnvironmentOptions = {},
     second?: unknown,
   ): Promise<KeyspanClient> {
-    const { options, urls } = readConnectArguments(first, second);
+    const { options: given, urls } = readConnectArguments(first, second);
+    const options = copyConnectOptions(given);
     const complete = await completeOptions(options, urls);
     const endpoints = await resolveEndpoints(complete.endpoints, complete);
     const connect = async (): Promise<KeyspanClient> => {
       const client = new KeyspanClient({ ...complete, endpoints });
-      await client.#connect(
-        deadlineIn(options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms),
-      );
+      const deadline = deadlineIn(options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms);
+      const isExplicit = typeof options.connectTimeoutMs === 'number';
+      await client.#connector.connect({ deadline, isExplicit });
       return client;
     };
     try {
@@ -193,7 +223,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
 
   /**
    * Subscribes to events (`hsm`, `cluster`, ...) until the returned subscription is disposed. The
-   * subscription survives a failover, but events that occur during the failover are lost.
+   * subscription survives a failover, but events that occur during the failover are lost. If the
+   * client is refused later, the process emits the warning `KeyspanSubscriptionRefused`.
    */
   async subscribe<Name extends string>(
     events: readonly Name[],
@@ -215,6 +246,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     clearInterval(this.#sweeper);
+    this.#subscriptions.close();
     for (const request of this.#requests.clear()) request.settlement.reject(closedError());
     await this.#connection?.close();
   }
@@ -224,18 +256,28 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   }
 
   async #call(invocation: Invocation): Promise<SdkAnswer> {
+    if (isInsideArguments()) await Promise.resolve();
     const signal = joinSignals(invocation.options);
     signal?.throwIfAborted();
+    let request: Request<Connection> | undefined;
     try {
       return await new Promise<SdkAnswer>((resolve, reject) => {
-        this.#enqueue(invocation, { resolve, reject }, signal);
+        request = this.#enqueue(invocation, { resolve, reject }, signal);
       });
     } catch (error) {
-      throw error === signal?.reason ? error : toCallerError(error);
+      if (error === signal?.reason) throw error;
+      const thrown = toCallerError(error);
+      if (request && thrown instanceof ServiceError && thrown.code === 'HsmNotLoggedIn')
+        rememberRefusal(thrown, { request, usualTimeoutMs: this.#defaults.timeoutMs });
+      throw thrown;
     }
   }
 
-  #enqueue(invocation: Invocation, settlement: Settlement, signal: AbortSignal | undefined): void {
+  #enqueue(
+    invocation: Invocation,
+    settlement: Settlement,
+    signal: AbortSignal | undefined,
+  ): Request<Connection> {
     if (this.#draining || this.#closing.signal.aborted) throw closedError();
     const { size, nextId } = this.#requests;
     if (size >= LIMITS.client_pending_max) {
@@ -246,6 +288,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     this.#sweeper ??= setInterval(() => this.#sweep(), LIMITS.client_sweep_interval_ms);
     if (signal) this.#watch(request, settlement, signal);
     this.#pump();
+    return request;
   }
 
   /** Cancels a request when `signal` aborts, and removes the listener when the request settles. */
@@ -257,23 +300,24 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     };
     const done = (): void => signal.removeEventListener('abort', abort);
     signal.addEventListener('abort', abort, { once: true });
-    settlement.resolve = (answer) => (done(), resolve(answer));
-    settlement.reject = (error) => (done(), reject(error));
+    settlement.resolve = (answer) => (resolve(answer), done());
+    settlement.reject = (error) => (reject(error), done());
   }
 
   /** Sends waiting requests while there is a connection with capacity. */
   #pump(): void {
     const connection = this.#connection;
     if (!connection) return;
-    while (this.#requests.waiting > 0 && this.#requests.canSend) {
+    while (this.#requests.waiting > 0 && this.#requests.canSend && !connection.isCongested) {
       const request = this.#requests.take(connection);
       if (request) connection.send(request.message);
     }
   }
 
   #sweep(): void {
+    const outage = this.#connection ? undefined : this.#connector.outage;
     for (const request of this.#requests.sweep(monotonic()))
-      request.settlement.reject(timeoutError(request, this.#connection !== undefined));
+      request.settlement.reject(timeoutError(request, outage));
     this.#pump();
     if (this.#requests.size > 0) return;
     clearInterval(this.#sweeper);
@@ -285,7 +329,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     const { id, event, data } = fields;
     // the endpoints event is unsolicited, so it does not prove that this ENI can serve requests
     if (event === ENDPOINTS_EVENT) this.#updateEndpoints(connection, data);
-    else this.#failover.succeeded();
+    else this.#connector.failover.succeeded();
     if (typeof event === 'string') {
       this.#subscriptions.notify(event, (data ?? {}) as Record<string, unknown>);
       return;
@@ -302,8 +346,9 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     if (error !== undefined) return this.#refused(request, error, requestId);
     this.#requests.remove(request);
     const result = (response['result'] ?? {}) as Record<string, unknown>;
-    if (request.isFromSdk) request.settlement.resolve({ result, requestId });
-    else request.settlement.resolve(typeof hsm === 'string' ? { result, hsm } : { result });
+    if (request.isFromSdk) return request.settlement.resolve({ result, requestId });
+    detachBlobs(result);
+    request.settlement.resolve(typeof hsm === 'string' ? { result, hsm } : { result });
   }
 
   /**
@@ -315,7 +360,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     if (isClusterId(new URL(endpoint).hostname)) return;
     const endpoints = (data as { Endpoints?: unknown } | undefined)?.Endpoints;
     if (Array.isArray(endpoints))
-      this.#failover.setEndpoints(knownEndpoints(this.#configured, endpoints, endpoint));
+      this.#connector.failover.setEndpoints(knownEndpoints(this.#configured, endpoints, endpoint));
   }
 
   /** Retries a rejected request if the error is transient, and fails it otherwise. */
@@ -327,8 +372,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
       return;
     }
     const { via } = request;
-    const canRenew = typeof this.#options.identity.credentials === 'function';
-    if (canRenew && via && areCredentialsRejected(refusal.code)) {
+    if (via && areCredentialsRejected(refusal.code) && this.#connector.renewIdentity()) {
       // the next connection uses renewed credentials
       request.refusal = refusal;
       void via.close();
@@ -342,53 +386,14 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     for (const request of this.#requests.requeue(connection)) request.settlement.reject(reason);
     if (connection !== this.#connection) return;
     this.#connection = undefined;
-    this.#failover.failed({ fatal: isFatal(reason) });
+    this.#connector.lost(reason);
+    this.#subscriptions.stopRenewing();
     // a listener that throws must not interrupt the failover
     queueMicrotask(() => this.emit('disconnect', { endpoint: connection.endpoint, reason }));
     // never rejects: without a deadline it retries until it connects or the client is closed
-    void this.#connect(undefined).then(() => {
+    void this.#connector.connect().then(() => {
       const { endpoint } = this;
       if (endpoint !== undefined) this.emit('reconnect', { endpoint });
-    });
-  }
-
-  /**
-   * Tries each endpoint in turn. Without a deadline it continues until it connects or the client is
-   * closed. Meanwhile requests wait until their own deadlines pass or every ENI that responds has
-   * rejected this client.
-   */
-  async #connect(deadline: Deadline | undefined): Promise<void> {
-    let refusal: ServiceError | undefined;
-    while (!this.#closing.signal.aborted) {
-      const delayMs = this.#failover.delayMs();
-      // the first attempts need no timer, which a test may have faked
-      await (delayMs > 0 ? pause(delayMs, this.#closing.signal) : Promise.resolve());
-      try {
-        this.#adopt(await this.#open());
-        return;
-      } catch (error) {
-        this.#failover.failed({ fatal: isFatal(error) });
-        if (error instanceof ServiceError) refusal = error;
-        const { allRefused, allFailed } = this.#failover;
-        // the ENIs that are down would refuse the same credentials
-        const isRefused = allRefused || (allFailed && refusal !== undefined);
-        const reason = refusal ?? error;
-        if (isRefused) {
-          for (const request of this.#requests.clear()) request.settlement.reject(reason);
-          refusal = undefined;
-        }
-        if (deadline !== undefined && (isRefused || (allFailed && hasPassed(deadline)))) {
-          await this.close();
-          throw reason;
-        }
-      }
-    }
-  }
-
-  async #open(): Promise<Connection> {
-    return await Connection.open(this.#failover.next(), this.#options, {
-      received: (connection, message) => this.#received(connection, message),
-      lost: (connection, reason) => this.#lost(connection, reason),
     });
   }
 
@@ -400,7 +405,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     this.#connection = connection;
     for (const url of listServerUrls(connection.endpoint, connection.awsPorts))
       this.#serverUrls.add(url);
-    this.#subscriptions.renew();
+    void this.#subscriptions.renew();
     this.#pump();
   }
 }

@@ -2,6 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import type { LookupOptions } from './address-lookup.js';
 import type { ClientIdentity } from './connection/connection.js';
+import { copyBytes } from './calls/own-memory.js';
 import { findClientFolder, objectToTunnelUrl, readClientFolder } from './remote/client-folder.js';
 import {
   completePaths,
@@ -26,10 +27,11 @@ export interface ConnectOptions extends LookupOptions {
   readonly requestTimeoutMs?: number;
   /**
    * how long `connect` keeps trying. The default is 10 s, or up to 10 minutes if the ENIs are
-   * reachable but slow.
+   * reachable but slow. Every ENI gets one attempt, even after this time. If you set this option,
+   * a credential provider may take 10 s longer.
    */
   readonly connectTimeoutMs?: number;
-  /** the client abandons an ENI that is silent for this long; 3 s by default */
+  /** the client abandons an ENI that is silent for this long; 3 s by default, or `Infinity` */
   readonly silenceMs?: number;
   /** the exact common name that the cluster's certificate must have */
   readonly hsmName?: string;
@@ -64,6 +66,42 @@ export interface EnvironmentOptions extends Partial<
   readonly credentials?: ClientIdentity['credentials'];
 }
 
+export type CompleteOptions = ClientOptions & {
+  /** the client folder from which the certificate was read */
+  readonly certificateFolder?: string | undefined;
+};
+
+/** The options that are read by name, so that they may be inherited or be getters of a class. */
+const READ_BY_NAME = [
+  'awsEndpoint',
+  'ca',
+  'certificate',
+  'clientDir',
+  'clusterId',
+  'connectTimeoutMs',
+  'credentials',
+  'endpoints',
+  'home',
+  'mtls',
+  'tunnel',
+];
+
+/** Copies the options of `connect`, which uses them over time. Credentials stay live. */
+export function copyConnectOptions<Options extends object>(given: Options): Options {
+  const own = Object.entries(given).map(([name, value]) => [name, copyOption(name, value)]);
+  const copy = Object.fromEntries(own) as Options;
+  for (const name of READ_BY_NAME.filter((known) => !Object.hasOwn(copy, known)))
+    Object.defineProperty(copy, name, { value: copyOption(name, Reflect.get(given, name)) });
+  return copy;
+}
+
+function copyOption(name: string, value: unknown): unknown {
+  if (value instanceof Uint8Array) return copyBytes(value);
+  if (name === 'mtls' && value) return copyConnectOptions(value);
+  const isList = Array.isArray(value) && (name === 'endpoints' || name === 'ca');
+  return isList ? value.map((item) => copyOption('', item)) : value;
+}
+
 const usageError = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
 
 /**
@@ -74,7 +112,7 @@ const usageError = (message: string): KeyspanError => new KeyspanError('KeyspanU
 export async function completeOptions(
   given: ClientOptions | EnvironmentOptions,
   urls?: readonly string[],
-): Promise<ClientOptions> {
+): Promise<CompleteOptions> {
   if (given.endpoints && 'clientDir' in given && given.clientDir !== undefined) {
     throw usageError('give either endpoints or clientDir');
   }
@@ -98,22 +136,24 @@ export async function completeOptions(
 async function addEnvironment(
   given: EnvironmentOptions,
   urls: readonly string[] | undefined,
-): Promise<ClientOptions> {
+): Promise<CompleteOptions> {
   const own = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   if ('home' in own || 'awsEndpoint' in own)
     throw usageError('home and awsEndpoint need endpoints');
-  const { certificate, privateKey, ...cluster } = await findAccess(given, urls);
+  const { certificate, privateKey, path, ...cluster } = await findAccess(given, urls);
   const { credentials } = given;
-  return { ...cluster, ...(credentials ? { credentials } : { certificate, privateKey }), ...own };
+  const certificateFolder = 'certificate' in own ? undefined : path;
+  const identity = credentials ? { credentials } : { certificate, privateKey, certificateFolder };
+  return { ...cluster, ...identity, ...own };
 }
 
 async function findAccess(
   { clientDir, clusterId }: EnvironmentOptions,
   urls: readonly string[] | undefined,
-): Promise<ClusterAccess> {
+): Promise<ClusterAccess & { readonly path?: string }> {
   const folder = clientDir === undefined ? findClientFolder() : readClientFolder(clientDir);
   if (folder) {
-    const access = await findFolderAccess(folder, clusterId);
+    const access = { ...(await findFolderAccess(folder, clusterId)), path: folder.path };
     return urls ? { ...access, endpoints: completePaths(urls, access.endpoints[0]) } : access;
   }
   if (clusterId === undefined) return readVariableAccess(urls);

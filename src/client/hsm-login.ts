@@ -1,5 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { KeyspanError } from '../core/errors.js';
+import { hasCode } from '../core/errors/retryable.js';
+import { LIMITS } from '../core/limits.js';
 import {
   isApproved,
   isChange,
@@ -10,6 +12,8 @@ import {
   type HsmSessionResults,
 } from '../protocol/hsm/session.js';
 import type { ChangedUser } from '../protocol/hsm/session-results.js';
+import { copyCallOptions, RefusedCall, takeRefusal } from './calls/refused-call.js';
+import { SharedWait } from './calls/shared-wait.js';
 import { decodeBlob } from './kms-actions.js';
 import type { Answer, CallOptions } from './requests.js';
 import { isTransient } from './retry.js';
@@ -70,6 +74,8 @@ const AMBIGUOUS = new Set(['KeyspanRefused', 'VaultTimeout', 'InternalFailure'])
 const loggedOut = (): KeyspanError =>
   new KeyspanError('HsmNotLoggedIn', 'the session was logged out');
 
+const isTimeout = hasCode('KeyspanDeadlineExceeded');
+
 const isRefusal = (error: unknown): boolean =>
   error instanceof ServiceError && !isTransient(error.code);
 
@@ -77,8 +83,9 @@ const isRefusal = (error: unknown): boolean =>
 export class HsmLogin {
   readonly username: string;
   readonly role: CliRole;
+  readonly cluster: string | undefined;
   readonly #caller: SessionCaller;
-  readonly #options: SessionOptions;
+  readonly #secondFactor: SessionOptions['secondFactor'];
   #password: string;
   /** the id that the daemon assigned to the login */
   #loginId = '';
@@ -86,13 +93,14 @@ export class HsmLogin {
   #receipt: string | undefined;
   #isLoggedOut = false;
   /** a pending login, shared by all requests that wait for it */
-  #pendingLogin: Promise<void> | undefined;
+  #pendingLogin: SharedWait | undefined;
   /** the error that prevents this session from logging in again */
   #refusal: unknown;
 
   constructor(caller: SessionCaller, options: SessionOptions) {
     this.#caller = caller;
-    this.#options = options;
+    this.cluster = options.cluster;
+    this.#secondFactor = options.secondFactor;
     this.#password = options.password;
     this.username = options.username.toLowerCase();
     this.role = options.role ?? 'crypto-user';
@@ -103,11 +111,12 @@ export class HsmLogin {
     request: { readonly password: string },
     options?: CallOptions,
   ): Promise<ChangedUser> {
+    const { password } = request;
     // a daemon of 0.3.0 gives no receipts, and would refuse the field
     const params = this.#receipt ? { ...request, withReceipt: true } : request;
     try {
       const { receipt, ...changed } = await this.call('UserChangePassword', params, options);
-      this.#password = request.password;
+      this.#password = password;
       this.#receipt = receipt;
       return changed;
     } catch (error) {
@@ -136,11 +145,12 @@ export class HsmLogin {
     const name = this.#loginId;
     // reuse the idempotency token, so that a request that ran before a restart is not repeated
     // after the new login
-    const once = withIdempotencyToken(action, request, options);
+    const once = withIdempotencyToken(action, request, copyCallOptions(options));
     return this.#ask(action, request, once).catch(async (error: unknown) => {
       if (!hasEnded(error)) throw error;
-      await this.#renew(name, error);
-      return await this.#ask(action, request, once);
+      const rest = new RefusedCall(error, request, once);
+      await this.#renew(name, error, rest);
+      return await this.#askAgain(action, rest.params, rest.options);
     });
   }
 
@@ -151,18 +161,32 @@ export class HsmLogin {
     request: object,
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
-    const once = withIdempotencyToken(action, request, options);
-    const ask = (): Promise<HsmSessionResults[A]> =>
-      this.#ask(action, { ...request, destination: to.#current() }, once);
+    const once = withIdempotencyToken(action, request, copyCallOptions(options));
     try {
-      return await ask();
+      return await this.#ask(action, { ...request, destination: to.#current() }, once);
     } catch (error) {
       if (!hasEnded(error)) throw error;
+      const rest = new RefusedCall(error, request, once);
       // probe both so that only the expired login is renewed; renewing the other would lose its
       // session keys
-      await this.call('HsmInfo', {});
-      await to.call('HsmInfo', {});
-      return await ask();
+      await this.call('HsmInfo', {}, rest.stepOptions);
+      await to.call('HsmInfo', {}, rest.stepOptions);
+      const params = { ...rest.params, destination: to.#current() };
+      return await this.#askAgain(action, params, rest.options);
+    }
+  }
+
+  /** The last attempt, whose error the application may keep. */
+  async #askAgain<A extends HsmSessionAction>(
+    action: A,
+    request: object,
+    options: CallOptions,
+  ): Promise<HsmSessionResults[A]> {
+    try {
+      return await this.#ask(action, request, options);
+    } catch (error) {
+      takeRefusal(error);
+      throw error;
     }
   }
 
@@ -184,22 +208,37 @@ export class HsmLogin {
    * Logs in again, unless another request already did.
    * @throws the `ended` error if the session cannot log in again automatically
    */
-  async #renew(name: string, ended: unknown): Promise<void> {
+  async #renew(name: string, ended: unknown, call: RefusedCall): Promise<void> {
     this.#current();
     if (this.#loginId !== name) return;
     if (this.#refusal !== undefined) throw this.#refusal;
-    if (this.#options.secondFactor) throw ended;
-    this.#pendingLogin ??= this.logIn().finally(() => (this.#pendingLogin = undefined));
-    await this.#pendingLogin;
+    if (this.#secondFactor) throw ended;
+    const isShared = this.#pendingLogin !== undefined;
+    const login = (this.#pendingLogin ??= new SharedWait(this.#logInAgain(call.loginOptions)));
+    try {
+      await call.waitFor(login);
+    } catch (error) {
+      // the call that started the login may have had less time than this one
+      if (!isShared || !isTimeout(error) || this.#pendingLogin === login) throw error;
+      await this.#renew(name, ended, call);
+    }
   }
 
-  async logIn(): Promise<void> {
-    const { username, role } = this;
-    const { cluster } = this.#options;
+  async #logInAgain(options: CallOptions): Promise<void> {
+    await this.logIn(options).finally(() => (this.#pendingLogin = undefined));
+    if (!this.#isLoggedOut) return;
+    // `logout` came too early to end this login, which otherwise is left to expire
+    const brief = { timeoutMs: LIMITS.close_grace_ms };
+    const params = { session: this.#loginId };
+    callDataPlane(this.#caller, 'UserLogout', params, brief).catch(() => undefined);
+  }
+
+  async logIn(options?: CallOptions): Promise<void> {
+    const { cluster, username, role } = this;
     const mfa = await this.#signTokens();
     const user = { cluster, username, role, password: this.#password, mfa, receipt: this.#receipt };
     try {
-      const { session, receipt } = await callDataPlane(this.#caller, 'UserLogin', user);
+      const { session, receipt } = await callDataPlane(this.#caller, 'UserLogin', user, options);
       this.#loginId = session;
       this.#receipt = receipt;
     } catch (error) {
@@ -209,9 +248,9 @@ export class HsmLogin {
   }
 
   async #signTokens(): Promise<SignedToken[] | undefined> {
-    const { secondFactor, cluster } = this.#options;
+    const secondFactor = this.#secondFactor;
     if (!secondFactor) return undefined;
-    const { username, role } = this;
+    const { cluster, username, role } = this;
     const user = { cluster, username, role };
     const { tokens } = await callDataPlane(this.#caller, 'UserMfaTokens', user);
     const signed: SignedToken[] = [];

@@ -61,11 +61,9 @@ export class HsmSession implements AsyncDisposable {
   readonly role: CliRole;
   readonly quorum: HsmQuorum;
   readonly #login: HsmLogin;
-  readonly #cluster: string | undefined;
 
-  private constructor(login: HsmLogin, cluster: string | undefined) {
+  private constructor(login: HsmLogin) {
     this.#login = login;
-    this.#cluster = cluster;
     this.username = login.username;
     this.role = login.role;
     this.quorum = new HsmQuorum(login);
@@ -78,7 +76,7 @@ export class HsmSession implements AsyncDisposable {
   static async open(caller: SessionCaller, options: SessionOptions): Promise<HsmSession> {
     const login = new HsmLogin(caller, options);
     await login.logIn();
-    return new HsmSession(login, options.cluster);
+    return new HsmSession(login);
   }
 
   /**
@@ -176,7 +174,7 @@ export class HsmSession implements AsyncDisposable {
 
   /** Lists the users of all active HSMs. */
   async listUsers(options?: CallOptions): Promise<readonly ListedUser[]> {
-    return (await this.#login.call('UserList', { cluster: this.#cluster }, options)).users;
+    return (await this.#login.call('UserList', { cluster: this.#login.cluster }, options)).users;
   }
 
   /** Creates a user on every active HSM. Admins only. */

@@ -2,6 +2,7 @@ import { parseBase64 } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { KMS_ACTIONS, KMS_SCHEMAS, type KmsAction, type KmsAnswer } from '../protocol/aws/kms.js';
 import type { Field, Fields, ResultFields } from '../protocol/aws/shapes.js';
+import { copyBytes } from './calls/own-memory.js';
 import type { Answer, CallOptions } from './requests.js';
 
 export type { KmsAction } from '../protocol/aws/kms.js';
@@ -207,18 +208,16 @@ const listBlobFields = (fields: Fields): [string, Field][] =>
 function readBlobs(blobs: readonly [string, Field][], result: Result): Result {
   const read: Record<string, unknown> = { ...result };
   for (const [name, { required }] of blobs) {
-    const value = result[name] ?? (result['CiphertextForRecipient'] ? EMPTY : undefined);
+    const value = result[name] ?? (result['CiphertextForRecipient'] ? new Uint8Array() : undefined);
     if (required || value !== undefined) read[name] = decodeBlob(value);
   }
   return read;
 }
-
-const EMPTY = new Uint8Array();
 
 /** Decodes a blob in a response, which is bytes with CBOR and base64 with JSON. */
 export function decodeBlob(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value;
   const bytes = typeof value === 'string' ? parseBase64(value) : undefined;
   if (!bytes) throw new KeyspanError('SerializationException', 'the response contains no blob');
-  return bytes;
+  return copyBytes(bytes);
 }

@@ -4,6 +4,7 @@ import { withKind } from '../core/errors/detail.js';
 import { TIMEOUT_ADVICE } from '../core/limits/timeouts.js';
 import { InFlight } from '../core/tasks/in-flight.js';
 import { LIMITS } from '../core/limits.js';
+import { setCause } from './calls/call-errors.js';
 import type { ServiceError } from './service-error.js';
 
 /** The response to a request. */
@@ -51,6 +52,8 @@ export interface Request<Via> {
   readonly retries: boolean;
   /** AWS's SDK decides by itself which errors to retry, and needs the request's id */
   readonly isFromSdk: boolean;
+  /** it goes to the front of the queue */
+  readonly isUrgent?: boolean | undefined;
   readonly settlement: Settlement;
   state: 'waiting' | 'postponed' | 'in flight' | 'done';
   /** the number of times it was sent */
@@ -61,6 +64,13 @@ export interface Request<Via> {
   notBefore: number;
   /** the last error, kept while the request is being retried */
   refusal: ServiceError | undefined;
+}
+
+/** Why a client has no connection. */
+export interface Outage {
+  /** completes "… before the deadline" */
+  readonly what: string;
+  readonly cause?: unknown;
 }
 
 /** The queue is compacted after this many requests have been dequeued. */
@@ -174,6 +184,7 @@ export class Requests<Via> {
         deadline <= now && (via === undefined || workDeadline <= now),
     );
     for (const request of late) this.remove(request);
+    this.#dropStale();
     return late;
   }
 
@@ -181,6 +192,7 @@ export class Requests<Via> {
   clear(): Request<Via>[] {
     const all = this.#list();
     for (const request of all) this.remove(request);
+    this.#dropStale();
     return all;
   }
 
@@ -190,8 +202,16 @@ export class Requests<Via> {
 
   #wait(request: Request<Via>): void {
     request.state = 'waiting';
-    this.#queue.push(request);
+    if (request.isUrgent) this.#queue.splice(this.#first, 0, request);
+    else this.#queue.push(request);
     this.#waiting += 1;
+  }
+
+  /** Forgets the requests that have left the queue. During an outage, `take` does not do that. */
+  #dropStale(): void {
+    if (this.#queue.length === this.#waiting) return;
+    this.#compact();
+    this.#queue = this.#queue.filter(({ state }) => state === 'waiting');
   }
 
   #compact(): void {
@@ -206,16 +226,23 @@ export function canRetry(request: Request<unknown>): boolean {
   return request.sends < LIMITS.client_sends_max && !hasPassed(request.deadline);
 }
 
-/** The error of a request that ran out of time: the service's last error, if there was one. */
-export function timeoutError(request: Request<unknown>, isConnected: boolean): Error {
-  if (request.refusal) return request.refusal;
+/**
+ * The error of a request that ran out of time: the service's last error, if there was one.
+ * @param outage undefined if the client is connected
+ */
+export function timeoutError(request: Request<unknown>, outage: Outage | undefined): Error {
+  const cause = outage?.cause;
+  if (request.refusal)
+    return setCause(request.refusal, cause === request.refusal ? undefined : cause);
   if (request.sends > 0) {
-    const message = `the deadline passed (requestTimeoutMs). ${TIMEOUT_ADVICE}`;
-    return new KeyspanError('KeyspanDeadlineExceeded', message, withKind('timeout'));
+    const why = outage ? `The connection was lost, and ${outage.what}.` : TIMEOUT_ADVICE;
+    const message = `the deadline passed (requestTimeoutMs). ${why}`;
+    const error = new KeyspanError('KeyspanDeadlineExceeded', message, withKind('timeout'));
+    return setCause(error, cause);
   }
-  const message = isConnected
-    ? "the deadline passed while the request waited in this client's queue, so it was not sent. " +
-      `At most ${LIMITS.client_inflight_max} are in flight: send fewer, or raise the timeout.`
-    : 'no ENI could be reached before the deadline';
-  return new KeyspanError('KeyspanConnection', message);
+  const message = outage
+    ? `${outage.what} before the deadline`
+    : "the deadline passed while the request waited in this client's queue, so it was not sent. " +
+      `At most ${LIMITS.client_inflight_max} are in flight: send fewer, or raise the timeout.`;
+  return setCause(new KeyspanError('KeyspanConnection', message), cause);
 }

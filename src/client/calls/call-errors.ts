@@ -9,6 +9,26 @@ export function keepAsThrown(error: unknown): void {
   if (error instanceof Error) applicationErrors.add(error);
 }
 
+/** A user's test may fake the global later. */
+const { queueMicrotask: afterCurrentTask } = globalThis;
+
+/** Lets the application's exception reach `uncaughtException` without unwinding the client. */
+export function reportUncaught(error: unknown): void {
+  afterCurrentTask(() => {
+    throw error;
+  });
+}
+
+/** Sets `cause` as Error's constructor does, so that it is not enumerable. */
+export function setCause<E extends Error>(error: E, cause: unknown): E {
+  if (cause === undefined) return error;
+  return Object.defineProperty(error, 'cause', {
+    value: cause,
+    configurable: true,
+    writable: true,
+  });
+}
+
 /**
  * Creates a call's error again, so that its stack leads to the code that awaits the call, and its
  * text shows the code. Call it from a handler of the call's promise, where V8 knows that code. The
@@ -20,7 +40,7 @@ export function toCallerError(error: unknown): unknown {
   const { name, code, message, cause } = error;
   const copy =
     error instanceof ServiceError
-      ? new ServiceError(code, message, error.requestId)
+      ? setCause(new ServiceError(code, message, error.requestId), cause)
       : new KeyspanError(error.code, message, cause === undefined ? {} : { cause });
   attachDetail(copy, error.detail);
 

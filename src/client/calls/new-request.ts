@@ -13,6 +13,7 @@ export interface Invocation {
   readonly params: object;
   readonly options: CallOptions;
   readonly isFromSdk: boolean;
+  readonly isUrgent?: boolean;
 }
 
 export interface RequestDefaults {
@@ -20,10 +21,32 @@ export interface RequestDefaults {
   readonly timeoutMs: number;
 }
 
+let isCreating = false;
+
+/**
+ * Whether the current code is a getter or `toJSON` of a call's arguments. A call from there must
+ * wait, because it would take the other call's id and overwrite the encoder's buffer.
+ */
+export const isInsideArguments = (): boolean => isCreating;
+
 /** @throws the errors of `encodeRequest` */
 export function createRequest<Via>(
   id: number,
-  { action, params, options, isFromSdk }: Invocation,
+  invocation: Invocation,
+  defaults: RequestDefaults,
+  settlement: Settlement,
+): Request<Via> {
+  isCreating = true;
+  try {
+    return buildRequest(id, invocation, defaults, settlement);
+  } finally {
+    isCreating = false;
+  }
+}
+
+function buildRequest<Via>(
+  id: number,
+  { action, params, options, isFromSdk, isUrgent }: Invocation,
   defaults: RequestDefaults,
   settlement: Settlement,
 ): Request<Via> {
@@ -38,6 +61,7 @@ export function createRequest<Via>(
     workDeadline: isWork ? deadlineIn(LIMITS.work_answer_timeout_ms) : undefined,
     retries: options.retries ?? true,
     isFromSdk,
+    isUrgent,
     settlement,
     state: 'waiting',
     sends: 0,

@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { KMS_ACTIONS } from '../../protocol/aws/kms.js';
 import type { Fields } from '../../protocol/aws/shapes.js';
 import { encodeMessage, type Subprotocol } from '../../protocol/keyspan/client-frames.js';
+import { warnAboutContexts } from './dropped-context.js';
 
 interface RequestContent {
   readonly id: number;
@@ -31,6 +32,7 @@ export function encodeRequest(
   content: RequestContent,
 ): Uint8Array | string {
   const message = encodeFrame(subprotocol, content);
+  warnAboutContexts(subprotocol, content.action, content.params);
   const limit = LIMITS.request_size_max_bytes;
   if (message.length <= limit) return message;
   throw new KeyspanError('ValidationException', `the request is larger than ${limit} bytes`);

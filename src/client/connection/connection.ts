@@ -16,6 +16,9 @@ import {
   type Subprotocol,
 } from '../../protocol/keyspan/client-frames.js';
 import { createMessageWriter } from '../../core/streams/message-writer.js';
+import type { Credentials } from '../../protocol/aws/signing.js';
+import { reportUncaught } from '../calls/call-errors.js';
+import { TIMER_MAX_MS } from '../calls/long-timer.js';
 import { describeEni, openEniSocket } from './eni-socket.js';
 import { ServiceError, UnexpectedResponse } from '../service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
@@ -44,12 +47,21 @@ export type ClientIdentity =
 export interface ConnectionOptions {
   readonly tls: TlsOptions;
   readonly identity: ClientIdentity;
+  /** looks for a newer certificate of the same principal */
+  readonly renewTls?: ((tls: TlsOptions) => TlsOptions | undefined) | undefined;
   readonly subprotocol: Subprotocol;
   readonly hsmName?: string;
   readonly tunnel?: string | undefined;
   /** the connection is dropped if the peer is silent for this long */
   readonly silenceMs: number;
   readonly isSetUp?: boolean | undefined;
+}
+
+interface Opening {
+  readonly endpoint: string;
+  readonly credentials: Credentials | undefined;
+  /** cancels the handshake */
+  readonly signal: AbortSignal;
 }
 
 /** The callbacks of a connection. */
@@ -103,7 +115,7 @@ export class Connection {
     this.#owner = setup.owner;
     this.#heartbeat = setInterval(
       () => this.#check(),
-      setup.options.silenceMs / HEARTBEATS_MISSED_MAX,
+      Math.min(setup.options.silenceMs / HEARTBEATS_MISSED_MAX, TIMER_MAX_MS),
     );
     this.#heartbeat.unref();
     socket.on('message', (data) => this.#take(data));
@@ -121,11 +133,10 @@ export class Connection {
    * (KeyspanConnection)
    */
   static async open(
-    endpoint: string,
+    { endpoint, credentials, signal }: Opening,
     options: ConnectionOptions,
     owner: ConnectionOwner,
   ): Promise<Connection> {
-    const { credentials } = options.identity;
     const signed = credentials && (await signUpgrade(endpoint, credentials));
     const marks = options.isSetUp && { [SET_UP_HEADER]: 'yes' };
     const headers = {
@@ -142,6 +153,7 @@ export class Connection {
       hsmName,
       tunnel,
       headers,
+      signal,
       maxPayload: LIMITS.client_answer_max_bytes,
       // CBOR messages are binary
       skipUTF8Validation: subprotocol === 'keyspan.v1.cbor',
@@ -156,6 +168,15 @@ export class Connection {
     } catch (error) {
       throw findServiceError(error) ?? connectionFailed(endpoint, tunnel, error);
     }
+  }
+
+  get isOpen(): boolean {
+    return !this.#ended;
+  }
+
+  /** whether the peer has stopped reading, so that further messages would only pile up */
+  get isCongested(): boolean {
+    return this.#socket.bufferedAmount > LIMITS.client_unsent_max_bytes;
   }
 
   /** Closes the connection, by force after `graceMs`. */
@@ -179,11 +200,17 @@ export class Connection {
     let message: unknown;
     try {
       message = decodeMessage(this.#subprotocol, data as Buffer);
+      if (message === null || message === undefined) throw new Error('the message is empty');
     } catch (cause) {
       this.#end(connectionLost(this.endpoint, cause, 'sent an invalid message'));
       return;
     }
-    this.#owner.received(this, message);
+    try {
+      this.#owner.received(this, message);
+    } catch (error) {
+      // ws would read nothing more after an exception, such as one from a caller's signal
+      reportUncaught(error);
+    }
   }
 
   /**

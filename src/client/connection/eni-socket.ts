@@ -19,6 +19,8 @@ export interface EniSocketOptions extends ClientOptions {
   readonly hsmName?: string | undefined;
   /** the AWS endpoint through which to reach the ENI */
   readonly tunnel?: string | undefined;
+  /** cancels the handshake */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -28,7 +30,7 @@ export interface EniSocketOptions extends ClientOptions {
  */
 export async function openEniSocket<T>(
   endpoint: string,
-  { subprotocol, hsmName, tunnel, ...options }: EniSocketOptions,
+  { subprotocol, hsmName, tunnel, signal, ...options }: EniSocketOptions,
   take: (socket: WebSocket, stream: Duplex, headers: IncomingMessage['headers']) => T,
 ): Promise<T> {
   const socket = new WebSocket(endpoint, subprotocol, {
@@ -36,14 +38,14 @@ export async function openEniSocket<T>(
     ...chooseCiphers(),
     ...options,
     // ws passes this option on to `tls.connect`
-    ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint)) }),
+    ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint), signal) }),
     checkServerIdentity: (_host: string, certificate) => {
       // ws declares a boolean, but Node.js, which calls this, expects an error or undefined
       const peer = certificate as unknown as PeerCertificate;
       return checkHsmIdentity(peer, hsmName) as unknown as boolean;
     },
     perMessageDeflate: false,
-    finishRequest: sendHandshake,
+    finishRequest: (opening) => sendHandshake(opening, signal),
     followRedirects: false,
   });
   return await new Promise<T>((resolve, reject) => {
@@ -71,10 +73,14 @@ const NOT_KEYSPAN =
   'Something other than Keyspan has refused the CONNECT request. A load balancer or proxy in ' +
   'front of Keyspan must work at the TCP level, not with HTTP.';
 
-async function openTunnel(tunnel: string, { hostname, port }: URL): Promise<Socket> {
+async function openTunnel(
+  tunnel: string,
+  { hostname, port }: URL,
+  signal: AbortSignal | undefined,
+): Promise<Socket> {
   const path = `${hostname}:${port || WEBSOCKET_PORT}`;
   const sent = request(tunnel, { method: 'CONNECT', path, headers: { host: path }, agent: false });
-  sendHandshake(sent);
+  sendHandshake(sent, signal);
   const [response, socket, early] = (await once(sent, 'connect')) as [
     IncomingMessage,
     Socket,

@@ -38,6 +38,12 @@ export class Failover {
     return this.#endpoints[this.#current] ?? '';
   }
 
+  /** Makes the next attempt follow this endpoint. */
+  continueAfter(endpoint: string): void {
+    if (this.#endpoints[this.#current] === endpoint) return;
+    this.#current = this.#endpoints.indexOf(endpoint);
+  }
+
   /** Records that a connection works, which resets the failure counts. */
   succeeded(): void {
     this.#failures = 0;
@@ -51,6 +57,11 @@ export class Failover {
   failed(options: { fatal: boolean }): void {
     this.#failures += 1;
     this.#fatal = options.fatal ? this.#fatal + 1 : 0;
+  }
+
+  /** how many endpoints have not failed since the last working connection */
+  get untried(): number {
+    return Math.max(0, this.#endpoints.length - this.#failures);
   }
 
   /** Whether every endpoint has failed since the last working connection. */

@@ -14,8 +14,8 @@ export const isHandshakeTimeout = (error: unknown): boolean => error instanceof 
 /** The limit after a slow handshake, until one succeeds. All connections share it. */
 let raisedMs: number | undefined;
 
-/** Sends the opening request of a WebSocket, with a time limit: ws's `finishRequest`. */
-export function sendHandshake(request: ClientRequest): void {
+/** Sends the opening request of a WebSocket or a tunnel, with a time limit. */
+export function sendHandshake(request: ClientRequest, signal?: AbortSignal): void {
   const limitMs = raisedMs ?? LIMITS.client_handshake_timeout_ms;
   const expire = (): void => {
     const message = describeTimeout('no handshake', limitMs);
@@ -25,7 +25,12 @@ export function sendHandshake(request: ClientRequest): void {
     request.destroy(new SlowHandshake(message));
   };
   const timer = setTimeout(expire, limitMs);
+  const abort = (): void => void request.destroy(new Error('the handshake was cancelled'));
+  signal?.addEventListener('abort', abort);
+  for (const end of ['upgrade', 'connect', 'close'])
+    request.once(end, () => signal?.removeEventListener('abort', abort));
   request.once('close', () => clearTimeout(timer));
+  if (signal?.aborted) return abort();
   request.once('upgrade', () => (raisedMs = undefined));
   request.end();
 }

@@ -31,7 +31,7 @@ export async function signUpgrade(
   return signingHeaders(request, { credentials, region, service: 'kms', nowMs: Date.now() });
 }
 
-async function readCredentials(source: CredentialSource): Promise<Credentials> {
+export async function readCredentials(source: CredentialSource): Promise<Credentials> {
   try {
     return typeof source === 'function' ? await source() : source;
   } catch (error) {

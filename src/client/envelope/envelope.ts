@@ -8,6 +8,7 @@ import {
 } from '../../core/streams/chunked-gcm.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { warnIfDropped } from '../calls/dropped-context.js';
 import {
   COMMITMENT_BYTES,
   damagedHeader,
@@ -39,6 +40,7 @@ export function encryptStream(
   source: ByteSource,
   options: { readonly keyId: string; readonly context?: EncryptionContext },
 ): AsyncGenerator<Uint8Array> {
+  const key = { keyId: options.keyId, context: copyContext(options.context, 'encryptStream') };
   const plaintext = PlaintextSource.take(source);
   let hasKmsFailed = false;
   let endCall: (() => void) | undefined;
@@ -51,7 +53,7 @@ export function encryptStream(
       throw error;
     }
   };
-  return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, options), async () => {
+  return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, key), async () => {
     endCall?.();
     if (hasKmsFailed) await plaintext.holdForRetry();
     else await plaintext.release();
@@ -63,12 +65,11 @@ type GenerateDataKey = KmsActions['generateDataKey'];
 async function* encryptUnderNewKey(
   generateDataKey: GenerateDataKey,
   source: PlaintextSource,
-  options: { readonly keyId: string; readonly context?: EncryptionContext },
+  { keyId, context }: { readonly keyId: string; readonly context: EncryptionContext },
 ): AsyncGenerator<Uint8Array> {
   source.requireUnused();
-  const context = options.context ?? {};
   const answer = await generateDataKey({
-    KeyId: options.keyId,
+    KeyId: keyId,
     KeySpec: 'AES_256',
     ...contextField(context),
   });
@@ -94,16 +95,26 @@ export function decryptStream(
   source: ByteSource,
   options: { readonly keyId?: string; readonly context?: EncryptionContext } = {},
 ): AsyncGenerator<Uint8Array> {
+  const { keyId } = options;
+  const context = copyContext(options.context, 'decryptStream');
   const decryptDataKey = async (header: EnvelopeHeader): Promise<Uint8Array> => {
     const answer = await kms.decrypt({
       CiphertextBlob: header.encryptedDataKey,
-      ...contextField({ ...header.context, ...options.context }),
-      ...(options.keyId === undefined ? {} : { KeyId: options.keyId }),
+      ...contextField({ ...header.context, ...context }),
+      ...(keyId === undefined ? {} : { KeyId: keyId }),
     });
     return answer.Plaintext;
   };
   const owned = new OwnedSource(source);
   return withCleanUp(openEnvelope(owned, decryptDataKey), () => owned.release());
+}
+
+/** A stream starts later, and the caller may have changed its object by then. */
+function copyContext(context: EncryptionContext | undefined, where: string): EncryptionContext {
+  warnIfDropped(context, where);
+  // a copy would turn these mistakes into contexts that KMS accepts
+  if (typeof context === 'string') return context;
+  return Array.isArray(context) ? (context.slice() as never) : { ...context };
 }
 
 const contextField = (context: EncryptionContext): { EncryptionContext?: EncryptionContext } =>

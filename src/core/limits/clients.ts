@@ -12,6 +12,13 @@ export const CLIENT_LIMITS = {
   client_handshake_timeout_ms: 3_000,
   /** that timeout doubles up to this while ENIs accept connections but are slow */
   client_handshake_max_ms: 48_000,
+  /** a credential provider may take this much longer than an explicit `connectTimeoutMs` */
+  client_lookup_grace_ms: 10_000,
+  /** otherwise another lookup starts after this time, which doubles up to the next limit */
+  client_lookup_slow_ms: 5_000,
+  client_lookup_interval_max_ms: 60_000,
+  /** with more unsent bytes in its socket, a client keeps requests in its queue */
+  client_unsent_max_bytes: 16 << 20,
   client_silence_ms: 3_000,
   /** the daemon pings a PKCS #11 connection every 15 s */
   client_p11_silence_ms: 35_000,

@@ -1,0 +1,18 @@
+// The decoder's blobs are views of a network buffer, which also holds other calls' results.
+
+/** Copies bytes into an ArrayBuffer of their own, which the caller may read or transfer. */
+export function copyBytes(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
+/** Replaces each blob in a decoded result with a copy. */
+export function detachBlobs(decoded: Record<string, unknown>): void {
+  for (const name of Object.keys(decoded)) {
+    const value = decoded[name];
+    if (typeof value !== 'object' || value === null) continue;
+    if (value instanceof Uint8Array) decoded[name] = copyBytes(value);
+    else detachBlobs(value as Record<string, unknown>);
+  }
+}
