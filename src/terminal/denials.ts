@@ -1,7 +1,11 @@
 import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
 import { adviseOnCondition } from '../protocol/aws/condition-advice.js';
-import { CREDENTIAL_ADVICE, lacksValidSignature } from '../protocol/aws/credential-advice.js';
+import {
+  CREDENTIAL_ADVICE,
+  lacksKnownKey,
+  lacksValidSignature,
+} from '../protocol/aws/credential-advice.js';
 import { warnOfKeyId } from '../protocol/aws/key-id-advice.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
@@ -29,8 +33,11 @@ export const isFailure = (entry: DeniedEntry): boolean => getCode(entry) !== '';
 
 export const isDenied = (entry: DeniedEntry): boolean => mentionsDenial(getCode(entry));
 
-/** The lines that say why a request failed and, for a denial, what would allow it. */
-export function explainEntry(entry: DeniedEntry): string[] {
+/**
+ * The lines that say why a request failed and, for a denial, what would allow it. `needsAdvice`
+ * selects the error codes that get the advice on credentials.
+ */
+export function explainEntry(entry: DeniedEntry, needsAdvice = lacksKnownKey): string[] {
   const denial = entry.additionalEventData?.denial ?? entry.denial;
   if (denial) return formatDenial(denial);
   const message = typeof entry.errorMessage === 'string' ? [printable(entry.errorMessage)] : [];
@@ -38,7 +45,7 @@ export function explainEntry(entry: DeniedEntry): string[] {
   const advice = NOT_AUTHORIZED.test(getCode(entry))
     ? 'This record does not say which statement would allow it.'
     : 'No statement can allow this request, because its credentials were refused.';
-  return [...message, advice, ...(lacksValidSignature(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];
+  return [...message, advice, ...(needsAdvice(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];
 }
 
 export function formatDenial(denial: DenialExplanation): string[] {

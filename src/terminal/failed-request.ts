@@ -1,6 +1,7 @@
 // How a failed run or test shows an AWS request. This text ends up in the logs of CI, so it has
 // none of the values of conditions, which may be an external id or those of an encryption context.
 import { printable } from '../core/text/printable-text.js';
+import { lacksValidSignature } from '../protocol/aws/credential-advice.js';
 import type {
   DenialExplanation,
   PolicyCondition,
@@ -33,7 +34,7 @@ export function formatFailure(request: FailedRequest): string {
 /** The lines that say why it failed, including the reason that its response withheld. */
 export function explainFailure(request: FailedRequest): string[] {
   const { denial } = request.additionalEventData ?? {};
-  const lines = denial ? formatWithoutValues(denial) : explainEntry(request);
+  const lines = denial ? formatWithoutValues(denial) : explainEntry(request, lacksValidSignature);
   return [...lines, ...formatReason(request)];
 }
 

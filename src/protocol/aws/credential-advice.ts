@@ -1,7 +1,7 @@
 // Tests that were written for another emulator often have no credentials, or made-up ones.
 
 /** Whether an error code says that a request is unsigned, or has an unknown access key. */
-const lacksKnownKey = (code: string): boolean =>
+export const lacksKnownKey = (code: string): boolean =>
   /MissingAuthentication|UnrecognizedClient|InvalidClientTokenId|InvalidAccessKeyId/.test(code) ||
   // EC2 has one code for these and for a wrong signature
   code.includes('AuthFailure');
