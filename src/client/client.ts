@@ -8,7 +8,7 @@ import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { resolveEndpoints } from './address-lookup.js';
 import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
 import { listServerUrls, requireOneRegion } from './aws-sdk/destination.js';
-import { reportUncaught, toCallerError } from './calls/call-errors.js';
+import { toCallerError } from './calls/call-errors.js';
 import { detachBlobs } from './calls/own-memory.js';
 import { rememberRefusal } from './calls/refused-call.js';
 import {
@@ -267,8 +267,10 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     } catch (error) {
       if (error === signal?.reason) throw error;
       const thrown = toCallerError(error);
-      if (request && thrown instanceof ServiceError && thrown.code === 'HsmNotLoggedIn')
-        rememberRefusal(thrown, { request, usualTimeoutMs: this.#defaults.timeoutMs });
+      if (request && thrown instanceof ServiceError && thrown.code === 'HsmNotLoggedIn') {
+        const { params } = invocation;
+        rememberRefusal(thrown, { request, params, usualTimeoutMs: this.#defaults.timeoutMs });
+      }
       throw thrown;
     }
   }
@@ -391,13 +393,10 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     // a listener that throws must not interrupt the failover
     queueMicrotask(() => this.emit('disconnect', { endpoint: connection.endpoint, reason }));
     // never rejects: without a deadline it retries until it connects or the client is closed
-    void this.#connector
-      .connect()
-      .then(() => {
-        const { endpoint } = this;
-        if (endpoint !== undefined) this.emit('reconnect', { endpoint });
-      })
-      .catch(reportUncaught);
+    void this.#connector.connect().then(() => {
+      const { endpoint } = this;
+      if (endpoint !== undefined) this.emit('reconnect', { endpoint });
+    });
   }
 
   #adopt(connection: Connection): void {

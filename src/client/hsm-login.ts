@@ -146,9 +146,10 @@ export class HsmLogin {
     // reuse the idempotency token, so that a request that ran before a restart is not repeated
     // after the new login
     const once = withIdempotencyToken(action, request, copyCallOptions(options));
-    return this.#ask(action, request, once).catch(async (error: unknown) => {
+    const sent = this.#addLogin(request);
+    return this.#ask(action, sent, once).catch(async (error: unknown) => {
       if (!hasEnded(error)) throw error;
-      const rest = new RefusedCall(error, request, once);
+      const rest = new RefusedCall(error, sent, once);
       await this.#renew(name, error, rest);
       return await this.#askAgain(action, rest.params, rest.options);
     });
@@ -162,11 +163,12 @@ export class HsmLogin {
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
     const once = withIdempotencyToken(action, request, copyCallOptions(options));
+    const sent = this.#addLogin({ ...request, destination: to.#current() });
     try {
-      return await this.#ask(action, { ...request, destination: to.#current() }, once);
+      return await this.#ask(action, sent, once);
     } catch (error) {
       if (!hasEnded(error)) throw error;
-      const rest = new RefusedCall(error, request, once);
+      const rest = new RefusedCall(error, sent, once);
       // probe both so that only the expired login is renewed; renewing the other would lose its
       // session keys
       await this.call('HsmInfo', {}, rest.stepOptions);
@@ -183,7 +185,7 @@ export class HsmLogin {
     options: CallOptions,
   ): Promise<HsmSessionResults[A]> {
     try {
-      return await this.#ask(action, request, options);
+      return await this.#ask(action, this.#addLogin(request), options);
     } catch (error) {
       takeRefusal(error);
       throw error;
@@ -192,11 +194,14 @@ export class HsmLogin {
 
   #ask<A extends HsmSessionAction>(
     action: A,
-    request: object,
+    params: object,
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
-    const params = { ...request, session: this.#current() } as HsmSessionParams<A>;
-    return callDataPlane(this.#caller, action, params, options);
+    return callDataPlane(this.#caller, action, params as HsmSessionParams<A>, options);
+  }
+
+  #addLogin(request: object): object {
+    return { ...request, session: this.#current() };
   }
 
   #current(): string {

@@ -12,6 +12,8 @@ type SentRequest = Pick<Request<unknown>, 'message' | 'deadline' | 'workDeadline
 
 interface Refusal {
   readonly request: SentRequest;
+  /** the object that was encoded */
+  readonly params: object;
   /** the client's `requestTimeoutMs` */
   readonly usualTimeoutMs: number;
 }
@@ -46,11 +48,15 @@ export class RefusedCall {
   readonly #options: CallOptions;
   readonly #refusal: Refusal | undefined;
 
-  /** @param params used only if the error is not the client's own, as with a fake of `call` */
+  /**
+   * @param params the object that was passed to `call`. It is used again only if a fake of `call`
+   * has sent nothing, or a wrapper has sent something else, which it would then change twice.
+   */
   constructor(error: unknown, params: object, options: CallOptions) {
     this.#refusal = takeRefusal(error);
     this.#options = options;
-    this.params = this.#refusal ? readParams(this.#refusal.request.message) : params;
+    const refusal = this.#refusal;
+    this.params = refusal?.params === params ? readParams(refusal.request.message) : params;
   }
 
   get #deadline(): Deadline {

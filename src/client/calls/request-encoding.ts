@@ -31,8 +31,9 @@ export function encodeRequest(
   subprotocol: Subprotocol,
   content: RequestContent,
 ): Uint8Array | string {
-  const message = encodeFrame(subprotocol, content);
+  // first, so that the value that a getter gives last is the one that is sent
   warnAboutContexts(subprotocol, content.action, content.params);
+  const message = encodeFrame(subprotocol, content);
   const limit = LIMITS.request_size_max_bytes;
   if (message.length <= limit) return message;
   throw new KeyspanError('ValidationException', `the request is larger than ${limit} bytes`);

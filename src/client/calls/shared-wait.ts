@@ -1,4 +1,4 @@
-import { remainingMs, type Deadline } from '../../core/deadline.js';
+import { hasPassed, remainingMs, type Deadline } from '../../core/deadline.js';
 import { startTimer } from './long-timer.js';
 
 interface Waiter {
@@ -33,7 +33,12 @@ export class SharedWait {
     const ended = new Promise<void>((resolve, reject) => (waiter = { resolve, reject }));
     const abort = (): void => waiter.reject(signal?.reason);
     signal?.addEventListener('abort', abort);
-    const timer = startTimer(() => waiter.reject(createTimeout()), remainingMs(deadline));
+    const expire = (): void => {
+      // a test's fake timers fire early
+      if (hasPassed(deadline)) waiter.reject(createTimeout());
+      else timer = startTimer(expire, Math.max(1, remainingMs(deadline)));
+    };
+    let timer = startTimer(expire, remainingMs(deadline));
     this.#waiters.add(waiter);
     try {
       await ended;

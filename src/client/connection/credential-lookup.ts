@@ -43,6 +43,8 @@ export async function lookUpCredentials(
     return await new Promise<Credentials>((resolve, reject) => {
       const ask = (earlier: number): void => {
         if (deadline === Infinity) timer = setTimeout(() => ask(earlier + 1), patienceMs(earlier));
+        // a program that has given up on `connect` has no client to close, and must still exit
+        if (deadline === Infinity && earlier > 0) timer?.unref();
         readCredentials(source).then(resolve, (error: unknown) => {
           onError(error);
           if (earlier === 0) reject(error);
