@@ -99,7 +99,7 @@ export class Subscriptions {
     const family = event.split('.', 1)[0] ?? event;
     for (const { events, listener } of this.#all) {
       try {
-        if (events.includes(event) || events.includes(family)) listener(event, data);
+        if (events.includes(event) || events.includes(family)) listener(event, { ...data });
       } catch (error) {
         reportUncaught(error);
       }

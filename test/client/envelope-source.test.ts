@@ -120,3 +120,10 @@ test('decryptStream releases the source at once if KMS fails', async () => {
   await expect(buffer(decrypt(source, refuseKey))).rejects.toThrow('KMS has refused');
   expect(source.destroyed).toBe(true);
 });
+
+test('each chunk of a short file has memory of its own', async () => {
+  const spareBytes: number[] = [];
+  for await (const chunk of encrypt(Readable.from([Buffer.from('text')])))
+    spareBytes.push(chunk.buffer.byteLength - chunk.length);
+  expect(spareBytes).toEqual([0, 0]);
+});

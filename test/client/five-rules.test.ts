@@ -65,6 +65,19 @@ test('the table has every public method', async () => {
   expect(world.listPublicNames().sort()).toEqual(Object.keys({ ...METHODS, ...NOT_CALLS }).sort());
 });
 
+test('a listener cannot change the event that another one gets', async () => {
+  const world = await World.start(files);
+  const heard: unknown[] = [];
+  await world.client.subscribe(['hsm'], (_, data) => Object.assign(data, { state: 'changed' }));
+  await world.client.subscribe(['hsm'], (_, { state }) => heard.push(state));
+  world.respond = (arrival) => {
+    arrival.send({ event: 'hsm', data: { state: 'KILLED' } });
+    world.answer(arrival);
+  };
+  await world.client.users();
+  expect(heard).toEqual(['KILLED']);
+});
+
 describe.each(STATES)('while %s', (state) => {
   const usualCode = state === 'closed' ? 'KeyspanConnection' : undefined;
 

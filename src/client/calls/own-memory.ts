@@ -7,6 +7,12 @@ export function copyBytes(bytes: Uint8Array): Buffer {
   return copy;
 }
 
+/** Like `Buffer.concat`, whose short results share a pool with the rest of the process. */
+export function joinBytes(parts: readonly Uint8Array[]): Buffer {
+  const joined = Buffer.concat(parts);
+  return joined.buffer.byteLength === joined.length ? joined : copyBytes(joined);
+}
+
 /** Replaces each blob in a decoded result with a copy. */
 export function detachBlobs(decoded: Record<string, unknown>): void {
   for (const name of Object.keys(decoded)) {

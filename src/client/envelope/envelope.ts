@@ -9,6 +9,7 @@ import {
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { warnIfDropped } from '../calls/dropped-context.js';
+import { joinBytes } from '../calls/own-memory.js';
 import {
   COMMITMENT_BYTES,
   damagedHeader,
@@ -133,10 +134,10 @@ export async function* sealEnvelope(
   const { chunkKey, commitment } = deriveDataKey(dataKey, head);
   const reader = new ByteReader(source);
   try {
-    yield Buffer.concat([head, commitment]);
+    yield joinBytes([head, commitment]);
     let index = 0;
     for await (const { bytes, last } of reader.blocks(CHUNK_BYTES)) {
-      yield Buffer.concat(sealChunk(chunkKey, { index, last }, bytes));
+      yield joinBytes(sealChunk(chunkKey, { index, last }, bytes));
       index += 1;
     }
   } finally {
