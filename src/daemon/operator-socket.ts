@@ -5,6 +5,7 @@ import type { DataPlane } from '../cluster/users/actions/data-plane.js';
 import { repairHandlers, type UnknownFileSource } from '../operator/repair-actions.js';
 import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
 import { tokenHandlers } from '../operator/token-actions.js';
+import { keepingHandlers, turnHandlers } from '../operator/turn-actions.js';
 import { backupHandlers } from '../operator/backup-actions.js';
 import { certificateHandlers, csrHandlers } from '../operator/certificate-actions.js';
 import { clockHandlers } from '../operator/clock-actions.js';
@@ -43,10 +44,11 @@ import { describeHomeChange } from './home/home-watch.js';
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction = keyof ReturnType<typeof serviceHandlers>;
 
-/** The other actions that are added later: by `prepareConsole`, and with the PKCS #11 endpoint. */
+/** The other actions that are added later: with the socket, the console or PKCS #11. */
 type LaterAction =
   | keyof typeof CONSOLE_ACTIONS
   | keyof Pkcs11Services['handlers']
+  | 'TurnKeep'
   | 'Credentials'
   | 'AwsListen';
 
@@ -88,6 +90,7 @@ export async function openOperatorSocket(
       config.ephemeral ? clusters.own?.users.failedLogins : undefined,
     ),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
+    ...turnHandlers(),
     ...daemonHandlers(context, status),
     HomeCopy: ({ to }) => copyHome(config.home, context.store, to).then(() => ({})),
     ...SINGLE_MACHINE_HANDLERS,
@@ -143,6 +146,7 @@ export async function listenForOperator(
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
+  operator.add(keepingHandlers(operator));
   const locate = (): string => locateRuntime(config.home).operatorSocket;
   await sockets.keep({ listPaths: () => [locate()], open: () => operator.listen(locate()) });
   cleanup.use(operator);

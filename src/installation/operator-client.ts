@@ -185,6 +185,20 @@ export async function callLongRunning<A extends OperatorAction, P extends Operat
   }
 }
 
+/** Sends a request whose open connection shows the daemon that this process is alive. */
+export function keepCallOpen<A extends OperatorAction>(
+  home: Home,
+  action: A,
+  params: OperatorRequest<A>,
+  signal: AbortSignal,
+): void {
+  const message = { method: 'POST', body: JSON.stringify(params), signal };
+  void awaitSockets(home)
+    .then(({ operatorSocket }) => exchange(operatorSocket, `/v1/${action}`, message))
+    // if the daemon is gone, the next ordinary call reports it
+    .catch(() => undefined);
+}
+
 /** Rejects once the daemon stops responding. */
 async function rejectWhenUnresponsive(
   home: Home,

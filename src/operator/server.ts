@@ -22,8 +22,12 @@ export type OperatorHandlers = {
   readonly [A in OperatorAction]: (
     params: Params<A>,
     sender?: Sender,
+    /** aborted when the caller's connection closes; only for calls on this machine's socket */
+    closed?: AbortSignal,
   ) => Promise<OperatorResults[A]>;
 };
+
+type AnyHandler = (params: unknown, sender?: Sender, closed?: AbortSignal) => Promise<object>;
 
 const isAction = (name: string): name is OperatorAction => Object.hasOwn(OPERATOR_ACTIONS, name);
 
@@ -67,15 +71,26 @@ export class OperatorServer {
    * Validates and runs an action.
    * @throws KeyspanError ValidationException, or the action's error
    */
-  async perform(name: OperatorAction, given: unknown, sender?: Sender): Promise<object> {
-    return await this.run(name, readParams(name, OPERATOR_ACTIONS[name].request, given), sender);
+  async perform(
+    name: OperatorAction,
+    given: unknown,
+    sender?: Sender,
+    closed?: AbortSignal,
+  ): Promise<object> {
+    const params = readParams(name, OPERATOR_ACTIONS[name].request, given);
+    return await this.run(name, params, sender, closed);
   }
 
   /** Runs an action whose parameters have been validated. */
-  async run(name: OperatorAction, params: unknown, sender?: Sender): Promise<object> {
+  async run(
+    name: OperatorAction,
+    params: unknown,
+    sender?: Sender,
+    closed?: AbortSignal,
+  ): Promise<object> {
     const handler = this.#handlers[name];
     if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
-    return await (handler as (params: unknown, sender?: Sender) => Promise<object>)(params, sender);
+    return await (handler as AnyHandler)(params, sender, closed);
   }
 
   async listen(path: string): Promise<void> {
@@ -90,8 +105,10 @@ export class OperatorServer {
     if (isMetricsRequest(request)) return await serveMetrics(response, this.#metrics, this.#log);
     const name = /^\/v1\/(\w+)$/.exec(request.url ?? '')?.[1] ?? '';
     const sender = readSender(request.headers[SENDER_HEADER]);
+    const connection = new AbortController();
+    response.once('close', () => connection.abort());
     const perform = isAction(name)
-      ? (params: unknown) => this.perform(name, params, sender)
+      ? (params: unknown) => this.perform(name, params, sender, connection.signal)
       : undefined;
     await serveAction(response, perform, { log: this.#log, sendsDetail: true });
   }

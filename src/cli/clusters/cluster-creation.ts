@@ -16,6 +16,7 @@ import { explainInterrupt } from '../../terminal/interrupt.js';
 import { AwsSteps } from './aws-steps.js';
 import { noteNextSteps } from './cluster-list.js';
 import { findCluster } from '../../installation/cluster-selection.js';
+import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
 interface CreateOptions extends SharedOptions {
@@ -32,12 +33,15 @@ const MODES = { fips: 'FIPS', 'non-fips': 'NON_FIPS' } as const;
 
 /** In a pipe it prints only the id: CLUSTER=$(keyspan cluster create --initialize). */
 export async function createCluster(options: CreateOptions): Promise<number> {
-  const { steps, cluster } = await buildCluster(options);
+  await using turns = new Turns(options);
+  const { steps, cluster } = await buildCluster(options, turns);
   return await report(steps, options, cluster);
 }
 
+/** Takes the new cluster's turn, so that no other command takes it for an unused one. */
 export async function buildCluster(
   options: CreateOptions,
+  turns: Turns,
 ): Promise<{ steps: AwsSteps; cluster: ClusterStatus }> {
   const { hsms, password } = readOptions(options);
   const home = findHome(options.home);
@@ -56,6 +60,7 @@ export async function buildCluster(
   const hint = `\`keyspan status\` shows its state; ${remove} removes it.`;
   try {
     using _ = explainInterrupt(`${id} is unfinished. ${hint}`);
+    await turns.takeIfFree('cluster', id);
     await waitForState(steps, id, backup ? 'ACTIVE' : 'UNINITIALIZED');
     for (let at = 0; at < hsms; at++) {
       await createHsm(steps, id, zones[at % zones.length]);

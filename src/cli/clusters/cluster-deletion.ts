@@ -12,6 +12,7 @@ import { explainInterrupt } from '../../terminal/interrupt.js';
 import { AwsSteps } from './aws-steps.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 import { findNamedCluster, type NamedClusterOptions } from './named-cluster.js';
+import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
 export async function deleteCluster(
@@ -40,6 +41,9 @@ export async function deleteCluster(
     note('Nothing was changed.');
     return EXIT.failed;
   }
+  // the turn hides it from `key-store create`. Waiting would leave no way to end a stuck creation
+  await using turns = new Turns(options);
+  await turns.takeIfFree('cluster', id);
   const steps = new AwsSteps(options, status, cluster);
   const finish = sh`keyspan cluster delete ${id}`;
   using _ = explainInterrupt(`To finish the deletion, run: ${addHome(finish)}`);

@@ -26,6 +26,7 @@ import {
   setUpKmsUser,
   type KmsUserOptions,
 } from './kms-user.js';
+import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
 interface CreateOptions extends KmsUserOptions {
@@ -45,13 +46,17 @@ interface Created {
 
 const mistake = (message: string): Error => new KeyspanError('KeyspanUsage', message);
 
+const fetchStatus = ({ home }: CreateOptions): Promise<InstallationStatus> =>
+  callOperator(findHome(home), 'Status');
+
 /** In a pipe it prints only the id: STORE=$(keyspan key-store create NAME). */
 export async function createKeyStore(options: CreateOptions): Promise<number> {
   const { xks: url } = options;
-  const status = await callOperator(findHome(options.home), 'Status');
+  await using turns = new Turns(options);
+  await turns.take('key store', options.name);
   const { steps, id } = await (url === undefined
-    ? createOnCluster(options, status)
-    : createExternal(options, status, url));
+    ? createOnCluster(options, turns)
+    : createExternal(options, url));
   const store = await (options.connect ? connect(steps, id) : fetchKeyStore(steps.home, id));
   const place = store.cluster ? ` on ${store.cluster}` : '';
   const text = line`Created the key store ${store.name} (${id})${place}. It is ${store.state}.`;
@@ -63,11 +68,8 @@ export async function createKeyStore(options: CreateOptions): Promise<number> {
   return code;
 }
 
-async function createExternal(
-  options: CreateOptions,
-  status: InstallationStatus,
-  url: string,
-): Promise<Created> {
+async function createExternal(options: CreateOptions, url: string): Promise<Created> {
+  const status = await fetchStatus(options);
   const { name, credential, region = status.region } = options;
   if (credential === undefined) throw mistake('--xks needs --credential.');
   const { endpoint, uriPath, accessKeyId, secretAccessKey } = readProxyAccess({ url, credential });
@@ -89,20 +91,17 @@ async function createExternal(
   return { steps, id: created['CustomKeyStoreId'] as string };
 }
 
-async function createOnCluster(
-  options: CreateOptions,
-  status: InstallationStatus,
-): Promise<Created> {
+async function createOnCluster(options: CreateOptions, turns: Turns): Promise<Created> {
   if (options.credential !== undefined) throw mistake('--credential needs --xks.');
   if (options.ca !== undefined) throw mistake('--ca needs --xks.');
   if (options.region !== undefined && options.cluster !== undefined) {
     throw mistake("A key store is always in its cluster's region.");
   }
   const password = choosePassword(options);
-  const free = chooseCluster(options, status);
+  const { status, free } = await reserveCluster(options, turns);
   const { cluster, steps } = free
     ? { cluster: free, steps: new AwsSteps(options, status, free) }
-    : await createOwnCluster(options);
+    : await createOwnCluster(options, turns);
   requireFreeCluster(status, cluster.id, options.name);
   const onCluster = { ...options, cluster: cluster.id };
   const { trustAnchor } = await callOperator(steps.home, 'ClusterEndpoints', {
@@ -128,28 +127,59 @@ async function createOnCluster(
   return { steps, id };
 }
 
-async function createOwnCluster(options: CreateOptions): ReturnType<typeof buildCluster> {
+async function createOwnCluster(
+  options: CreateOptions,
+  turns: Turns,
+): ReturnType<typeof buildCluster> {
   const { home, json, region, admin = 'admin', adminPasswordFile } = options;
   if (admin !== 'admin')
     throw mistake(line`No cluster is free, and a new one has no admin ${admin}.`);
   if (!json) note('A key store needs an active cluster of its own. Creating one with two HSMs.');
-  return await buildCluster({ home, json, region, adminPasswordFile, initialize: true });
+  return await buildCluster({ home, json, region, adminPasswordFile, initialize: true }, turns);
 }
 
-/** The cluster of `--cluster`, or else the only active one that backs nothing yet, if any. */
-function chooseCluster(
-  { cluster: id, name, region }: CreateOptions,
-  status: InstallationStatus,
-): ClusterStatus | undefined {
-  if (id !== undefined) {
-    if (!isForKms(status, id)) return findCluster(status, id);
-    throw mistake(
-      `KMS keeps its own keys in ${id}, so a key store needs another cluster. Omit --cluster.`,
-    );
+/** Chooses a cluster and takes its turn. The status is from after that. */
+async function reserveCluster(
+  options: CreateOptions,
+  turns: Turns,
+): Promise<{ status: InstallationStatus; free: ClusterStatus | undefined }> {
+  if (options.cluster !== undefined) {
+    await turns.take('cluster', options.cluster);
+    const status = await fetchStatus(options);
+    return { status, free: findGivenCluster(status, options.cluster) };
   }
+  // each repetition means that another command has taken one of the unused clusters
+  for (;;) {
+    // in this order, a command that ends in between has either its turn or its store listed
+    const isTaken = await turns.findTaken('cluster');
+    const before = await fetchStatus(options);
+    const free = chooseUnusedCluster(options, before, isTaken);
+    if (!free) return { status: before, free };
+    if (!(await turns.takeIfFree('cluster', free.id))) continue;
+    const status = await fetchStatus(options);
+    if (!backsKeyStore(status, free.id)) return { status, free };
+  }
+}
+
+const backsKeyStore = ({ keyStores = [] }: InstallationStatus, id: string): boolean =>
+  keyStores.some(({ cluster }) => cluster === id);
+
+function findGivenCluster(status: InstallationStatus, id: string): ClusterStatus {
+  if (!isForKms(status, id)) return findCluster(status, id);
+  throw mistake(
+    `KMS keeps its own keys in ${id}, so a key store needs another cluster. Omit --cluster.`,
+  );
+}
+
+/** The only active cluster that backs nothing yet and that no other command has, if any. */
+function chooseUnusedCluster(
+  { name, region }: CreateOptions,
+  status: InstallationStatus,
+  isTaken: (cluster: string) => boolean,
+): ClusterStatus | undefined {
   const { clusters, keyStores = [] } = status;
   const isUsed = (one: string): boolean =>
-    isForKms(status, one) || keyStores.some(({ cluster }) => cluster === one);
+    isForKms(status, one) || backsKeyStore(status, one) || isTaken(one);
   const unused = clusters.filter((one) => !isUsed(one.id) && one.region === (region ?? one.region));
   const [first, ...others] = unused.filter(({ state }) => state === 'ACTIVE');
   if (first && others.length === 0) return first;

@@ -17,7 +17,13 @@ import { EXIT, note, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
 import { readCa } from '../xks/proxy-access.js';
-import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
+import {
+  connect,
+  disconnect,
+  fetchKeyStore,
+  findKeyStore,
+  waitUntilSettled,
+} from './connection.js';
 import { describeComparison, describeTrouble, keyStoreTable } from './key-store-text.js';
 import {
   choosePassword,
@@ -26,6 +32,7 @@ import {
   setUpKmsUser,
   type KmsUserOptions,
 } from './kms-user.js';
+import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
 interface StoreOptions extends SharedOptions {
@@ -96,6 +103,10 @@ const report = (steps: AwsSteps, store: KeyStoreSummary): number =>
   steps.finish(store, line`The key store ${store.name} is ${store.state}.`);
 
 export async function connectKeyStore(options: ConnectOptions): Promise<number> {
+  await using turns = new Turns(options);
+  // the turn goes by name, because `key-store create` takes it before there is an id
+  const { name } = await fetchKeyStore(findHome(options.home), options.store);
+  await turns.take('key store', name);
   const [steps, store] = await begin(options);
   const { id: CustomKeyStoreId, state } = store;
   const { resetPassword, passwordFile, cluster: CloudHsmClusterId } = options;
@@ -104,6 +115,7 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   checkRepair(options, store, { isRepair });
   const ca = readCa(options.ca);
   const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
+  if (CloudHsmClusterId !== undefined) await turns.take('cluster', CloudHsmClusterId);
   if (isRepair) await requireUpdatable(steps, store.id, onCluster.cluster);
   const password = choosePassword(options);
   // the login comes first, so that a wrong password leaves the store as it is

@@ -12,6 +12,7 @@ import { locateRefusedCharacter, readPolicyFile } from '../files/policy-file.js'
 import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { printResult } from '../../terminal/output.js';
+import { Turns } from '../turns.js';
 import { explainFailedCreation } from './creation-hint.js';
 import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
 import { findMembers, findRoot, type MemberOptions } from './key-settings.js';
@@ -43,6 +44,8 @@ export async function createKey(given: CreateOptions): Promise<number> {
     ...(await findKeyStore(options)),
   };
   const aliases = [...new Set(options.alias)];
+  await using turns = new Turns(options);
+  await turns.take('alias', ...aliases);
   const arn = await createNamedKey(describeCreator(options), params, aliases).catch(
     async (error: unknown) => {
       const place = { region: options.region, keyStore: params.CustomKeyStoreId };

@@ -40,6 +40,7 @@ import { chooseKeyKind, isImportable } from './key-kinds.js';
 import { chooseRegion } from './key-region.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type KeyOptions } from './key-verbs.js';
+import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
 interface ImportOptions extends CreateOptions {
@@ -137,6 +138,8 @@ async function importIntoNewKey(options: ImportOptions, file: MaterialFile): Pro
   using material = useMaterial(file, spec);
   const params = await buildKeyParams({ ...options, spec }, 'EXTERNAL');
   const aliases = [...new Set(options.alias)];
+  await using turns = new Turns(options);
+  await turns.take('alias', ...aliases);
   await requireUnusedAliases(options, aliases);
   using interrupt = new DeferredInterrupt();
   const created = await callKms(options, 'CreateKey', params).catch((error: unknown) => {

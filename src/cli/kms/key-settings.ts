@@ -7,6 +7,7 @@ import { locateRefusedCharacter, readPolicyFile } from '../files/policy-file.js'
 import { callOperator } from '../../installation/operator-client.js';
 import { EXIT, note, printJson, printResult } from '../../terminal/output.js';
 import { withHint } from '../../terminal/error-text.js';
+import { Turns } from '../turns.js';
 import { nameKey } from './key-text.js';
 import { changeKey, findKey, type KeyOptions, type PlaceOptions } from './key-verbs.js';
 import { changeMembers, type Membership } from './usual-policy.js';
@@ -35,15 +36,26 @@ export async function findMembers(options: MemberOptions): Promise<Membership | 
   return { admins: await find(admin), users: await find(user), removed: await find(remove) };
 }
 
-export async function editPolicy(
-  options: KeyOptions & MemberOptions & { readonly file?: string },
-): Promise<number> {
+type PolicyOptions = KeyOptions & MemberOptions & { readonly file?: string };
+
+export async function editPolicy(options: PolicyOptions): Promise<number> {
   const key = await findKey(options);
   const members = await findMembers({ ...options, account: key.account });
   if (options.file === undefined && !members) {
     printJson(JSON.parse(key.policy));
     return EXIT.ok;
   }
+  // KMS replaces the whole policy, so a change between the read and the write would be lost
+  await using turns = new Turns(options);
+  await turns.take('key', key.arn);
+  return await replacePolicy({ ...options, key: key.arn }, members);
+}
+
+async function replacePolicy(
+  options: PolicyOptions,
+  members: Membership | undefined,
+): Promise<number> {
+  const key = await findKey(options);
   const base = options.file === undefined ? key.policy : readPolicyFile(options.file);
   const Policy = members ? changeMembers(base, key, members) : base;
   const kept = members?.removed.find((arn) => Policy.includes(`"${arn}"`) || !base.includes(arn));

@@ -60,6 +60,13 @@ export const CLIENT_LIMITS = {
    * responsive
    */
   operator_long_timeout_ms: 86_400_000,
+  /** how long a command's turn lasts after its machine's daemon has last renewed it */
+  turn_lease_ms: 15_000,
+  turn_renewal_ms: 2_000,
+  /** how often a waiting command asks for its turn */
+  turn_poll_ms: 100,
+  turns_max: 1_024,
+  turn_subjects_max: 1_024,
   cli_state_poll_first_ms: 50,
   cli_state_poll_max_ms: 2_000,
   /** passwords set with cloudhsm-cli */

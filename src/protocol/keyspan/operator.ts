@@ -22,6 +22,7 @@ import { RECORD_ACTIONS } from './record.js';
 import { ROLE_ACTIONS } from './role-actions.js';
 import type { RestoredSnapshot, SnapshotStatus } from './snapshots.js';
 import { TEST_ACTIONS } from './test-actions.js';
+import { TURN_ACTIONS } from './turn-actions.js';
 import { MACHINE_ACTIONS, type MachineStatus } from './machines.js';
 import type { Leniencies } from './request-check.js';
 
@@ -358,6 +359,7 @@ export const OPERATOR_ACTIONS = {
   FaultClear: action(object({ test: optional(int({ min: 1 })) }), returns(), { console: 'button' }),
   ...RECORD_ACTIONS,
   ...TEST_ACTIONS,
+  ...TURN_ACTIONS,
   ...ROLE_ACTIONS,
   ...MACHINE_ACTIONS,
   StoreAdopt: action(object({ cluster }), returns<InstallationStatus>()),

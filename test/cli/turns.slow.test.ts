@@ -1,0 +1,149 @@
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { AwsSteps } from '../../src/cli/clusters/aws-steps.js';
+import { Turns } from '../../src/cli/turns.js';
+import { EXIT } from '../../src/terminal/output.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { useCommands } from '../support/daemon/everyday.js';
+import { testedFile, testedNode } from '../support/daemon/tested-copy.js';
+import { HoldPoint } from '../support/faults/hold-point.js';
+import { step } from '../support/step.js';
+
+const { home, path, text, json } = useCommands();
+
+type Subject = Parameters<Turns['take']>;
+
+/** Starts a command in a process of its own. Its input stays open, so a prompt holds it. */
+function start(line: string) {
+  const args = [testedFile('dist/cli/keyspan.cjs'), ...line.split(' ')];
+  const env = { ...process.env, KEYSPAN_HOME: home };
+  const child = spawn(testedNode(), args, { env, stdio: ['pipe', 'ignore', 'pipe'] });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let stderr = '';
+  child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()));
+  const isWaiting = async () => stderr.includes('Waiting for another command') || undefined;
+  return {
+    child,
+    ended: once(child, 'close').then(([code]) => ({ code: code as number | null, stderr })),
+    waits: () => eventually(isWaiting, `${line} waits for its turn`),
+  };
+}
+
+/**
+ * Lets the commands get as far as their turn, and then releases them together.
+ * @returns their exit codes, sorted
+ */
+async function race(subject: Subject, ...lines: string[]): Promise<number[]> {
+  const turns = new Turns({ home });
+  await turns.take(...subject);
+  const commands = lines.map(start);
+  try {
+    await Promise.all(commands.map(({ waits }) => waits()));
+  } finally {
+    await turns[Symbol.asyncDispose]();
+  }
+  const outcomes = await Promise.all(commands.map(({ ended }) => ended));
+  return outcomes.map(({ code }) => Number(code)).sort((a, b) => a - b);
+}
+
+const waitUntilTaken = (...[kind, name = '']: Subject) =>
+  eventually(async () => {
+    const isTaken = await new Turns({ home }).findTaken(kind);
+    return isTaken(name) || undefined;
+  }, `a command has ${name}`);
+
+const countClusters = async (): Promise<number> => (await json('cluster list')).length;
+
+test.each(['create', 'import'])('two `key %s` with one alias create one key', async (verb) => {
+  writeFileSync(path('material'), randomBytes(32).toString('hex'));
+  const file = verb === 'import' ? ` ${path('material')}` : '';
+  const line = `key ${verb}${file} --alias ${verb}`;
+  const before = (await json('key list')).length;
+  expect(await race(['alias', `alias/${verb}`], line, line)).toEqual([0, EXIT.refused]);
+  expect(await json('key list')).toHaveLength(before + 1);
+});
+
+test('two `key policy` keep both changes', async () => {
+  const { arn } = await json('key create');
+  const accounts = ['444455556666', '777788889999'];
+  const lines = accounts.map((account) => `key policy ${arn} --user ${account}`);
+  expect(await race(['key', arn], ...lines)).toEqual([0, 0]);
+  const policy = await text(`key policy ${arn}`);
+  for (const account of accounts) expect(policy).toContain(account);
+});
+
+test('commands for key stores and clusters take turns', async () => {
+  const repair = 'key-store connect ours --reset-password';
+  const before = await countClusters();
+  let spare = '';
+  // an admin that a new cluster would lack makes the command refuse instead of building one
+  const expectNoFreeCluster = async (): Promise<void> => {
+    const command = start('key-store create third --admin other');
+    command.child.stdin.end();
+    expect((await command.ended).stderr).toContain('No cluster is free');
+  };
+
+  await step('two creations with one name build one cluster', async () => {
+    const line = 'key-store create ours';
+    expect(await race(['key store', 'ours'], line, line)).toEqual([0, EXIT.usage]);
+    expect(await countClusters()).toBe(before + 1);
+  });
+
+  await step('two repairs leave a store that works', async () => {
+    expect(await race(['key store', 'ours'], repair, repair)).toEqual([0, 0]);
+    await text('key create --key-store ours');
+  });
+
+  await step('a cluster that is being built is not unused, although it is active', async () => {
+    const secondHsm = new HoldPoint();
+    let hsms = 0;
+    const spy = vi.spyOn(AwsSteps.prototype, 'cloudHsm');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(async function (this: AwsSteps, action, params) {
+      if (action === 'CreateHsm' && ++hsms === 2) await secondHsm.wait();
+      return await this.callCloudHsm(action, params);
+    });
+    const building = text('cluster create --initialize');
+    await secondHsm.reached;
+    await expectNoFreeCluster().finally(() => secondHsm.release());
+    spare = await building;
+    spy.mockRestore();
+  });
+
+  await step('nor is a cluster that another command has chosen', async () => {
+    const chooser = start('key-store create theirs --admin other');
+    await waitUntilTaken('cluster', spare);
+    await expectNoFreeCluster();
+    chooser.child.stdin.end();
+    await chooser.ended;
+  });
+
+  await step('a command holds up only its own store, and only until it is killed', async () => {
+    const prompting = start(`${repair} --admin other`);
+    await waitUntilTaken('key store', 'ours');
+    const next = start(repair);
+    await next.waits();
+    expect(await json('key-store create theirs')).toMatchObject({ cluster: spare });
+    expect(next.child.exitCode).toBeNull();
+    prompting.child.kill('SIGKILL');
+    expect(await next.ended).toMatchObject({ code: 0 });
+    await text('key create --key-store ours');
+  });
+
+  await step('two deletions delete a cluster, and leave its backup', async () => {
+    const line = `cluster delete ${spare} --yes`;
+    const outcomes = await Promise.all([start(line).ended, start(line).ended]);
+    expect(outcomes.map(({ code }) => code)).toContain(0);
+    expect(await countClusters()).toBe(before + 1);
+    expect(await json('backup list')).toContainEqual(expect.objectContaining({ cluster: spare }));
+  });
+
+  await step('two `cluster create` build a cluster each', async () => {
+    const outcomes = await Promise.all([1, 2].map(() => start('cluster create').ended));
+    expect(outcomes).toMatchObject([{ code: 0 }, { code: 0 }]);
+    expect(await countClusters()).toBe(before + 3);
+  });
+}, 240_000);
